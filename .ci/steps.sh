@@ -173,7 +173,8 @@ on_mounts() { FOCI_FS=$1 unskipped go test -v -timeout "$2" "${@:3}" ./test/fs; 
 soaked() { FOCI_SOAK=$1 unskipped go test -v -timeout "$2" "${@:3}" ./test/soak; }
 
 # power_cut CUTS TIMEOUT [FLAG…] simulates power cuts on disks with ext4 or XFS. CUTS is the number of cuts for each scenario and file system.
-power_cut() { FOCI_POWER_CUTS=$1 unskipped go test -v -timeout "$2" "${@:3}" ./test/powercut; }
+# The same package tests that idle disks stay idle for the time FOCI_SLEEP.
+power_cut() { FOCI_SLEEP=${FOCI_SLEEP:-20s} FOCI_POWER_CUTS=$1 unskipped go test -v -timeout "$2" "${@:3}" ./test/powercut; }
 
 # on_volumes tests the CSI driver. On a machine that can mount, it also fails if a test is skipped.
 on_volumes() {
@@ -206,12 +207,14 @@ under_kubelets() {
 # the tests listed in test/s3clients/testdata/passing.txt must pass.
 s3_clients() { in_module test/s3clients go test -timeout "${1:-30m}" ./...; }
 
-# on_coded_buckets repeats a few tests of S3 clients and of mounts on buckets with compression and the code 4+2. The nightly
-# parts "coded" and "compressed" repeat all of those tests.
+# on_coded_buckets repeats a few tests of S3 clients and of mounts on buckets with compression and a code, which is 4+2 or the
+# wide code 6+3. The nightly parts "coded" and "compressed" repeat all of those tests.
 on_coded_buckets() {
   local -x FOCI_COMPRESS=1
-  FOCI_CODED=1 in_module test/s3clients go test -timeout 10m -run '^Test(AWS|AWSManager|AWSEncryption|Rclone|LockedVersionSurvives)$' . &&
-    FOCI_CODED=1 FOCI_FS=ci go test -timeout 10m -run '^Test(KillNode|SpaceReturns|EveryWayToStopStoresTheChanges)$' ./test/fs ./test/mount
+  FOCI_CODED=1 in_module test/s3clients go test -timeout 10m -run '^Test(AWSManager|AWSEncryption|LockedVersionSurvives)$' . &&
+    FOCI_CODED=wide in_module test/s3clients go test -timeout 10m -run '^Test(AWS|Rclone)$' . &&
+    FOCI_CODED=1 FOCI_FS=ci go test -timeout 10m -run '^Test(KillNode|SpaceReturns)$' ./test/fs &&
+    FOCI_CODED=wide go test -timeout 10m -run '^TestEveryWayToStopStoresTheChanges$' ./test/mount
 }
 
 # in_browser checks the types, lint rules and format of the console's scripts, and then tests the

@@ -74,7 +74,7 @@ type BucketOptions struct {
 	// if the code needs every group of the cluster, or if the cluster has automatic placement.
 	Erasure string
 	// ErasureMinSize is the size in bytes above which the code applies to objects; see [GroupOptions.ErasureMinSize].
-	// It defaults to 256 KiB.
+	// It defaults to 256 KiB (16 KiB with a wide code such as 8+2).
 	ErasureMinSize int64
 	// AcceptLowerRedundancy confirms a code with one parity shard, which loses data when two disks fail.
 	AcceptLowerRedundancy bool

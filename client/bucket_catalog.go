@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 )
 
@@ -73,6 +74,7 @@ func (s *Session) StatBucket(ctx context.Context, name string) (Bucket, error) {
 //
 // The result is the version of the record that marks the bucket as existing.
 func (s *Session) RegisterBucket(ctx context.Context, name string) (foci.Version, error) {
+	ctx = peer.Ordinary(ctx)
 	if err := validateUserBucket(name); err != nil {
 		return foci.Version{}, err
 	}

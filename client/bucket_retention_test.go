@@ -123,10 +123,10 @@ func TestBucketHistorySurvivesIndexRebuild(t *testing.T) {
 	wantPapers(t, c.dial(client.SessionOptions{}), all, 1)
 }
 
-// awaitFreed waits until a node has freed chunks.
+// awaitFreed waits until a node has freed chunks. A node waits 30 seconds between two scans for expired heads, and 30 more after a refusal.
 func awaitFreed(t *testing.T, s *client.Session) {
 	t.Helper()
-	testwait.True(t, time.Minute, "the expired chunks are freed", func() bool {
+	testwait.True(t, 3*time.Minute, "the expired chunks are freed", func() bool {
 		nodes, _ := s.Client().Nodes(t.Context())
 		for _, n := range nodes {
 			if n.Node != nil && n.Node.Freed > 0 {

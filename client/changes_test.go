@@ -167,11 +167,12 @@ func TestChangesAfterCompaction(t *testing.T) {
 	put(t, s, "p/removed", nil)
 	f := follow(t, s, client.ChangeOptions{Prefix: "p/"})
 	put(t, s, "p/after", nil)
-	first, litter := c.segments(0)[0], rarely(func() {
+	put(t, s, "litter", random(8<<10, 1)) // The next litter turns this record into garbage.
+	first, litter := slices.Max(c.segments(0)), rarely(func() {
 		put(t, s, "litter", random(70<<10, 1))
 		checked(s.Client().Compactions(t.Context(), true))(t)
 	})
-	soon(t, "the first segment is compacted", func() bool {
+	soon(t, "the segment with the unread change is compacted", func() bool {
 		litter()
 		return !slices.Contains(c.segments(0), first)
 	})

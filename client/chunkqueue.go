@@ -78,6 +78,7 @@ func (u *chunkWriter) awaitPermit(index uint32, size int64) (*chunkPermit, error
 	}
 	snapshot := c.layout.Load()
 	limit := chunksInFlight * max(1, len(snapshot.Nodes)/max(1, len(snapshot.GroupsOf(u.name.Bucket))))
+	limit = max(limit, chunkWindow+c.peer.UploadLoans().Limit())
 	due := c.chunkQueue.step(func(l *txn.Line) []*txn.Place {
 		if l.Join(c.peer.Now(), &t.place, limit) {
 			return []*txn.Place{&t.place}

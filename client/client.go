@@ -76,6 +76,7 @@ type Client struct {
 	snapshots  snapshots
 	chunkQueue chunkQueue
 	listHints  listHints
+	abandoned  abandoned
 
 	callbacks callbacks
 	readers   callbacks     // readers runs the reads of GetAsync whose content did not arrive inline.
@@ -133,7 +134,8 @@ func connect(ctx context.Context, cfg Config, pc peer.Config) (*Client, error) {
 func newClient(cfg *Config) *Client {
 	return &Client{
 		defaults: cfg.defaults(), fixedTimeout: cfg.Timeout != 0,
-		uploads: make(chan struct{}, maxUploads), readAhead: readAheadWindow * cfg.Tables.Widest(),
+		abandoned: abandoned{running: make(chan struct{}, abandonWindow)},
+		uploads:   make(chan struct{}, maxUploads), readAhead: readAheadWindow * cfg.Tables.Widest(),
 	}
 }
 

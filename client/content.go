@@ -6,6 +6,7 @@ import (
 	"io"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/peer"
@@ -46,6 +47,8 @@ type content struct {
 	err        error
 	// readAhead limits the length of prefetched. It is zero until the first chunk is fetched.
 	readAhead int
+	// borrowed lets prefetched grow beyond readAhead. It is nil until the reader has waited for the disks.
+	borrowed *borrowedParts
 
 	reading sync.Mutex // reading is held while a part is read.
 }
@@ -140,8 +143,15 @@ func (c *content) await() error {
 	if len(c.prefetched) == 0 {
 		return io.EOF
 	}
+	if c.borrowed.count() > 0 && len(c.prefetched[len(c.prefetched)-1].part) > 0 { // The reader is slower than the disks.
+		c.borrowed.shrink(1)
+	}
+	began := time.Now()
 	select {
 	case p := <-c.prefetched[0].part:
+		if isFull := len(c.prefetched) >= c.readAhead+c.borrowed.count(); isFull && c.readAhead > 0 && time.Since(began) >= diskWait {
+			c.borrow()
+		}
 		c.prefetched[0].detach()
 		c.prefetched = c.prefetched[1:]
 		c.current = p
@@ -157,7 +167,7 @@ func (c *content) await() error {
 // plan asks the [paging.Reader] what to fetch next, and starts those fetches until the read-ahead
 // queue is full. Fetching a page of the log blocks, so plan does that only when the queue is empty.
 func (c *content) plan() error {
-	for len(c.prefetched) < cmp.Or(c.readAhead, c.s.client.readAhead) {
+	for len(c.prefetched) < cmp.Or(c.readAhead, c.s.client.readAhead)+c.borrowed.count() {
 		step, err := c.pages.Next()
 		switch {
 		case err != nil:

@@ -82,6 +82,7 @@ func (c *content) release() {
 		}
 	}
 	c.prefetched = nil
+	c.borrowed.shrink(c.borrowed.count())
 }
 
 // WriteTo writes the rest of the content to w.

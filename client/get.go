@@ -80,7 +80,9 @@ func (s *Session) Get(ctx context.Context, n foci.Name, o GetOptions) (*Reader, 
 		return nil, err
 	}
 	r := new(Reader)
-	if err := s.get(ctx, r, n, o, nil); err != nil {
+	err := s.get(ctx, r, n, o, nil)
+	peer.WatchOf(ctx).Saw(n, r.Version, err)
+	if err != nil {
 		return nil, annotate("get", n, err)
 	}
 	return r, nil
@@ -170,6 +172,7 @@ func (s *Session) Stat(ctx context.Context, n foci.Name) (Info, error) {
 		return Info{}, err
 	}
 	info, err := s.stat(ctx, n, selection{})
+	peer.WatchOf(ctx).Saw(n, info.Version, err)
 	return info, annotate("stat", n, err)
 }
 

@@ -25,11 +25,15 @@ type GroupOptions struct {
 	AcceptLowerRedundancy bool
 	Why                   string // Why is a reason of up to 200 bytes, which is recorded in the layout history.
 	// ErasureMinSize, for [Client.SetErasure], is the size in bytes above which objects are stored as shards. Smaller
-	// objects have a full copy in every group. It ranges from 16 KiB to the default of 256 KiB, and needs feature level
+	// objects have a full copy in every group. It ranges from 16 KiB to 256 KiB, and needs feature level
 	// 4. Zero keeps the bucket's size. A file system must use the default.
 	ErasureMinSize int64
 	// AcceptMoreReplicas, for [Client.SetDefaultErasure], confirms that the default replicas of an automatic cluster rise.
 	AcceptMoreReplicas bool
+	// BestTolerance, for [Client.SetReplicas] without a bucket, spreads all data over the present hardware as safely as
+	// possible. The data then moves in the background, and healing changes the number of replicas. Without it,
+	// Foci raises no tolerance that would cost more than a tenth of the usable space.
+	BestTolerance bool
 }
 
 // GroupChange describes a running change of groups, which adds or removes one group at a time, or a running conversion.
@@ -120,6 +124,7 @@ func (c *Client) requestGroups(ctx context.Context, q *status.GroupsRequest, o G
 		return nil, err
 	}
 	q.AcceptLower, q.ErasureMinSize, q.MinEpoch = o.AcceptLowerRedundancy, o.ErasureMinSize, c.layout.Load().Epoch
+	q.BestTolerance = o.BestTolerance
 	var done *status.Change
 	err := c.peer.AnyNode(func(n foci.NodeID) (err error) {
 		done, err = c.peer.ChangeLayout(ctx, n, &status.ChangeRequest{Groups: q, Why: cmp.Or(o.Why, "a client in Go")}, o.DryRun)

@@ -247,6 +247,7 @@ func (m *mutation) resolveOutbid(tried foci.Version) bool {
 	if err != nil {
 		return false
 	}
+	cfg.Access = m.access(cfg.Access)
 	timeout := m.extendOnProgress(&cfg, true)
 	running := m.run(paxos.New(cfg, paxos.Change{Record: rec, Tried: tried}), nil, cfg.Deadline, timeout)
 	m.mu.Lock()
@@ -267,7 +268,16 @@ type writeMachine interface {
 	Result() (foci.Version, error)
 }
 
+// access returns the priority of the mutation on a full disk, given the session's priority.
+func (m *mutation) access(usual wire.Access) wire.Access {
+	if peer.IsRevocation(m.ctx, m.rec.Name) {
+		return wire.AccessRevocation
+	}
+	return usual
+}
+
 func (m *mutation) machine(cfg quorum.Config, rec *record.Record, proposes bool) writeMachine {
+	cfg.Access = m.access(cfg.Access)
 	switch {
 	case !m.target.IsZero():
 		return quorum.NewVoid(cfg, m.rec.Name, m.target)

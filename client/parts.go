@@ -11,6 +11,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/paxos"
@@ -43,6 +44,7 @@ type Upload struct {
 	completed bool              // the upload is complete and takes no more parts
 
 	// The finishing semaphore guards the fields below.
+	announcer announcer
 	head      *record.Record    // head is the record that lists the parts, once it was or may have been stored. It is nil until then.
 	condition paxos.Condition   // condition is the condition of the last Complete.
 	lock      ObjectLock        // lock is the object lock of the head.
@@ -102,7 +104,9 @@ func (u *Upload) part(ctx context.Context, s *Session, number int, r io.Reader, 
 	p := Part{Number: number, object: foci.ObjectID(u.name)}
 	err := s.storePart(ctx, u.name, &p, r, size)
 	if late := u.partFinished(p, err); late {
-		_ = u.s.free(context.WithoutCancel(ctx), u.name, []record.Manifest{p.manifest}) // best effort
+		if own := []record.Manifest{p.manifest}; u.s.free(context.WithoutCancel(ctx), u.name, own) != nil {
+			u.s.abandon(u.name, own, nil)
+		}
 		err = cmp.Or(err, errComplete)
 	}
 	if err != nil {
@@ -236,6 +240,9 @@ func (u *Upload) complete(ctx context.Context, parts []Part, o *PutOptions) (Res
 	if !repeat {
 		u.condition, u.shared, o.Meta = o.condition(), anyShared(parts), Meta(rec.Meta)
 		u.lock = o.Lock
+		if u.condition.Until, err = u.announcer.announceAttempt(ctx, time.Now().UnixNano()); err != nil {
+			return Result{}, err
+		}
 	}
 	s, err := u.s.encrypting(encryptionOf(rec.Encryption)).withLock(&u.lock)
 	if err != nil {
@@ -245,6 +252,7 @@ func (u *Upload) complete(ctx context.Context, parts []Part, o *PutOptions) (Res
 		s = s.sharing()
 	}
 	res, err := s.propose(ctx, &mutation{rec: *rec, condition: u.condition, earlier: u.sent})
+	u.announcer.ballot = res.ballot.Time
 	switch kind := foci.KindOf(err); {
 	case err == nil:
 		head, _ := record.DecodeHead(rec.Payload) // nil when there is no chunk
@@ -379,6 +387,7 @@ func (u *Upload) Abort(ctx context.Context, parts ...Part) error {
 	u.mu.Lock()
 	all := u.stored()
 	u.mu.Unlock()
+	u.abandonNamed(all)
 	for i := range parts {
 		all = append(all, parts[i].manifest)
 	}

@@ -30,6 +30,7 @@ type Result struct {
 
 	mark      record.Encryption // mark is the mark with which a failed write has sent its record.
 	sent      *attempts         // sent holds the records that a failed write to a versioned bucket has sent.
+	ballot    foci.Version      // ballot is the last ballot of a failed compare-and-set.
 	needsCopy bool              // needsCopy reports that the write failed because [Session.convert] must run first.
 	needsHead bool              // needsHead reports that an append failed because it needs [Session.extend].
 	unsent    bool              // unsent reports that a write failed before its record was sent to any replica.
@@ -202,8 +203,8 @@ type change struct {
 	condition paxos.Condition
 }
 
-// write performs a write and waits for its result.
-func (s *Session) write(ctx context.Context, c *change) (Result, error) {
+// writeContent performs a write and waits for its result.
+func (s *Session) writeContent(ctx context.Context, c *change) (Result, error) {
 	if err := c.check(); err != nil {
 		return Result{}, err
 	}

@@ -1,10 +1,13 @@
 package client
 
 import (
+	"runtime"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
 // distantRTT is the round-trip time from which a replica counts as distant. A chunk needs two round trips
@@ -35,4 +38,42 @@ func widenReadAhead(parts int, rtts []time.Duration) int {
 		return parts + 1
 	}
 	return parts
+}
+
+// maxBorrowedParts limits the loans of one download. It gives each of six disks about four shards to read.
+const maxBorrowedParts = 12
+
+// borrowedParts counts the parts that a download has borrowed. The nil value has none.
+type borrowedParts struct {
+	from  *peer.Loans
+	parts atomic.Int64 // parts is atomic, because the cleanup of a reader that was not closed runs on another goroutine.
+}
+
+// borrow adds up to readAhead borrowed parts to the read-ahead, while loans are available.
+func (c *content) borrow() {
+	loans := c.s.client.peer.DownloadLoans()
+	for range c.readAhead {
+		if c.borrowed.count() == maxBorrowedParts || !loans.Take() {
+			return
+		}
+		if c.borrowed == nil {
+			c.borrowed = &borrowedParts{from: loans}
+			runtime.AddCleanup(c, func(b *borrowedParts) { b.shrink(b.count()) }, c.borrowed)
+		}
+		c.borrowed.parts.Add(1)
+	}
+}
+
+func (b *borrowedParts) count() int {
+	if b == nil {
+		return 0
+	}
+	return int(b.parts.Load())
+}
+
+func (b *borrowedParts) shrink(parts int) {
+	if parts > 0 {
+		b.parts.Add(-int64(parts))
+		b.from.Return(parts)
+	}
 }

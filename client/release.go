@@ -29,16 +29,34 @@ func (s *Session) Release(ctx context.Context, n foci.Name, parts ...Part) error
 	if err := (&Upload{name: n}).check(parts); err != nil {
 		return annotate("release", n, err)
 	}
-	if len(parts) == 0 || !s.client.peer.CanShare() {
+	if s.client.layout.Load().IsLocked(n.Bucket) {
+		var own record.Head
+		for i := range parts {
+			own = append(own, parts[i].manifest)
+		}
+		return annotate("release", n, s.release(ctx, n, own))
+	}
+	return annotate("release", n, s.release(ctx, n, headOf(parts)))
+}
+
+// release is [Session.Release] for manifests. In a bucket with object lock, only storage nodes may change the reference
+// records, and they update the records before they let a client free a chunk.
+func (s *Session) release(ctx context.Context, n foci.Name, head record.Head) error {
+	if !s.client.peer.CanShare() {
 		return nil
 	}
-	if s.client.layout.Load().IsLocked(n.Bucket) {
-		return annotate("release", n, s.releaseLocked(ctx, n, parts))
+	if !s.client.layout.Load().IsLocked(n.Bucket) {
+		return eachManifest(ctx, head, func(ctx context.Context, m *record.Manifest) error {
+			_, _, err := s.client.peer.Uploads(foci.Recovery).Reclaim(ctx, n, m, 0)
+			return err
+		})
 	}
-	return annotate("release", n, eachManifest(ctx, headOf(parts), func(ctx context.Context, m *record.Manifest) error {
-		_, _, err := s.client.peer.Uploads(foci.Recovery).Reclaim(ctx, n, m, 0)
-		return err
-	}))
+	for i := range head {
+		if err := s.free(ctx, n, head[i:i+1]); err != nil && !errors.Is(err, foci.ErrLocked) {
+			return err
+		}
+	}
+	return nil
 }
 
 // hold claims the chunks of a head for the upload, so that they outlive their source. It needs a node
@@ -53,7 +71,12 @@ func (u *Upload) hold(ctx context.Context, head record.Head) error {
 	u.mu.Unlock()
 	a := claims.Admission{Object: claims.Holder(u.name, u.id), Shared: true, HeldSince: time.Now().UnixNano()}
 	return eachManifest(ctx, head, func(ctx context.Context, m *record.Manifest) error {
-		_, err := peer.Uploads(foci.Reg).Admit(ctx, claims.Upload{Bucket: bucket, ID: m.Upload}, a)
+		a := a
+		a.Chunks = m.Version
+		admitted, err := peer.Uploads(foci.Reg).Admit(ctx, claims.Upload{Bucket: bucket, ID: m.Upload}, a)
+		if err == nil && !admitted {
+			return claims.ErrDead
+		}
 		return err
 	})
 }
@@ -106,15 +129,4 @@ func eachManifest(ctx context.Context, head record.Head, do func(context.Context
 		eg.Go(func() error { return do(ctx, &head[i]) })
 	}
 	return eg.Wait()
-}
-
-// releaseLocked releases parts in a bucket with object lock. Only storage nodes may change the reference records
-// there, and they update the records before they let a client free a chunk.
-func (s *Session) releaseLocked(ctx context.Context, n foci.Name, parts []Part) error {
-	for i := range parts {
-		if err := s.free(ctx, n, []record.Manifest{parts[i].manifest}); err != nil && !errors.Is(err, foci.ErrLocked) {
-			return err
-		}
-	}
-	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/paxos"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
@@ -73,6 +74,7 @@ type update struct {
 
 func (u *update) run(ctx context.Context, change func([]byte, *Info) ([]byte, error)) (Result, error) {
 	last := &u.s.client.snapshots
+	watch := peer.WatchOf(ctx)
 	var err error
 	for old := last.take(u.name, u.s.client.peer.Now()); ; old = nil {
 		if old == nil {
@@ -82,9 +84,16 @@ func (u *update) run(ctx context.Context, change func([]byte, *Info) ([]byte, er
 		}
 		next := snapshot{info: old.info}
 		next.info.Meta = inherited(old.info.Meta)
-		next.content, err = change(old.content, &next.info)
-		if err != nil && old.validAt < u.calledAt {
+		seen, isWatched := watch.Expected(u.name)
+		isChanged := isWatched && seen != old.info.Version
+		if !isChanged {
+			next.content, err = change(old.content, &next.info)
+		}
+		if (isChanged || err != nil) && old.validAt < u.calledAt {
 			continue // The cached snapshot predates this call and may be stale.
+		}
+		if isChanged {
+			err = watch.Conflict()
 		}
 		if err != nil {
 			return Result{}, err
@@ -93,6 +102,7 @@ func (u *update) run(ctx context.Context, change func([]byte, *Info) ([]byte, er
 		r, err := u.write(ctx, &next, old.unchanged)
 		if err == nil {
 			last.keep(&next)
+			watch.Wrote(u.name, r.Version)
 		}
 		if found := (foci.Found{}); !errors.As(err, &found) {
 			return r, annotate("update", u.name, err)

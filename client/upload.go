@@ -20,8 +20,13 @@ import (
 	"github.com/foci-store/foci/internal/transport/frame"
 )
 
-// chunkWindow is how many chunks of one upload are in memory.
-const chunkWindow = 4
+const (
+	// chunkWindow is how many chunks of one upload are in memory, besides those that it has borrowed.
+	chunkWindow = 4
+	// diskWait is how long a transfer must wait for a chunk before it borrows more chunks; see [peer.Loans]. A batch on a hard
+	// disk takes longer. On a faster disk, more chunks would only fill the CPU's caches.
+	diskWait = 20 * time.Millisecond
+)
 
 // chunked writes content that may be larger than one record. It writes the chunks first, and the
 // head record that lists them only after every chunk is acknowledged. A reader therefore never
@@ -50,16 +55,23 @@ func (s *Session) chunked(ctx context.Context, c *change) (Result, error) {
 			err = u.storeAll(first, hasMore, from, c.size)
 		}
 	}
-	if errors.Is(err, foci.ErrQuotaExceeded) { // The chunks that were accepted would use up the quota.
-		u.cancelChunks()
-		_ = s.free(ctx, c.name, []record.Manifest{u.manifest})
+	res := Result{unsent: true}
+	if err == nil {
+		res, err = u.commitHead(ctx, rec, record.Head{u.manifest}, c.condition, c.meta)
 	}
-	if err != nil {
-		return Result{}, err
+	if err == nil {
+		return res, nil
 	}
-	res, err := u.commitHead(ctx, rec, record.Head{u.manifest}, c.condition, c.meta)
-	if res.unsent || errors.Is(err, foci.ErrQuotaExceeded) && foci.KindOf(err) == foci.TooLarge { // Otherwise garbage collection frees the chunks only days later.
-		_ = s.free(ctx, c.name, []record.Manifest{u.manifest})
+	u.cancelChunks()
+	own := []record.Manifest{u.manifest}
+	isOverQuota := errors.Is(err, foci.ErrQuotaExceeded) && (res.unsent || foci.KindOf(err) == foci.TooLarge)
+	if !res.unsent && !isOverQuota {
+		s.abandon(c.name, nil, own)
+		return res, err
+	}
+	// After a chunk has failed, the groups may be down, and freeing at once would delay the error.
+	if groupsRespond := isOverQuota || res.Chunks > 0; !groupsRespond || s.free(ctx, c.name, own) != nil {
+		s.abandon(c.name, own, nil)
 	}
 	return res, err
 }
@@ -97,6 +109,9 @@ type chunkWriter struct {
 	failed     chan error    // the first error
 	peekedByte byte          // peekedByte is the byte that was read ahead to detect a second chunk.
 	peeked     bool          // peeked reports whether the read-ahead byte belongs at the start of the next chunk.
+	// borrows reports that the upload has waited for the disks. Each channel in loans is closed when a borrowed chunk has finished.
+	borrows bool
+	loans   []chan struct{}
 
 	mu             sync.Mutex
 	inFlight       map[uint32]func()        // inFlight has the cancel function of each chunk in flight.
@@ -156,7 +171,7 @@ func (u *chunkWriter) readClocks(id foci.ID, scope wire.Scope) (foci.Version, er
 	return v, orCanceled(u.ctx, err)
 }
 
-// storeAll stores all chunks, at most chunkWindow at a time, and waits until they have finished.
+// storeAll stores all chunks, a few at a time, and waits until they have finished.
 // hasMore reports whether further content follows the first chunk.
 func (u *chunkWriter) storeAll(chunk source, hasMore bool, r io.Reader, size int64) error {
 	if err := u.stamp(size); err != nil {
@@ -183,8 +198,13 @@ func (u *chunkWriter) storeAll(chunk source, hasMore bool, r io.Reader, size int
 
 // wait waits until no chunk is being stored.
 func (u *chunkWriter) wait() error {
-	for range chunkWindow { // Taking every slot waits for every chunk.
+	for range chunkWindow { // Taking every slot waits for every chunk that is not borrowed.
 		if err := u.slot(); err != nil {
+			return err
+		}
+	}
+	for _, finished := range u.loans {
+		if err := u.await(finished); err != nil {
 			return err
 		}
 	}
@@ -266,13 +286,21 @@ func (u *chunkWriter) next(r io.Reader, size int64) (chunk source, hasMore bool,
 
 // slot waits for a free slot or the first failure.
 func (u *chunkWriter) slot() error {
+	began := time.Now()
+	err := u.await(u.slots)
+	u.borrows = u.borrows || time.Since(began) >= diskWait
+	return err
+}
+
+// await waits for a receive from ready, or for the first failure.
+func (u *chunkWriter) await(ready <-chan struct{}) error {
 	select {
 	case err := <-u.failed:
 		return err
 	default:
 	}
 	select {
-	case <-u.slots:
+	case <-ready:
 		return nil
 	case err := <-u.failed:
 		return err
@@ -295,12 +323,29 @@ func (u *chunkWriter) store(index uint32, chunk source) error {
 		return err
 	}
 	rec.Seal()
+	release := u.borrow()
 	payload := peer.NewPayload(func() {
 		chunk.memory.Free()
-		u.slots <- struct{}{}
+		release()
 	})
 	payload.Summed(rec.Payload, chunk.sums)
 	return u.send(index, rec, payload, permit)
+}
+
+// borrow exchanges the slot of the next chunk for a loan, if that helps and one is available. It returns the function that
+// releases the slot or the loan.
+func (u *chunkWriter) borrow() (release func()) {
+	loans := u.client.peer.UploadLoans()
+	if !u.borrows || !loans.Take() {
+		return func() { u.slots <- struct{}{} }
+	}
+	finished := make(chan struct{})
+	u.loans = append(u.loans, finished)
+	u.slots <- struct{}{}
+	return func() {
+		loans.Return(1)
+		close(finished)
+	}
 }
 
 // chunk returns a chunk's record, without its content.

@@ -32,7 +32,7 @@ type PutVersionOptions struct {
 	// shortens a retention or lifts a hold. The bucket's default retention does not apply.
 	Lock ObjectLock
 	// Undelete reports that this bucket may have held the object before. If the object has no records, PutVersion then
-	// refuses every ID that a destroyed tombstone may cover, so that it never reuses a deleted ID.
+	// refuses every ID that a destroyed tombstone may cover, so that it does not reuse the IDs of a deleted object.
 	// Store the versions of such an object with increasing IDs.
 	Undelete bool
 	// NoWait makes PutVersion fail at once if the version needs every group, and the client knows that a group is down.
@@ -171,7 +171,7 @@ func (s *Session) extendLock(ctx context.Context, n foci.Name, id VersionID, wan
 }
 
 // RetractVersion is like [Session.DeleteVersion], but deletes only that ID, so that [Session.PutVersion] can
-// still store every other ID. A record of about 200 bytes stays for each retracted version.
+// still store every other ID. Each retracted version leaves a record of about 200 bytes.
 func (s *Session) RetractVersion(ctx context.Context, n foci.Name, id VersionID) (ObjectVersion, error) {
 	next := *s
 	next.noFloor = true

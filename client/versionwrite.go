@@ -81,7 +81,7 @@ func (m *mutation) proposed(p *paxos.Proposer, r *Result, err error) error {
 		return nil
 	}
 	r.unsent = p.Untouched() && m.edit.Kind != paxos.Convert // A conversion sends its record as a confirmation.
-	r.needsCopy = p.NeedsCopy()
+	r.needsCopy, r.ballot = p.NeedsCopy(), p.Ballot()
 	if !m.s.isVersioned(m.rec.Name) {
 		return err
 	}
@@ -168,8 +168,9 @@ func (s *Session) storeChunks(ctx context.Context, n foci.Name, r io.Reader, siz
 	}
 	var p Part
 	if err := s.storePart(ctx, n, &p, r, size); err != nil {
-		if s.deleting { // The incomplete copy must not keep the reserve.
-			_ = s.free(ctx, n, record.Head{p.manifest}) // Otherwise garbage collection frees the chunks later.
+		// The incomplete copy of a deletion must not keep the reserve, so it is freed at once.
+		if own := []record.Manifest{p.manifest}; !s.deleting || s.free(ctx, n, own) != nil {
+			s.abandon(n, own, nil)
 		}
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/lockstate"
 )
 
@@ -24,6 +25,8 @@ type Session struct {
 	ended  context.Context
 	end    context.CancelCauseFunc
 	idle   chan struct{} // idle is closed when the renewal goroutine has exited.
+	// isAmongNodes reports that only the cluster's nodes compete for the session's locks.
+	isAmongNodes bool
 
 	mu    sync.Mutex // guards the fields below
 	lease lockstate.Lease
@@ -54,7 +57,7 @@ func NewSession(ctx context.Context, store *client.Session, bucket string, ttl t
 	if err := s.renew(ctx); err != nil {
 		return nil, err
 	}
-	s.lease = lockstate.Begin(ttl, sent)
+	s.lease, s.isAmongNodes = lockstate.Begin(ttl, sent), peer.IsAmongNodes(ctx)
 	s.ended, s.end = context.WithCancelCause(context.Background())
 	go s.run()
 	return s, nil
@@ -112,6 +115,12 @@ func (s *Session) renew(ctx context.Context) error {
 	return err
 }
 
+// hasRivals reports whether another process may be watching the session. Without rivals, a renewal needs no write: a
+// node that joins later must first watch the session for a full TTL.
+func (s *Session) hasRivals() bool {
+	return !s.isAmongNodes || peer.Of(s.store.Client()).HasRivals()
+}
+
 // run renews the session until it ends.
 func (s *Session) run() {
 	defer close(s.idle)
@@ -128,9 +137,12 @@ func (s *Session) run() {
 			return
 		}
 		sent := s.now()
-		ctx, cancel := context.WithTimeout(s.ended, end-sent)
-		err := s.renew(ctx)
-		cancel()
+		var err error
+		if s.hasRivals() {
+			ctx, cancel := context.WithTimeout(s.ended, end-sent)
+			err = s.renew(ctx)
+			cancel()
+		}
 		if retryDelay = 0; err != nil {
 			retryDelay = min(s.lease.TTL/20, end-s.now())
 			continue

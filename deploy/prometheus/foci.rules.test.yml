@@ -40,8 +40,8 @@ tests:
       - eval_time: 20m
         alertname: FociBackendReadOnly
         exp_alerts:
-          - exp_labels: {severity: page, instance: b, group: "2"}
-            exp_annotations: {summary: "A backend of group 2 on b is read-only because its disk is full or has failed."}
+          - exp_labels: {severity: page, instance: b}
+            exp_annotations: {summary: "A disk on b is read-only because it is full or has failed."}
       - eval_time: 20m
         alertname: FociCertificateEnds
         exp_alerts:
@@ -67,7 +67,7 @@ tests:
         alertname: FociGroupChangeStuck
         exp_alerts:
           - exp_labels: {severity: ticket, instance: a}
-            exp_annotations: {summary: "A change of groups is stuck on a. Run foci doctor."}
+            exp_annotations: {summary: "A change of groups is stuck on a disk on a. Run foci doctor."}
   - name: a hung disk raises one alert, which ends when the disk recovers
     interval: 1m
     input_series:
@@ -77,7 +77,7 @@ tests:
       - eval_time: 20m
         alertname: FociDiskHung
         exp_alerts:
-          - exp_labels: {severity: page, instance: a, group: "1"}
+          - exp_labels: {severity: page, instance: a}
             exp_annotations: {summary: "A disk on a is not responding. Run foci doctor."}
       - {alertname: FociBackendNotReady, eval_time: 20m}
       - {alertname: FociDiskHung, eval_time: 40m}
@@ -91,7 +91,7 @@ tests:
       - eval_time: 70m
         alertname: FociScrubLate
         exp_alerts:
-          - exp_labels: {severity: ticket, instance: b, group: "2"}
+          - exp_labels: {severity: ticket, instance: b}
             exp_annotations: {summary: "The scrub of a disk on b does not finish within its period, so damage may stay unnoticed. Run foci doctor."}
   - name: shards that are rebuilt in time, and shards that cannot be rebuilt
     interval: 1m
@@ -105,13 +105,160 @@ tests:
       - eval_time: 70m
         alertname: FociMissingShards
         exp_alerts:
-          - exp_labels: {severity: ticket, instance: b, group: "2"}
-            exp_annotations: {summary: "A backend of group 2 on b has lacked shards for an hour, so some objects survive fewer failures. Run foci doctor."}
+          - exp_labels: {severity: ticket, instance: b}
+            exp_annotations: {summary: "A disk on b has lacked shards for an hour, so some objects survive fewer failures. Run foci doctor."}
       - eval_time: 10m
         alertname: FociLostRecords
         exp_alerts:
-          - exp_labels: {severity: page, instance: b, group: "2"}
-            exp_annotations: {summary: "A backend of group 2 on b cannot decode some records, because too few shards are reachable. Run foci bucket check."}
+          - exp_labels: {severity: page, instance: b}
+            exp_annotations: {summary: "A disk on b cannot decode some records, because too few shards are reachable. Run foci bucket check."}
+  - name: a full disk with three backends raises one alert, which keeps the target labels
+    interval: 1m
+    input_series:
+      - {series: 'foci_backend_read_only{job="foci", site="x", instance="a", disk="d1", backend="b1", group="1"}', values: '1x60'}
+      - {series: 'foci_backend_read_only{job="foci", site="x", instance="a", disk="d1", backend="b2", group="2"}', values: '1x60'}
+      - {series: 'foci_backend_read_only{job="foci", site="x", instance="a", disk="d1", backend="b3", group="3"}', values: '1x60'}
+      - {series: 'foci_backend_disk_free_bytes{job="foci", site="x", instance="a", disk="d1", backend="b1", group="1"}', values: '5x60'}
+      - {series: 'foci_backend_disk_free_bytes{job="foci", site="x", instance="a", disk="d1", backend="b2", group="2"}', values: '5x60'}
+      - {series: 'foci_backend_disk_free_bytes{job="foci", site="x", instance="a", disk="d1", backend="b3", group="3"}', values: '5x60'}
+      - {series: 'foci_backend_disk_log_bytes{job="foci", site="x", instance="a", disk="d1", backend="b1", group="1"}', values: '95x60'}
+      - {series: 'foci_backend_disk_log_bytes{job="foci", site="x", instance="a", disk="d1", backend="b2", group="2"}', values: '95x60'}
+      - {series: 'foci_backend_disk_log_bytes{job="foci", site="x", instance="a", disk="d1", backend="b3", group="3"}', values: '95x60'}
+      - {series: 'foci_backend_read_only{job="foci", site="x", instance="a", disk="d2", backend="b4", group="4"}', values: '1x60'}
+      - {series: 'foci_backend_read_only{job="foci", site="x", instance="a", disk="d3", backend="b5", group="5"}', values: '0x60'}
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: FociBackendReadOnly
+        exp_alerts:
+          - exp_labels: {severity: page, job: foci, site: x, instance: a, disk: d1}
+            exp_annotations: {summary: "Disk d1 on a is read-only because it is full or has failed."}
+          - exp_labels: {severity: page, job: foci, site: x, instance: a, disk: d2}
+            exp_annotations: {summary: "Disk d2 on a is read-only because it is full or has failed."}
+      - eval_time: 40m
+        alertname: FociDiskFillsUp
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: foci, site: x, instance: a, disk: d1}
+            exp_annotations: {summary: "Disk d1 on a is nearly full, or is predicted to fill up within two days."}
+  - name: every other problem of the backends of a disk raises one alert
+    interval: 1m
+    input_series:
+      - {series: 'foci_backend_not_ready{instance="a", disk="d1", backend="b1", group="1"}', values: '1x100'}
+      - {series: 'foci_backend_not_ready{instance="a", disk="d1", backend="b2", group="2"}', values: '1x100'}
+      - {series: 'foci_backend_damaged_records{instance="a", disk="d1", backend="b1", group="1"}', values: '1x100'}
+      - {series: 'foci_backend_damaged_records{instance="a", disk="d1", backend="b2", group="2"}', values: '1x100'}
+      - {series: 'foci_backend_scrub_late{instance="a", disk="d1", backend="b1", group="1"}', values: '1x100'}
+      - {series: 'foci_backend_scrub_late{instance="a", disk="d1", backend="b2", group="2"}', values: '1x100'}
+      - {series: 'foci_backend_missing_shards{instance="a", disk="d1", backend="b1", group="1"}', values: '1x100'}
+      - {series: 'foci_backend_missing_shards{instance="a", disk="d1", backend="b2", group="2"}', values: '1x100'}
+      - {series: 'foci_backend_lost_records{instance="a", disk="d1", backend="b1", group="1"}', values: '1x100'}
+      - {series: 'foci_backend_lost_records{instance="a", disk="d1", backend="b2", group="2"}', values: '1x100'}
+      - {series: 'foci_backend_group_change_stuck{instance="a", disk="d1", backend="b1", group="1"}', values: '1x100'}
+      - {series: 'foci_backend_group_change_stuck{instance="a", disk="d1", backend="b2", group="2"}', values: '1x100'}
+      - {series: 'foci_backend_index_wrong{instance="a", disk="d1", backend="b3", group="3"}', values: '1x100'}
+      - {series: 'foci_backend_fsync_seconds_bucket{instance="a", disk="d1", backend="b1", group="1", le="0.5"}', values: '0x100'}
+      - {series: 'foci_backend_fsync_seconds_bucket{instance="a", disk="d1", backend="b1", group="1", le="1"}', values: '0+60x100'}
+      - {series: 'foci_backend_fsync_seconds_bucket{instance="a", disk="d1", backend="b1", group="1", le="+Inf"}', values: '0+60x100'}
+      - {series: 'foci_backend_fsync_seconds_bucket{instance="a", disk="d1", backend="b2", group="2", le="0.5"}', values: '0x100'}
+      - {series: 'foci_backend_fsync_seconds_bucket{instance="a", disk="d1", backend="b2", group="2", le="1"}', values: '0+60x100'}
+      - {series: 'foci_backend_fsync_seconds_bucket{instance="a", disk="d1", backend="b2", group="2", le="+Inf"}', values: '0+60x100'}
+      - {series: 'foci_replicas_equal_seconds{instance="a", disk="d1", backend="b1", with="b8"}', values: '0x100'}
+      - {series: 'foci_replicas_equal_seconds{instance="a", disk="d1", backend="b1", with="b9"}', values: '0x100'}
+      - {series: 'foci_replicas_equal_seconds{instance="a", disk="d1", backend="b2", with="b9"}', values: '0x100'}
+      - {series: 'foci_node_uptime_seconds{instance="a"}', values: '0+60x100'}
+    alert_rule_test:
+      - eval_time: 100m
+        alertname: FociBackendNotReady
+        exp_alerts:
+          - exp_labels: {severity: page, instance: a, disk: d1}
+            exp_annotations: {summary: "Disk d1 on a is not ready to serve requests. Run foci node ls to see why."}
+      - eval_time: 100m
+        alertname: FociDamagedRecords
+        exp_alerts:
+          - exp_labels: {severity: ticket, instance: a, disk: d1}
+            exp_annotations: {summary: "Disk d1 on a has corrupt data that has not been repaired from other replicas within an hour."}
+      - eval_time: 100m
+        alertname: FociScrubLate
+        exp_alerts:
+          - exp_labels: {severity: ticket, instance: a, disk: d1}
+            exp_annotations: {summary: "The scrub of disk d1 on a does not finish within its period, so damage may stay unnoticed. Run foci doctor."}
+      - eval_time: 100m
+        alertname: FociMissingShards
+        exp_alerts:
+          - exp_labels: {severity: ticket, instance: a, disk: d1}
+            exp_annotations: {summary: "Disk d1 on a has lacked shards for an hour, so some objects survive fewer failures. Run foci doctor."}
+      - eval_time: 100m
+        alertname: FociLostRecords
+        exp_alerts:
+          - exp_labels: {severity: page, instance: a, disk: d1}
+            exp_annotations: {summary: "Disk d1 on a cannot decode some records, because too few shards are reachable. Run foci bucket check."}
+      - eval_time: 100m
+        alertname: FociGroupChangeStuck
+        exp_alerts:
+          - exp_labels: {severity: ticket, instance: a, disk: d1}
+            exp_annotations: {summary: "A change of groups is stuck on disk d1 on a. Run foci doctor."}
+      - eval_time: 100m
+        alertname: FociSlowDisk
+        exp_alerts:
+          - exp_labels: {severity: ticket, instance: a, disk: d1}
+            exp_annotations: {summary: "Disk d1 on a is slow: its p99 fsync latency is 995ms."}
+      - eval_time: 100m
+        alertname: FociReplicasDiffer
+        exp_alerts:
+          - exp_labels: {severity: ticket, instance: a, disk: d1}
+            exp_annotations: {summary: "Replicas on disk d1 on a have been out of sync with other replicas for over an hour. See foci repair."}
+  - name: a hung disk raises no second alert for a backend that is only not ready
+    interval: 1m
+    input_series:
+      - {series: 'foci_backend_disk_hung{instance="a", disk="d1", backend="b1", group="1"}', values: '1x20'}
+      - {series: 'foci_backend_disk_hung{instance="a", disk="d1", backend="b2", group="2"}', values: '1x20'}
+      - {series: 'foci_backend_disk_hung{instance="a", disk="d1", backend="b3", group="3"}', values: '0x20'}
+      - {series: 'foci_backend_not_ready{instance="a", disk="d1", backend="b1", group="1"}', values: '1x20'}
+      - {series: 'foci_backend_not_ready{instance="a", disk="d1", backend="b2", group="2"}', values: '1x20'}
+      - {series: 'foci_backend_not_ready{instance="a", disk="d1", backend="b3", group="3"}', values: '1x20'}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: FociDiskHung
+        exp_alerts:
+          - exp_labels: {severity: page, instance: a, disk: d1}
+            exp_annotations: {summary: "Disk d1 on a is not responding. Run foci doctor."}
+      - {alertname: FociBackendNotReady, eval_time: 20m}
+  - name: on a node without the label disk, no disk hides the problem of another disk
+    interval: 1m
+    input_series:
+      - {series: 'foci_backend_disk_hung{instance="a", backend="b1", group="1"}', values: '1x60'}
+      - {series: 'foci_backend_not_ready{instance="a", backend="b1", group="1"}', values: '1x60'}
+      - {series: 'foci_backend_not_ready{instance="a", backend="b2", group="2"}', values: '1x60'}
+      - {series: 'foci_backend_disk_free_bytes{instance="a", backend="b3", group="3"}', values: '5x60'}
+      - {series: 'foci_backend_log_bytes{instance="a", backend="b3", group="3"}', values: '95x60'}
+      - {series: 'foci_backend_disk_free_bytes{instance="a", backend="b4", group="4"}', values: '900x60'}
+      - {series: 'foci_backend_log_bytes{instance="a", backend="b4", group="4"}', values: '100x60'}
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: FociBackendNotReady
+        exp_alerts:
+          - exp_labels: {severity: page, instance: a}
+            exp_annotations: {summary: "A disk on a is not ready to serve requests. Run foci node ls to see why."}
+      - eval_time: 40m
+        alertname: FociDiskFillsUp
+        exp_alerts:
+          - exp_labels: {severity: ticket, instance: a}
+            exp_annotations: {summary: "A disk on a is nearly full, or is predicted to fill up within two days."}
+  - name: a disk that fills up has one alert before an upgrade, and one alert afterwards
+    interval: 1m
+    input_series:
+      - {series: 'foci_backend_disk_free_bytes{instance="a", backend="b1", group="1"}', values: '1000-1x60 stale'}
+      - {series: 'foci_backend_disk_free_bytes{instance="a", disk="d1", backend="b1", group="1"}', values: '_x61 939-1x60'}
+    alert_rule_test:
+      - eval_time: 50m
+        alertname: FociDiskFillsUp
+        exp_alerts:
+          - exp_labels: {severity: ticket, instance: a}
+            exp_annotations: {summary: "A disk on a is nearly full, or is predicted to fill up within two days."}
+      - eval_time: 110m
+        alertname: FociDiskFillsUp
+        exp_alerts:
+          - exp_labels: {severity: ticket, instance: a, disk: d1}
+            exp_annotations: {summary: "Disk d1 on a is nearly full, or is predicted to fill up within two days."}
   - name: each problem of a backup schedule raises one alert for all nodes
     interval: 1m
     input_series:

@@ -1,6 +1,11 @@
 # Alerts on Foci, for Prometheus: name this file under rule_files. The rules assume that the
 # scrape job is called foci. Severity page needs immediate action; ticket can wait a day.
 # docs/operations/monitoring.md says what to do about each.
+#
+# A disk can hold several backends, each with its own series. The rules drop the labels of the
+# backend to alert once per disk, and keep all target labels for routing. Nodes up to 0.7.0 have
+# no label disk, so their disks share one alert. Each rule tests its condition before it
+# aggregates, because a healthy disk of such a node would otherwise hide a failed disk.
 groups:
   - name: foci
     rules:
@@ -29,31 +34,37 @@ groups:
         annotations:
           summary: "The clock of {{ $labels.instance }} is {{ $value | humanizeDuration }} off. A node whose clock is more than 60 s off drops out of quorum. Check its time synchronization."
       - alert: FociDiskHung
-        expr: foci_backend_disk_hung == 1 or foci_node_dir_hung == 1
+        expr: max without (backend, group) (foci_backend_disk_hung == 1) or foci_node_dir_hung == 1
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "A disk on {{ $labels.instance }} is not responding. Run foci doctor."
+          summary: "{{ with $labels.disk }}Disk {{ . }}{{ else }}A disk{{ end }} on {{ $labels.instance }} is not responding. Run foci doctor."
       - alert: FociBackendNotReady
-        expr: foci_backend_not_ready == 1 unless foci_backend_disk_hung == 1
+        # FociDiskHung covers all backends of a hung disk. Without the label disk, it covers only the hung backend.
+        expr: |
+          max without (backend, group) (foci_backend_not_ready == 1 unless foci_backend_disk_hung == 1)
+            unless max without (backend, group) (foci_backend_disk_hung{disk!=""} == 1)
         for: 5m
         labels: {severity: page}
         annotations:
-          summary: "A backend of group {{ $labels.group }} on {{ $labels.instance }} is not ready to serve requests. Run foci node ls to see why."
+          summary: "{{ with $labels.disk }}Disk {{ . }}{{ else }}A disk{{ end }} on {{ $labels.instance }} is not ready to serve requests. Run foci node ls to see why."
       - alert: FociBackendReadOnly
-        expr: foci_backend_read_only == 1
+        expr: max without (backend, group) (foci_backend_read_only == 1)
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "A backend of group {{ $labels.group }} on {{ $labels.instance }} is read-only because its disk is full or has failed."
+          summary: "{{ with $labels.disk }}Disk {{ . }}{{ else }}A disk{{ end }} on {{ $labels.instance }} is read-only because it is full or has failed."
       - alert: FociDiskFillsUp
+        # The "and" ignores series that have ended, which would otherwise raise a second alert for six hours after an upgrade.
         expr: |
-          foci_backend_disk_free_bytes / (foci_backend_disk_free_bytes + (foci_backend_disk_log_bytes or foci_backend_log_bytes)) < 0.1
-            or predict_linear(foci_backend_disk_free_bytes[6h], 2 * 86400) < 0
+          max without (backend, group) (
+            foci_backend_disk_free_bytes / (foci_backend_disk_free_bytes + (foci_backend_disk_log_bytes or foci_backend_log_bytes)) < 0.1
+              or (predict_linear(foci_backend_disk_free_bytes[6h], 2 * 86400) < 0 and foci_backend_disk_free_bytes)
+          )
         for: 30m
         labels: {severity: ticket}
         annotations:
-          summary: "The disk of a backend of group {{ $labels.group }} on {{ $labels.instance }} is nearly full, or is predicted to fill up within two days."
+          summary: "{{ with $labels.disk }}Disk {{ . }}{{ else }}A disk{{ end }} on {{ $labels.instance }} is nearly full, or is predicted to fill up within two days."
       - alert: FociCertificateEnds
         expr: foci_certificate_end_seconds - time() < 7 * 86400 unless foci_certificate_end_seconds - time() > foci_certificate_lifetime_seconds / 6
         for: 10m
@@ -67,41 +78,41 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is using {{ $value | humanizePercentage }} of its file descriptor limit."
       - alert: FociDamagedRecords
-        expr: foci_backend_damaged_records > 0 or foci_backend_index_wrong == 1
+        expr: max without (backend, group) (foci_backend_damaged_records > 0 or foci_backend_index_wrong == 1)
         for: 1h
         labels: {severity: ticket}
         annotations:
-          summary: "A disk on {{ $labels.instance }} has corrupt data that has not been repaired from other replicas within an hour."
+          summary: "{{ with $labels.disk }}Disk {{ . }}{{ else }}A disk{{ end }} on {{ $labels.instance }} has corrupt data that has not been repaired from other replicas within an hour."
       - alert: FociScrubLate
-        expr: foci_backend_scrub_late == 1
+        expr: max without (backend, group) (foci_backend_scrub_late == 1)
         for: 1h
         labels: {severity: ticket}
         annotations:
-          summary: "The scrub of a disk on {{ $labels.instance }} does not finish within its period, so damage may stay unnoticed. Run foci doctor."
+          summary: "The scrub of {{ with $labels.disk }}disk {{ . }}{{ else }}a disk{{ end }} on {{ $labels.instance }} does not finish within its period, so damage may stay unnoticed. Run foci doctor."
       - alert: FociMissingShards
-        expr: foci_backend_missing_shards > 0
+        expr: max without (backend, group) (foci_backend_missing_shards > 0)
         for: 1h
         labels: {severity: ticket}
         annotations:
-          summary: "A backend of group {{ $labels.group }} on {{ $labels.instance }} has lacked shards for an hour, so some objects survive fewer failures. Run foci doctor."
+          summary: "{{ with $labels.disk }}Disk {{ . }}{{ else }}A disk{{ end }} on {{ $labels.instance }} has lacked shards for an hour, so some objects survive fewer failures. Run foci doctor."
       - alert: FociLostRecords
-        expr: foci_backend_lost_records > 0
+        expr: max without (backend, group) (foci_backend_lost_records > 0)
         for: 5m
         labels: {severity: page}
         annotations:
-          summary: "A backend of group {{ $labels.group }} on {{ $labels.instance }} cannot decode some records, because too few shards are reachable. Run foci bucket check."
+          summary: "{{ with $labels.disk }}Disk {{ . }}{{ else }}A disk{{ end }} on {{ $labels.instance }} cannot decode some records, because too few shards are reachable. Run foci bucket check."
       - alert: FociSlowDisk
-        expr: histogram_quantile(0.99, sum by (le, instance, backend) (rate(foci_backend_fsync_seconds_bucket[10m]))) > 0.3
+        expr: max without (backend, group) (histogram_quantile(0.99, rate(foci_backend_fsync_seconds_bucket[10m])) > 0.3)
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: "A disk on {{ $labels.instance }} is slow: its p99 fsync latency is {{ $value | humanizeDuration }}."
+          summary: "{{ with $labels.disk }}Disk {{ . }}{{ else }}A disk{{ end }} on {{ $labels.instance }} is slow: its p99 fsync latency is {{ $value | humanizeDuration }}."
       - alert: FociReplicasDiffer
-        expr: (time() - foci_replicas_equal_seconds > 3600) and on (instance) (foci_node_uptime_seconds > 3600)
+        expr: max without (backend, with) (time() - foci_replicas_equal_seconds > 3600) and on (instance) (foci_node_uptime_seconds > 3600)
         for: 30m
         labels: {severity: ticket}
         annotations:
-          summary: "Replicas on {{ $labels.instance }} have been out of sync with other replicas for over an hour. See foci repair."
+          summary: "Replicas on {{ with $labels.disk }}disk {{ . }}{{ else }}a disk{{ end }} on {{ $labels.instance }} have been out of sync with other replicas for over an hour. See foci repair."
       - alert: FociBusy
         expr: sum by (instance) (rate(foci_mesh_served_seconds_count{result="busy"}[5m])) > 1
         for: 10m
@@ -127,11 +138,11 @@ groups:
         annotations:
           summary: "Automatic healing cannot rebuild a failed disk or node. Run foci healing."
       - alert: FociGroupChangeStuck
-        expr: foci_backend_group_change_stuck == 1
+        expr: max without (backend, group) (foci_backend_group_change_stuck == 1)
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: "A change of groups is stuck on {{ $labels.instance }}. Run foci doctor."
+          summary: "A change of groups is stuck on {{ with $labels.disk }}disk {{ . }}{{ else }}a disk{{ end }} on {{ $labels.instance }}. Run foci doctor."
       - alert: FociJobStuck
         expr: max by (job, name) (foci_job_stuck) == 1
         for: 5m

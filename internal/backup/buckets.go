@@ -54,6 +54,9 @@ func (c *cluster) describe(ctx context.Context, m *archive.Description, selected
 		s := archive.BucketSettings{Versioning: b.Versioning, QuotaBytes: b.Quota.Bytes, QuotaObjects: b.Quota.Objects, Encryption: b.Encryption, ObjectLock: b.ObjectLock}
 		if e := b.Erasure; e != nil && !b.Removed && (e.State == erasure.Growing || e.State == erasure.Coding) {
 			s.Erasure, s.ErasureMinSize, m.Groups[name] = e.Code.String(), int64(e.MinSize), e.Groups
+			if e.Threshold() != erasure.DefaultMinSize(e.Code, b.FileSystem) {
+				s.ErasureMinSize = int64(e.Threshold())
+			}
 		} else if b.FixedReplicas && !b.Removed {
 			s.Replicas = len(l.TargetOf(name).Groups)
 		}
@@ -107,9 +110,13 @@ func (r *restoring) restoreJobs(ctx context.Context) error {
 }
 
 // placement returns the options that give a new bucket the replicas or the code of a bucket in the backup. They are zero
-// if that bucket had neither, or if the cluster has too few groups.
+// if that bucket had neither, or if the cluster has too few groups. As an exception, a bucket that had neither gets
+// the cluster's default code if that code is wide.
 func (r *restoring) placement(bucket string) client.BucketOptions {
 	code, old, l := r.m.Settings[bucket].Erasure, r.m.Groups[bucket], r.peer.Layout()
+	if d := l.DefaultErasure; code == "" && r.m.Settings[bucket].Replicas == 0 && d != nil && d.Code.IsWide() {
+		return client.BucketOptions{Erasure: d.Code.String(), AcceptLowerRedundancy: true} // The default replicas are too many.
+	}
 	if code == "" {
 		return client.BucketOptions{Replicas: r.m.Settings[bucket].Replicas}
 	}

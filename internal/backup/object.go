@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/core/versioning"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -301,12 +303,17 @@ func (s *saver) writeUnlessSkipped(ctx context.Context, p *pass, r *record.Recor
 func (s *saver) skipUnreadable(ctx context.Context, p *pass, n foci.Name, e *outlineEntry, cause error) error {
 	isFreed := errors.Is(cause, errFreed) || errors.Is(cause, errDropped)
 	isLost := errors.Is(cause, errLost) || foci.KindOf(cause) == foci.NotFound && p.misses >= maxRelistings
-	if !isFreed && !isLost {
+	// The empty records of freed chunks are destroyed after some days, so a head may be listed without any trace of its chunks.
+	mayBeFreed := !isFreed && e.Manifest && foci.KindOf(cause) == foci.NotFound
+	if !isFreed && !isLost && !mayBeFreed {
 		return cause
 	}
 	var now record.ReplicaState
 	err := s.read(ctx, p.String, func() (err error) {
 		now, err = s.current(ctx, p.id, n)
+		if err == nil && mayBeFreed && now.BaseOp.IsVersioned() {
+			isFreed, err = s.isUnlisted(ctx, p.id, n, e)
+		}
 		return err
 	})
 	switch {
@@ -321,6 +328,26 @@ func (s *saver) skipUnreadable(ctx context.Context, p *pass, n foci.Name, e *out
 		p.listings++ // the record may have been current when it was listed, so look for the new content
 	}
 	return err
+}
+
+// isUnlisted reports whether a record of a versioned object holds none of its noncurrent versions.
+func (s *saver) isUnlisted(ctx context.Context, id foci.ID, n foci.Name, e *outlineEntry) (bool, error) {
+	if !e.Op.HoldsVersion() {
+		return true, nil
+	}
+	h, err := record.VersionHeaderOf(e.meta)
+	if err != nil {
+		return false, nil // The record counts as lost.
+	}
+	cfg, err := s.peer.Config(n.Bucket, id, foci.Quorum, s.peer.Now()+requestTimeout)
+	if err != nil {
+		return false, err
+	}
+	scan := versioning.NewScan(cfg, n, versioning.Range{Only: h.ID})
+	s.run(ctx, scan, peer.Op{ID: id, Scope: wire.ObjectScope(n), Bucket: n.Bucket, Class: foci.Recovery, Deadline: cfg.Deadline})
+	page, err := scan.Result()
+	v := page.Live()
+	return err == nil && (v == nil || v.Entry.Version != e.Version), err
 }
 
 // readConsecutive reads consecutive records of an outline, starting at the given index, from one group. It

@@ -17,6 +17,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/erasure"
+	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/bucketadmin"
 )
 
@@ -210,5 +211,17 @@ func (h *newBucketHandlers) createBucket(w http.ResponseWriter, r *http.Request)
 	if n := len(o.Groups); n > 0 && n%2 == 0 && o.Erasure == client.ErasureOff {
 		notice += fmt.Sprintf(" Its %d groups tolerate no more failures than %d would.", n, n-1)
 	}
-	return h.ui.redirect(w, r, link("/buckets/settings", "bucket", b.Name), notice)
+	return h.ui.redirect(w, r, link("/buckets/settings", "bucket", b.Name), notice+h.grantsNotice(ctx, b.Name))
+}
+
+// grantsNotice returns a sentence about the grants on a new bucket's name, or "" if there are none.
+func (h *newBucketHandlers) grantsNotice(ctx context.Context, name string) string {
+	grants, err := account.ReadGrants(ctx, h.client.Session(client.SessionOptions{}))
+	if err != nil {
+		return " The rights on its name could not be checked."
+	}
+	if warning := grants.Warning(name); warning != "" {
+		return " Warning: " + warning + "."
+	}
+	return ""
 }

@@ -46,6 +46,9 @@ func (e *bucketEditor) current(r *http.Request) (*client.Bucket, error) {
 	var l *layout.Layout
 	err := p.AnyNode(func(n foci.NodeID) (err error) {
 		l, err = p.LayoutOf(ctx, n)
+		if foci.KindOf(err) == foci.Canceled && ctx.Err() == nil { // One slow node must not fail the page.
+			return foci.Errorf(foci.Unreachable, "node %s has not sent its layout in time", n.Short())
+		}
 		return err
 	})
 	if err == nil {

@@ -33,7 +33,7 @@ func TestAutomaticClusterNeedsNoGroups(t *testing.T) {
 		}
 		return body
 	}
-	see("/", `id="machines"`, "on 3 machines", "another machine, or a disk for each machine")
+	see("/", `id="machines"`, "on 3 machines", "<dt>add next</dt>")
 	see(changeForm{Op: opAddDisk, Target: "n1", Limit: "lots"}.URL(), "This change is not possible")
 	see(changeForm{Op: opAddDisk, Target: "n1", Limit: "1GiB"}.URL(), `id="apply"`)
 

@@ -23,6 +23,8 @@ func ErrorForUser(err error) string {
 		return "the storage did not confirm the change"
 	case errors.Is(err, foci.ErrQuotaExceeded):
 		return foci.ErrQuotaExceeded.Error()
+	case errors.Is(err, foci.ErrNoReserve):
+		return "other files have filled a disk of the storage; ask an administrator to remove them"
 	case errors.Is(err, foci.ErrNoSpace):
 		return "the storage is full; ask an administrator for more space"
 	case errors.Is(err, foci.ErrLocked) && namesReplicas:

@@ -94,7 +94,7 @@ func (ad *adminService) task(name string, start bool) (any, error) {
 		return ad.describeLayout()
 	case status.AskRepair:
 		if start {
-			ad.repairer.Ask()
+			return ad.repairer.Ask(), nil
 		}
 		return ad.repairer.Status(), nil
 	}

@@ -185,7 +185,7 @@ func (bs *backendSet) openStore(o *opening) (servedBackend, error) {
 	place, isIndexPending := o.indexPlace()
 	b, err := store.Open(store.Options{
 		FS: disk.FS(), Dir: dir, Cluster: bs.cfg.Cluster, ID: lb.ID, Now: bs.cfg.Now, Logger: event.Of(bs.log, event.Disk),
-		ScrubEvery: bs.cfg.ScrubEvery, ScrubRate: bs.rates.scrub.Load(),
+		ScrubEvery: bs.cfg.ScrubEvery, ScrubRate: bs.rates.scrub.Load(), MaySleep: bs.maySleep,
 		HistoryVersions: bs.cfg.HistoryVersions, HistoryAge: bs.cfg.HistoryAge,
 		Buckets: bucketsOf(&bs.layout, s), Keys: backendKeys{bs.env}, Devices: &bs.devices, Disk: o.whole.sharedOn(disk.Mount().ID),
 		NoCompaction: bs.cfg.NoCompaction, CompactGarbage: bs.cfg.CompactGarbage, CompactRate: bs.rates.compact.Load(),

@@ -114,6 +114,9 @@ func (rs *replicaService) inspect(in *mesh.Incoming, m *wire.Inspect) {
 		failStale(in, l)
 		return
 	}
+	if err == nil {
+		err = checkOldForm(in, reply.Shard)
+	}
 	if err != nil {
 		in.Fail(err)
 		return

@@ -38,6 +38,30 @@ func (c *codedCluster) resize(minSize int64) {
 	c.finish(p)
 }
 
+// shardedVersions counts the versions of a key that the first node stores as shards. It does not count records, because a
+// write that is repeated after a timeout can store one version several times.
+func (c *codedCluster) shardedVersions(key string) int {
+	c.t.Helper()
+	b := c.Nodes[0].OwnBackend(c.Layout.Backends[0].ID)
+	held, err := codableRecords(b)
+	c.must(nil, err)
+	versions := map[foci.Version]bool{}
+	for _, h := range held {
+		if h.ID != foci.ObjectID(moving(key)) || h.Entry.Shard.Form != record.FormShard {
+			continue
+		}
+		shard, err := b.Forms().Read(h.ID, h.Entry.Version)
+		if foci.KindOf(err) == foci.NotFound { // Compaction has dropped a superseded record.
+			continue
+		}
+		c.must(nil, err)
+		header, err := record.VersionHeaderOf(shard.Meta)
+		c.must(nil, err)
+		versions[header.ID] = true
+	}
+	return len(versions)
+}
+
 // TestSmallObjectsConvert converts small objects that use every feature to shards, and then back to full copies.
 func TestSmallObjectsConvert(t *testing.T) {
 	t.Parallel()
@@ -52,8 +76,14 @@ func TestSmallObjectsConvert(t *testing.T) {
 	before := c.listVersions()
 
 	c.resize(record.MinCodable)
-	if n := c.awaitForm(record.FormShard, sixGroups...); n != 4 || !reflect.DeepEqual(before, c.listVersions()) {
-		t.Errorf("%d records are shards, want 4, or the versions have changed", n)
+	c.awaitForm(record.FormShard, sixGroups...)
+	if after := c.listVersions(); !reflect.DeepEqual(before, after) {
+		t.Errorf("the versions have changed from %+v to %+v", before, after)
+	}
+	for key, want := range map[string]int{"at the limit": 0, "versions": 2, strings.Repeat("long/", 20): 1, "held": 1} {
+		if got := c.shardedVersions(key); got != want {
+			t.Errorf("%d versions of %q are shards, want %d", got, key, want)
+		}
 	}
 	if _, err := c.session.DeleteVersion(ctx, held.name, held.id); !errors.Is(err, foci.Denied) {
 		t.Errorf("deleting the held version: %v, want denied", err)

@@ -28,13 +28,18 @@ func (e *env) setGuard(hasList bool) {
 
 // checkNewDisk returns an error unless a request may add a disk in dir.
 func (bs *backendSet) checkNewDisk(dir string) error {
-	// The start has checked the configured directories, and knows which of them replace a disk.
-	isReplacement := slices.ContainsFunc(bs.cfg.Backends, func(b Backend) bool { return b.Dir == dir })
+	isReplacement := false
 	for _, r := range bs.refusals() {
 		isReplacement = isReplacement || filepath.Clean(r.dir) == filepath.Clean(dir)
 	}
 	v := bs.volumeOf(dir)
-	return bs.newDisks.Check(dir, bs.newDisks.keys.Place(&v), isReplacement)
+	place := bs.newDisks.keys.Place(&v)
+	err := bs.newDisks.Check(dir, place, isReplacement)
+	// The start has checked the configured directories, and knows which of them replace a disk.
+	if err != nil && slices.ContainsFunc(bs.cfg.Backends, func(b Backend) bool { return b.Dir == dir }) {
+		return bs.newDisks.Check(dir, place, true)
+	}
+	return err
 }
 
 // lookAtPlace records whether the node may create the backend in the directory that the look has found. The disk has been
@@ -44,7 +49,11 @@ func (o *opening) lookAtPlace() {
 		return
 	}
 	g, v := &o.env.newDisks, o.env.volumeOf(o.dir)
-	o.misplaced = g.Check(o.dir, g.keys.Place(&v), true)
+	place := g.keys.Place(&v)
+	o.misplaced = g.Check(o.dir, place, true)
+	if b := o.layout.Backend(o.id); o.misplaced != nil && b != nil && b.IsMain() && b.Size == 0 && !o.site.IsKnown { // The disk has never existed.
+		o.misplaced = g.Check(o.dir, place, false)
+	}
 	if o.misplaced == nil && o.disk.IsDisplaced() { // The mount has changed since the directory was inspected.
 		o.misplaced = vfs.ErrDisplaced
 	}

@@ -18,6 +18,8 @@ import (
 
 // diskState is what a running node remembers about a backend's disk, whether or not the backend is open.
 type diskState struct {
+	newShared func() *store.Disk // newShared returns a new value for the field shared.
+
 	turn  chan struct{} // turn has capacity 1. It is full during a check of the disk, and during a refill command.
 	began time.Time     // began is the origin of the history's clock.
 
@@ -35,7 +37,7 @@ type diskState struct {
 func (bs *backendSet) stateOf(id foci.BackendID) *diskState {
 	s, ok := bs.states.Load(id)
 	if !ok {
-		s, _ = bs.states.LoadOrStore(id, &diskState{turn: make(chan struct{}, 1), began: time.Now(), shared: store.NewDisk()})
+		s, _ = bs.states.LoadOrStore(id, &diskState{turn: make(chan struct{}, 1), began: time.Now(), shared: bs.newSharedDisk(), newShared: bs.newSharedDisk})
 	}
 	return s.(*diskState)
 }
@@ -46,7 +48,7 @@ func (s *diskState) sharedOn(mountID string) *store.Disk {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if mountID != "" && mountID != s.mountID {
-		s.shared, s.mountID = store.NewDisk(), mountID
+		s.shared, s.mountID = s.newShared(), mountID
 		s.shared.SetLimit(s.limit)
 	}
 	return s.shared

@@ -7,8 +7,10 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/diskhealth"
 	"github.com/foci-store/foci/internal/node/diskwatch"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
@@ -20,7 +22,44 @@ import (
 
 // newDisk returns the watcher of a directory. The function onError may be nil; see [diskwatch.Config].
 func (e *env) newDisk(dir string, onError func(file string)) *diskwatch.Disk {
-	return diskwatch.New(diskwatch.Config{FS: e.cfg.FS, Dir: dir, HungAfter: e.cfg.HungAfter, Log: event.Of(e.log, event.Disk), OnError: onError})
+	return diskwatch.New(diskwatch.Config{FS: e.cfg.FS, Dir: dir, HungAfter: e.cfg.HungAfter, Log: event.Of(e.log, event.Disk), OnError: onError, Sleep: &e.sleep})
+}
+
+// maySleep reports whether the node is a single server with automatic placement. In a cluster, the probes let other
+// nodes avoid a hung disk before a request waits for it.
+func (e *env) maySleep() bool {
+	return e.isAlone() && e.layout.Load().IsAutomatic()
+}
+
+// MaySleep reports whether the node's jobs may keep their idle state in memory. An older client reads only the stored
+// state, and would report such a job as stuck.
+func (n *Node) MaySleep() bool {
+	if !n.maySleep() || !n.Layout().Allows(feature.Capacity) {
+		return false
+	}
+	oldest := n.Peer().OldestProtocol()
+	return oldest == 0 || feature.OfPeer(oldest) >= feature.Capacity
+}
+
+// IsAsleep reports whether all data disks may have spun down.
+func (n *Node) IsAsleep() bool {
+	isAsleep := true
+	n.backends.eachServed(func(_ *layout.Backend, b *store.Backend) {
+		isAsleep = isAsleep && n.backends.diskOf(b).IsAsleep()
+	})
+	return isAsleep
+}
+
+func (e *env) isAlone() bool {
+	p := e.peer.Load()
+	return p != nil && p.IsAlone()
+}
+
+// newSharedDisk returns the resources that the backends of one disk share.
+func (e *env) newSharedDisk() *store.Disk {
+	d := store.NewDisk()
+	d.SetIsAlone(e.isAlone)
+	return d
 }
 
 // diskOf returns a backend's disk. For a backend that has just been retired, and so fails every

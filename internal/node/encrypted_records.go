@@ -51,6 +51,9 @@ var errMarkTooEarly = &foci.Error{
 // requester that predates encryption, adaptEntry removes a mark that has no salt and names the bucket's default key,
 // because the default restores that mark if the record is stored again. For any other mark, adaptEntry fails.
 func (e *env) adaptEntry(in *mesh.Incoming, bucket string, entry *record.Entry) error {
+	if err := checkOldForm(in, entry.Shard); err != nil {
+		return err
+	}
 	hideCompression(in, entry)
 	if entry.Encryption == "" || !wire.PredatesProtection(in.From.Protocol) {
 		return nil

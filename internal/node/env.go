@@ -30,6 +30,7 @@ type env struct {
 	running context.Context // canceled by Close
 
 	newDisks diskGuard
+	sleep    diskwatch.Sleep
 
 	keys *keyring.Ring // keys follows the layout and the master key file.
 

@@ -2,12 +2,14 @@ package node
 
 import (
 	"context"
+	"strings"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -38,14 +40,19 @@ func (ls *layoutService) createFileSystem(ctx context.Context, q *status.ChangeR
 }
 
 // checkAccess refuses an ordinary change to the bucket of a file system. In any other bucket it
-// clears m.Access, so that only the copies that [wire.AccessCopy] describes can bypass the quota or use
-// the disk's reserve.
+// clears m.Access, so that only the writes that [wire.AccessCopy] and [wire.AccessRevocation] describe can bypass the
+// quota or use the disk's reserve.
 func checkAccess(s *layout.Snapshot, m *wire.Store) error {
 	bucket := m.Record.Name.Bucket
-	if m.Access == wire.AccessCopy {
-		if m.Repair || m.Record.Op == record.OpChunk && !s.Buckets[bucket].FileSystem {
-			return nil
-		}
+	// A read of a revoked user may have to copy the revocation to another replica. A witness is always sent as a repair.
+	isCopy := m.Access == wire.AccessCopy && m.Repair && !strings.HasPrefix(m.Record.Name.Key, reserved.Witnesses)
+	switch {
+	case (isCopy || m.Access == wire.AccessRevocation) && reserved.MayRevoke(m.Record.Name):
+		m.Access = wire.AccessRevocation
+		return nil
+	case m.Access == wire.AccessCopy && (m.Repair || m.Record.Op == record.OpChunk && !s.Buckets[bucket].FileSystem):
+		return nil
+	case m.Access >= wire.AccessCopy:
 		m.Access = wire.AccessObject
 	}
 	switch {

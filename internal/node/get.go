@@ -25,7 +25,7 @@ func (rs *replicaService) query(in *mesh.Incoming, m *wire.Query) {
 		return
 	}
 	defer rs.backends.holdChannel(in, b).end()
-	replicaState, rec, inherited, err := lookUp(in, b, visibleID(in, b, &m.Scope, m.ID), m)
+	replicaState, rec, inherited, err := rs.lookUpPolled(in, b, visibleID(in, b, &m.Scope, m.ID), m)
 	if errors.Is(err, store.ErrNoKey) {
 		err = nil // the state still counts towards the quorum, and the requester fetches the record elsewhere
 	}
@@ -93,6 +93,9 @@ func (rs *replicaService) fetch(in *mesh.Incoming, m *wire.Fetch) {
 		return
 	}
 	m.ID = visibleID(in, b, &m.Scope, m.ID)
+	if rs.fetchPolled(in, b, m) {
+		return
+	}
 	isLeftover := leftovers(rs.layout.Load(), b, m.Group)
 	reply, content, err := b.Open(m)
 	if err == nil && isLeftover(reply) { // Respond as after the sweep. The reader then resolves the object again.

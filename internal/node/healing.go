@@ -74,6 +74,10 @@ func (ad *adminService) describeDisks() *status.Disks {
 		if b := ad.backends.find(r.ID); b.Backend != nil {
 			space := b.space()
 			d.Stored, d.Free, d.Total, d.Device = int64(r.LogBytes), int64(space.Free), int64(space.Total), space.ID
+			// A disk can refuse a large record while its free space exceeds the margin. Healing must still end a move to that disk.
+			if b.IsFull() {
+				d.Free = 0
+			}
 			if device := b.IndexDevice(); device != d.Device {
 				d.IndexDevice = device
 			}

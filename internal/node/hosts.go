@@ -6,6 +6,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/core/objectlock"
+	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/repair"
 	"github.com/foci-store/foci/internal/node/groupcheck"
 	"github.com/foci-store/foci/internal/protocol/codec"
@@ -71,6 +74,25 @@ func (h gcHost) Restoring(ctx context.Context, timeout time.Duration) (bool, err
 
 func (h gcHost) Store(ctx context.Context, chunk *record.Record, timeout time.Duration) error {
 	return h.n.peer.Load().StoreChunk(ctx, chunk, timeout)
+}
+
+func (h gcHost) ReadAll(ctx context.Context, n foci.Name, timeout time.Duration) error {
+	p, id := h.n.peer.Load(), foci.ObjectID(n)
+	cfg, err := p.Config(n.Bucket, id, foci.All, p.Now()+timeout)
+	if err != nil {
+		return err
+	}
+	r := quorum.NewRead(cfg, id, 0)
+	p.RunAndWait(ctx, r, peer.Op{ID: id, Scope: wire.ObjectScope(n), Bucket: n.Bucket, Class: foci.Recovery, Deadline: cfg.Deadline})
+	_, err = r.Result()
+	return err
+}
+
+func (h gcHost) RemoveLock(n foci.Name, base foci.Version) error {
+	_, err := h.n.replicas.runLock(n.Bucket, foci.ObjectID(n), foci.Recovery, func(cfg quorum.Config) *objectlock.Machine {
+		return objectlock.NewRemove(cfg, n, base)
+	})
+	return err
 }
 
 // bucketHost implements bucketsetup.Host.

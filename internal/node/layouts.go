@@ -139,7 +139,7 @@ func (ls *layoutService) change(in *mesh.Incoming, m *wire.Change) {
 		in.Fail(err)
 		return
 	}
-	done, err := ls.applyRequest(&q, !m.Plan)
+	done, err := ls.applyConditionally(q, !m.Plan)
 	if !m.Plan {
 		ls.auditChange(in, q, done, err)
 	}
@@ -156,11 +156,11 @@ func (ls *layoutService) change(in *mesh.Incoming, m *wire.Change) {
 
 // applyRequest builds the layout that an administrator requested, and commits the layout if commit is
 // true.
-func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*status.Change, error) {
+func (ls *layoutService) applyRequest(ctx context.Context, q *status.ChangeRequest, commit bool) (*status.Change, error) {
 	if err := ls.stuckError(); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ls.running, changeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	switch b := q.Bucket; {
 	case q.Automatic != nil && !reflect.DeepEqual(*q, status.ChangeRequest{Automatic: q.Automatic, Conditional: q.Conditional, Why: q.Why}):
@@ -307,7 +307,7 @@ func (ls *layoutService) changeLayout(ctx context.Context, commit bool, why stri
 		if l == nil {
 			return nil, foci.Errorf(foci.NotReady, "this node has no layout yet")
 		}
-		if err := cmp.Or(ls.guard.divergence(), ls.stuckError()); err != nil {
+		if err := cmp.Or(ls.guard.divergence(), ls.stuckError(), bucketConditionOf(ctx).check(l.Layout)); err != nil {
 			return nil, err
 		}
 		next, err := change(l)
@@ -316,6 +316,9 @@ func (ls *layoutService) changeLayout(ctx context.Context, commit bool, why stri
 		}
 		if err == nil && commit {
 			err = ls.propose(ctx, l, next, why)
+		}
+		if err == nil && commit {
+			bucketConditionOf(ctx).committed(next)
 		}
 		if foci.KindOf(err) == foci.StaleLayout && ctx.Err() == nil && ls.layout.Epoch() > l.Epoch {
 			continue

@@ -77,6 +77,7 @@ func New(cfg Config) (*Node, error) {
 	n := &Node{env: env{cfg: cfg, log: cfg.Logger, keys: keyring.NewRing(cfg.MasterKeys)}}
 	n.log = layout.NamingLogger(n.log, n.layout.Load)
 	n.running, n.stop = context.WithCancel(context.Background())
+	n.sleep.IsAllowed = n.maySleep
 	n.home = n.newDisk(cfg.Dir, nil)
 	n.createParts()
 	n.SetRates(cfg.ScrubRate, cfg.FillRate, cfg.CompactRate)
@@ -130,7 +131,7 @@ func (n *Node) createParts() {
 // maxHeld limits the bytes of content that the pending writes of the node's S3 gateway hold in memory.
 // The limit is higher than the gateway's own admission limit, because a write keeps its content while
 // it waits for a lagging replica.
-func maxHeld() int64 { return memory.Size(160<<20, 1<<30) }
+func maxHeld() int64 { return memory.Size(160<<20, 1<<30) + 2*memory.Surplus() }
 
 // minServedBytes is the minimum memory for requests. One client's share must hold the two chunks that admission control
 // admits, plus the first bytes of the queued chunks. With less memory, the node would refuse admitted chunks.
@@ -150,7 +151,7 @@ func (n *Node) serve() error {
 		Stall: n.cfg.Stall, Resends: n.cfg.Resends, MaxHeld: maxHeld(), Forward: n.cfg.Forward,
 		Handlers: n.handlers(), Host: peerHost{n}, Traces: &n.traces, Adopted: n.layouts.adopt,
 	}
-	pc.Mesh.Limits.ServedBytes = max(minServedBytes, memory.Size(minServedBytes, 512<<20))
+	pc.Mesh.Limits.ServedBytes = max(memory.Size(minServedBytes, 512<<20), peer.LoanBytes()+minServedBytes)
 	pc.Mesh.Limits.ReplyBytes = memory.Size(64<<20, 256<<20)
 	pc.Mesh.Limits.RelayBytes = memory.Size(32<<20, 128<<20)
 	for _, b := range n.binds {

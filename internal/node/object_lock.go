@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/objectlock"
 	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -88,7 +89,7 @@ func (rs *replicaService) withLockSlot(in *mesh.Incoming, t *wire.Target, id foc
 // admitLocked returns an error if object lock forbids storing a record on b.
 func (rs *replicaService) admitLocked(b *store.Backend, m *wire.Store, setting record.BucketLock, admin bool) (err error) {
 	r := &m.Record
-	a := objectlock.Admission{Store: m, Setting: setting, Admin: admin, Keys: lockKeys{rs.keys}}
+	a := objectlock.Admission{Store: m, Setting: setting, Admin: admin, Keys: lockKeys{rs.keys}, RemovesReleased: rs.layout.Load().Allows(feature.Capacity)}
 	if err := rs.checkRoom(b, m); err != nil {
 		return err
 	}
@@ -109,7 +110,7 @@ func (rs *replicaService) admitLocked(b *store.Backend, m *wire.Store, setting r
 		return objectlock.NewAdmit(cfg, a)
 	})
 	switch kind := foci.KindOf(err); {
-	case err == nil, kind == foci.Denied, kind == foci.Outbid, kind == foci.Busy, kind == foci.Conflict, errors.Is(err, keyring.ErrMissing):
+	case err == nil, kind == foci.Denied, kind == foci.Outbid, kind == foci.Busy, kind == foci.Conflict, errors.Is(err, keyring.ErrMissing), errors.Is(err, objectlock.ErrDeleted):
 		return err
 	}
 	// The lock record may have changed, but the client's record is certainly not stored. Busy tells the client
@@ -118,7 +119,7 @@ func (rs *replicaService) admitLocked(b *store.Backend, m *wire.Store, setting r
 }
 
 // checkRoom refuses a new version that the quota or the disk would refuse, before the version gets a lock
-// record. Lock records stay forever, and may use the space that is reserved for deletions.
+// record. Lock records stay for days or until their locks end, and may use the space that is reserved for deletions.
 func (rs *replicaService) checkRoom(b *store.Backend, m *wire.Store) error {
 	r := &m.Record
 	if m.Repair || r.Op != record.OpVersion || m.Effect() != record.Adds {

@@ -173,6 +173,18 @@ func checkEntries(in *mesh.Incoming, entries []wire.FetchedEntry) error {
 	return nil
 }
 
+// checkOldForm fails if the requester could not decode the description of a shard or stub. Only a request for a replica's
+// stored form gets such a description. The error has the kind Denied, because a client reports other refusals as an outage.
+func checkOldForm(in *mesh.Incoming, s record.Shard) error {
+	if !s.IsWide() || feature.OfPeer(in.From.Protocol) >= feature.Capacity {
+		return nil
+	}
+	return &foci.Error{
+		Kind: foci.Denied, Msg: "the object has erasure code " + s.Code.String() + ", whose shards this client's release cannot check",
+		Fix: "upgrade the client to " + feature.Capacity.Info().Release + " or later",
+	}
+}
+
 // checkListed fails if the requester could not decode the state of one of the keys.
 func checkListed(in *mesh.Incoming, keys []wire.Listed) error {
 	for i := range keys {

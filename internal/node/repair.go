@@ -229,6 +229,10 @@ func (rs *replicaService) unreferenced(in *mesh.Incoming, m *wire.Uploads) {
 // removed reports which deleted objects have only a tombstone left on this replica, and destroys
 // those tombstones on request.
 func (rs *replicaService) removed(in *mesh.Incoming, m *wire.Removed) {
+	if m.Of != wire.Tombstones && !isStorageNode(rs.layout.Load(), &in.From) { // Object lock does not trust a separate gateway.
+		in.Fail(foci.Errorf(foci.Denied, "only storage nodes may destroy leftover records"))
+		return
+	}
 	if b := rs.completeBackend(in, &m.Target, allTokens); b != nil {
 		replyVerdicts(in)(rs.collector.Removed(rs.layout.Load(), b, m))
 	}

@@ -40,6 +40,8 @@ type replicaService struct {
 	witnesses   *slots          // one slot per record that waits for its witness
 	spreads     *slots          // one slot per chunk that the node stores in all groups
 	decodes     *slots          // one slot per read that the node decodes
+
+	polled polledRecords
 }
 
 // quorumBackend is [replicaService.backend] for requests whose responses count towards a quorum, such as gets, puts

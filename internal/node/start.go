@@ -12,6 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/diskgen"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node/chunkgc"
 	"github.com/foci-store/foci/internal/node/identity"
@@ -55,8 +56,33 @@ func (n *Node) start() error {
 		FS: n.home.FS(), Dir: n.cfg.Dir, Self: n.self, Backends: n.backends.stores(), Dirs: n.backends.dirs(), Reinitialized: n.backends.id.Anew,
 		Host: rollbackHost{n}, Log: n.log, HasLate: len(n.backends.dirs()) > len(n.backends.list()),
 	})
+	if err := n.refuseOlderCopies(); err != nil {
+		return err
+	}
 	n.home.Start(nil)
 	return n.serve()
+}
+
+// refuseOlderCopies fails if half or more of a single machine's disks were rolled back. The other disks could not refill
+// them. The refusal comes before the disks are marked as lost, so the newer copies can still return.
+func (n *Node) refuseOlderCopies() error {
+	l := n.layout.Load()
+	if l == nil || len(l.Nodes) > 1 {
+		return nil
+	}
+	disks, older := n.layouts.copies.countedDisks(l), 0
+	for _, id := range disks {
+		if n.backends.detector.Validate(id) == diskgen.RolledBack {
+			older++
+		}
+	}
+	if older == 0 || 2*older < len(disks) {
+		return nil
+	}
+	return &foci.Error{
+		Kind: foci.NotReady, Msg: fmt.Sprintf("%d of %d disks are older copies, which lack acknowledged writes", older, len(disks)),
+		Fix: "mount the newer copies; to give up those writes, delete " + n.backends.detector.Path() + ", start the node, and run foci repair run",
+	}
 }
 
 // lockDir creates the node's directory and locks it against other processes.

@@ -7,6 +7,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/witness"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
@@ -55,7 +56,11 @@ func (rs *replicaService) witnessAndStore(in *mesh.Incoming, m *wire.Store) {
 func (rs *replicaService) raiseWitness(p *peer.Peer, m *wire.Store) error {
 	access := wire.AccessObject
 	if effect := m.Effect(); effect == record.Deletes || effect == record.Restates || m.Access >= wire.AccessAccepted {
-		access = wire.AccessCopy // A full disk accepts the record, so it must accept the witness too.
+		access = max(wire.AccessCopy, m.Access) // A full disk accepts the record, so it must accept the witness too.
+	}
+	// An older replica would treat the witness of a revocation as an ordinary write.
+	if !p.Allows(feature.Capacity) {
+		access = min(access, wire.AccessCopy)
 	}
 	name, _ := witness.Of(m.Record.Name)
 	err := p.StoreWitness(rs.running, witness.Put(name, m.Record.Version), access)

@@ -257,7 +257,7 @@ func TestEncryptionWithoutMasterKey(t *testing.T) {
 	bare := startCluster(t, 1, func(_ int, c *node.Config) { c.MasterKeys = nil })
 	d, c := newDoorOn(t, bare, behindTLSProxy), newCustomer()
 	d.bucket("bare")
-	d.want(d.do("PUT", "/bare/a", "x", useS3...), 501, "needs a master key")
+	d.want(d.do("PUT", "/bare/a", "x", useS3...), 501, "foci master-key create")
 	d.want(d.do("PUT", "/bare?encryption", encryptionConfig(byDefault("AES256", ""))), 501, "needs a master key")
 	d.want(d.do("PUT", "/bare/a", "x", useKMS...), 400, testcluster.NamedKey)
 	d.want(d.do("HEAD", "/bare/a", ""), 404, "")

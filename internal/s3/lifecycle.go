@@ -40,12 +40,24 @@ func (s *Server) expire() error {
 	return errors.Join(jobErr, err)
 }
 
+// resumeLifecycle defines the job for rules that a restore or an earlier release has stored.
+func (s *Server) resumeLifecycle() error {
+	jobs := job.Store{Session: s.s}
+	if !jobs.Allows(job.Lifecycle) {
+		return nil
+	}
+	if err := migrate.RefuseRestore(s.running, s.s); err != nil {
+		return err
+	}
+	return s.defineLifecycleJob(s.running, jobs)
+}
+
 func (s *Server) defineLifecycleJob(ctx context.Context, jobs job.Store) error {
 	hasRules, err := lifecycle.HasRules(ctx, s.s)
 	if err != nil {
 		return err
 	}
-	return jobs.SetLifecycle(ctx, hasRules, lifecycle.Interval)
+	return jobs.SetLifecycle(ctx, hasRules)
 }
 
 // runRules applies the lifecycle rules of all buckets as of the given time. It saves no progress.

@@ -87,12 +87,13 @@ func (z *countingZeros) Read(b []byte) (int, error) {
 // uploadParts sends one part for each target and upload ID. It returns the XML of the stored parts, by target.
 func (o longOutage) uploadParts(uploads map[string]string) map[string]string {
 	t := o.t
-	stored := map[string]string{}
+	stored, refusal := map[string]string{}, ""
 	for target, id := range uploads {
 		if a := o.do("PUT", target+"?partNumber=1&uploadId="+id, "part"); a.status == 200 {
 			stored[target] = "<Part><PartNumber>1</PartNumber><ETag>" + a.header.Get("ETag") + "</ETag></Part>"
 		} else {
 			o.want(a, 503, "ServiceUnavailable")
+			refusal = a.body
 			testwait.True(t, time.Minute, "the refused part leaves no content", func() bool {
 				u, err := o.s.s.Usage(t.Context(), strings.Split(target, "/")[1])
 				return err == nil && u.ChunkBytes == 0
@@ -101,7 +102,7 @@ func (o longOutage) uploadParts(uploads map[string]string) map[string]string {
 	}
 	t.Logf("%d of %d parts were stored", len(stored), len(uploads))
 	if len(stored) == 0 {
-		t.Error("no part was stored")
+		t.Error("no part was stored:", refusal)
 	}
 	return stored
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/audit"
 	"github.com/foci-store/foci/internal/base/sitehost"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/filesys/fsexport"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/accesslog"
@@ -127,7 +128,7 @@ func New(cfg Config) *Server {
 	if s.s != nil {
 		s.s = s.s.With(client.SessionOptions{CustomerSealed: true}) // The gateway decrypts SSE-C content itself.
 	}
-	s.running, s.stop = context.WithCancel(context.Background())
+	s.running, s.stop = context.WithCancel(peer.Ordinary(context.Background()))
 	s.catalog, s.uploads = catalog.New(s.s, cfg.Now), upload.Store{Session: s.s}
 	if s.s != nil {
 		s.exports = fsexport.NewPool(s.s.Client(), cfg.Log)
@@ -222,12 +223,12 @@ func (s *Server) every(interval time.Duration, errorMessage string, task func() 
 // tidyInterval is the pause before each attempt of tidySettingsOnce.
 const tidyInterval = 10 * time.Second
 
-// tidySettingsOnce runs TidySettings until it succeeds, and returns when the server stops.
+// tidySettingsOnce runs TidySettings and resumeLifecycle until both succeed, and returns when the server stops.
 func (s *Server) tidySettingsOnce() {
 	done := false
-	s.every(tidyInterval, "cannot check for S3 settings that removed buckets left behind; will retry", func() (err error) {
+	s.every(tidyInterval, "cannot check for lifecycle rules, or for S3 settings that removed buckets left behind; will retry", func() (err error) {
 		if !done {
-			err = s.catalog.TidySettings(s.running)
+			err = errors.Join(s.catalog.TidySettings(s.running), s.resumeLifecycle())
 			done = err == nil
 		}
 		if errors.Is(err, foci.Busy) { // A restore can take hours, and needs no warning at each attempt.

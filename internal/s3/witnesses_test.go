@@ -40,21 +40,19 @@ type outage struct {
 	disk   fillableDisk
 }
 
-// fillableDisk reports that only a third of the reserve is free while full is set.
+// fillableDisk reports a chosen amount of free space. The reserve has 64 MiB.
 type fillableDisk struct {
 	vfs.FS
-	full atomic.Bool
+	freeMiB atomic.Uint64
 }
 
 func (d *fillableDisk) GetDiskUsage(string) (pebblevfs.DiskUsage, error) {
-	if d.full.Load() {
-		return pebblevfs.DiskUsage{AvailBytes: 21 << 20, TotalBytes: 1 << 40}, nil
-	}
-	return pebblevfs.DiskUsage{AvailBytes: 1 << 40, TotalBytes: 1 << 40}, nil
+	return pebblevfs.DiskUsage{AvailBytes: d.freeMiB.Load() << 20, TotalBytes: 1 << 40}, nil
 }
 
 func newOutage(t *testing.T, level feature.Level) *outage {
 	o := &outage{disk: fillableDisk{FS: testcluster.Unsynced(vfs.OS())}}
+	o.disk.freeMiB.Store(1 << 20)
 	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(6), Groups: 3, Level: &level, Change: func(_ int, cfg *node.Config) {
 		cfg.CompareEvery, cfg.FS = -1, &o.disk
 	}})
@@ -252,7 +250,7 @@ func TestWitnessesOnFullDisks(t *testing.T) {
 	o := newOutage(t, feature.Newest)
 	o.bucket("full")
 	o.putPolicy("full", denyAllGets)
-	o.disk.full.Store(true)
+	o.disk.freeMiB.Store(21)
 	o.want(o.do("PUT", "/another", ""), 507, "")
 	o.want(o.do("DELETE", "/full", ""), 204, "")
 }

@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"maps"
 	"os"
 	"strings"
 	"testing"
@@ -31,15 +32,16 @@ func TestCopiesOfADisk(t *testing.T) {
 	before := listing(t, clone)
 	h.start(nil, h.disks[0]+": the directory is a copy of "+h.disks[3], "on 3 disks")
 	data.compare(h)
-	h.foci("repair run --wait") // The next start cannot recognize the older copy, so both other disks must have every write.
 	h.stop(t)
 	if listing(t, clone) != before {
 		t.Error("the older copy has changed")
 	}
 
-	t.Log("Both copies have been written.")
+	t.Log("Both copies have been written. The node has forgotten the newer copy, as it does with a new system disk.")
+	check(t, os.Remove(h.path("state/lives.json")))
 	h.unplug(3)
 	h.start(nil)
+	h.foci("repair run --wait")
 	data.compare(h)
 	h.foci("repair run --wait")
 	h.stop(t)
@@ -58,6 +60,58 @@ func TestCopiesOfADisk(t *testing.T) {
 	h.foci("repair run --wait")
 	h.awaitStatus(healthy, "3 of 3 disks")
 	data.compare(h)
+}
+
+func TestOldCopiesAlone(t *testing.T) {
+	if !withDisks(t) {
+		return
+	}
+	drives := []string{newDrive(t, 300), newDrive(t, 300), newDrive(t, 300)}
+	h := newHost(t, "a", drives...)
+	h.start(nil)
+	data := newShelf(h)
+	backUp := func(i int) string {
+		clone := newDrive(t, 300)
+		run(t, "cp", "-a", drives[i]+"/.", clone)
+		return clone
+	}
+	h.stop(t)
+	clone := backUp(0)
+
+	t.Log("Only two disks have a write, and one of them is replaced by its older copy.")
+	h.unplug(1)
+	h.start(nil)
+	data.compare(h)
+	h.stop(t)
+	h.plug(1, drives[1])
+	h.unplug(0)
+	h.plug(0, clone)
+	drives[0] = clone
+	h.start(nil)
+	data.compare(h)
+	until(t, "the node reports the older copy", func() error { return contains(h.output(), "restored from an older copy") })
+	h.awaitStatus(healthy, "3 of 3 disks", "repairs none running")
+	h.foci("repair run --wait")
+
+	t.Log("All disks return to a snapshot, and the operator accepts the loss.")
+	h.stop(t)
+	clones, saved := []string{backUp(0), backUp(1), backUp(2)}, maps.Clone(data.objects)
+	h.start(nil)
+	data.compare(h)
+	h.stop(t)
+	for i, clone := range clones {
+		h.unplug(i)
+		h.plug(i, clone)
+	}
+	for range 2 {
+		h.refusesToStart(nil, "3 of 3 disks are older copies")
+	}
+	check(t, os.Remove(h.path("state/lives.json")))
+	h.start(nil)
+	h.foci("repair run --wait")
+	data.objects = saved
+	data.compare(h)
+	h.awaitStatus(healthy, "3 of 3 disks")
 }
 
 func TestReplacedMachine(t *testing.T) {

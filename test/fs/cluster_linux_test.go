@@ -56,7 +56,7 @@ func newClusterOf(t *testing.T, nodes int, settings string) *cluster {
 func (c *cluster) start(flags ...string) *cluster {
 	c.t.Helper()
 	c.startNodes().foci(append([]string{"fs", "create", "home"}, flags...)...)
-	if process.Coded() && len(c.Nodes) > 1 && !strings.Contains(c.foci("bucket", "stat", "home"), "4+2") {
+	if code, _ := process.Code(); process.Coded() && len(c.Nodes) > 1 && !strings.Contains(c.foci("bucket", "stat", "home"), code) {
 		c.t.Fatal("the file system does not have the default erasure code")
 	}
 	if process.Compressed() && !strings.Contains(c.foci("bucket", "stat", "home", "--json"), `"compression"`) {

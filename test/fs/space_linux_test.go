@@ -136,7 +136,7 @@ func TestDisksFillAfterClose(t *testing.T) {
 	c := startWithDisks(t, "100g", "--lease-ttl", "2m")
 	m := c.mount()
 	size := 48 << 20
-	if process.Coded() { // Each disk holds two of the six shards, which are half of the content.
+	if process.Coded() { // Each disk holds a third of the shards, which are half of the content.
 		size *= 2
 	}
 	must(t, writeSynced(m.path("old"), incompressible(0, size)))

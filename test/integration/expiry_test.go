@@ -18,7 +18,6 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/remote/job"
-	"github.com/foci-store/foci/internal/s3/lifecycle"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -71,7 +70,7 @@ func TestAnotherNodeContinuesRun(t *testing.T) {
 	check(t, put(foci.Name{Bucket: "logs", Key: "z"}, "x"))
 	check(t, put(reserved.Name(reserved.Lifecycle, "logs"), expireLarge))
 	jobs := job.Store{Session: s}
-	check(t, jobs.SetLifecycle(t.Context(), true, lifecycle.Interval))
+	check(t, jobs.SetLifecycle(t.Context(), true))
 
 	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 	defer stop()

@@ -94,4 +94,6 @@ var rows = []row{
 	{mutant.AdmittedUnnoted, "internal/core/objectlock", "TestStories"},
 	{mutant.TakenIDAccepted, "internal/core/objectlock", "TestSeeds"},
 	{mutant.LockedUnkept, "internal/core/objectlock", "TestSeeds"},
+	{mutant.RemovedInForce, "internal/core/objectlock", "TestSeeds"},
+	{mutant.FirstLockUnconfirmed, "internal/core/objectlock", "TestFirstLockOfARemovedVersion"},
 }

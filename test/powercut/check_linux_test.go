@@ -71,7 +71,7 @@ func (c *cluster) check(rng *rand.Rand, isLate bool) {
 			_, err := c.output("fs check --recover-silent " + name)
 			return err
 		}))
-	} else {
+	} else if c.start.Model.hasSettled() {
 		must(c.t, c.checkSettled())
 	}
 	c.run("scrub --wait")

@@ -25,7 +25,7 @@ import (
 	"github.com/foci-store/foci/test/process"
 )
 
-// nodeCount is the number of nodes. Node i has the groups i+1 and i+4.
+// nodeCount is the number of nodes, except at the site of a single server. Node i has the groups i+1 and i+4.
 const nodeCount = 3
 
 // The disks of a node.
@@ -45,6 +45,9 @@ type site struct {
 	Files      map[string][]byte // Files holds the keys and the first layout.
 	User       probe.S3User
 	HasIndex   bool // HasIndex reports whether the nodes keep their indexes on their index disks.
+	IsServer   bool // IsServer reports that the site is a single server with a list of disks.
+	// HasDefaults reports that the single server uses the default retention, segment size and hung-disk timeout.
+	HasDefaults bool
 }
 
 // newSite returns a site with a new layout, and blank disks of the given kinds.
@@ -73,8 +76,16 @@ func newSite(t *testing.T, fileSystem string, kinds []string) (*site, state) {
 
 func (s *site) path(names ...string) string { return filepath.Join(s.Dir, filepath.Join(names...)) }
 
+// size returns the number of nodes.
+func (s *site) size() int {
+	if s.IsServer {
+		return 1
+	}
+	return nodeCount
+}
+
 func (s *site) remotes() (out []string) {
-	for i := range nodeCount {
+	for i := range s.size() {
 		out = append(out, fmt.Sprintf("127.0.0.1:%d:2", s.Port+i))
 	}
 	return out
@@ -84,13 +95,18 @@ func (s *site) gateway() string { return fmt.Sprint("127.0.0.1:", s.Port+nodeCou
 
 // config returns a node's foci.toml. Small segments and a short retention make compaction frequent.
 func (s *site) config(node int) []byte {
+	keys := "[encryption]\nmaster_key_file = \"master.key\""
+	if !s.IsServer { // A server creates its own cluster key.
+		keys = "key = \"cluster.key\"\n" + keys
+	}
+	if s.HasDefaults {
+		return fmt.Appendf(nil, "dir = %q\n%s\n[s3]\nlisten = %q\n", s.path(diskName(systemDisk, node), "node"), keys, s.gateway())
+	}
 	text := fmt.Appendf(nil, `cluster = "test"
 name = "n%d"
 machine = "m%[1]d"
-dir = %q
-key = "cluster.key"
-[encryption]
-master_key_file = "master.key"
+dir = %[2]q
+%[3]s
 [retention]
 age = "1s"
 [compaction]
@@ -99,12 +115,12 @@ garbage = 10
 [scrub]
 rate = "0"
 [disk]
-hung_after = "%v"
-`, node+1, s.path(diskName(systemDisk, node), "node"), patience)
+hung_after = "%[4]v"
+`, node+1, s.path(diskName(systemDisk, node), "node"), keys, patience)
 	if s.HasIndex {
 		text = fmt.Appendf(text, "index_dir = %q\n", s.path(diskName(indexDisk, node), "foci"))
 	}
-	if node == 1 {
+	if node == 1 || s.IsServer {
 		text = fmt.Appendf(text, "[s3]\nlisten = %q\n", s.gateway())
 	}
 	return text
@@ -238,7 +254,11 @@ func (c *cluster) startNode(i int) error {
 		return err
 	}
 	defer log.Close() // The node has its own file descriptor.
-	c.nodes[i], err = process.Start(c.command(context.Background(), "serve", "--json", "--config", c.path(name+".toml")), log, patience)
+	args := []string{"serve", "--json", "--config", c.path(name + ".toml")}
+	if c.IsServer {
+		args = append(args, c.serverArgs()...)
+	}
+	c.nodes[i], err = process.Start(c.command(context.Background(), args...), log, patience)
 	return err
 }
 
@@ -248,8 +268,8 @@ func (c *cluster) stopNode(i int) error {
 	return n.Stop(patience)
 }
 
-func allNodes(yield func(int) bool) {
-	for i := 0; i < nodeCount && yield(i); i++ {
+func (s *site) allNodes(yield func(int) bool) {
+	for i := 0; i < s.size() && yield(i); i++ {
 	}
 }
 
@@ -257,7 +277,7 @@ func allNodes(yield func(int) bool) {
 func (c *cluster) startNodes() {
 	c.t.Helper()
 	c.http.CloseIdleConnections() // Idle connections belong to an earlier gateway process.
-	must(c.t, inParallel(allNodes, c.startNode))
+	must(c.t, inParallel(c.allNodes, c.startNode))
 	if c.client == nil {
 		var err error
 		c.client, err = client.Dial(c.t.Context(), client.Config{
@@ -295,7 +315,7 @@ func (c *cluster) checkLayout(ctx context.Context) error {
 			joined++
 		}
 	}
-	if joined < nodeCount || len(l.Moves) > 0 || len(l.Changes()) > 0 {
+	if joined < c.size() || len(l.Moves) > 0 || len(l.Changes()) > 0 {
 		return fmt.Errorf("the keepers are %+v, the moves %+v, and the changes of groups %+v", l.Keepers, l.Moves, l.Changes())
 	}
 	return nil

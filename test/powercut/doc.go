@@ -24,7 +24,7 @@
 //
 // # Scenarios
 //
-// Each scenario runs on both file systems. In every scenario except "mount", workers put, upload and delete objects in
+// Each scenario runs on both file systems. In every scenario except "mount" and "overwrite", workers put, upload and delete objects in
 // five buckets: replicated, coded as 4+2, versioned, encrypted, and with a single replica.
 //
 //   - objects: the nodes collect garbage and compact their logs.
@@ -36,6 +36,9 @@
 //     nodes run the current build.
 //   - recovery: the file systems and the nodes recover from a first cut, and a second cut interrupts them.
 //   - index: the indexes move to a third disk, and the nodes then compact their logs and shut down.
+//   - server: like "objects", but on one server with four data disks and the default code 2+2. A large object is overwritten too.
+//     With FOCI_CODED=wide, the server has seven data disks and the code 5+2.
+//   - overwrite: the same server only overwrites large objects.
 //
 // # Running the test
 //
@@ -49,6 +52,13 @@
 // their timing, so the recordings differ. A failed cut therefore saves its disks and expected values in a temporary file.
 // FOCI_POWER_REPLAY=FILE checks exactly those disks again, for example with a corrected build. The replay uses the ports of
 // the original run, so wait until that run has ended.
+//
+// # Sleeping disks
+//
+// TestIdleDisksSleep uses the same disks to count and to stall the requests of an idle server. It needs MinIO, and FOCI_SLEEP
+// is the time for which the disks must be idle:
+//
+//	FOCI_SLEEP=15m go test -v -timeout 30m -run TestIdleDisksSleep ./test/powercut
 //
 // # Limits
 //

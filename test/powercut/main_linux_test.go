@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 		if err := holdNamespace(); err != nil {
 			panic(err)
 		}
-	case os.Getenv("FOCI_POWER_CUTS") == "" && os.Getenv("FOCI_POWER_REPLAY") == "":
+	case os.Getenv("FOCI_POWER_CUTS")+os.Getenv("FOCI_POWER_REPLAY")+os.Getenv("FOCI_SLEEP") == "":
 		skipReason = "this test takes minutes: set FOCI_POWER_CUTS to the number of cuts for each scenario and file system"
 	default:
 		skipReason = process.RerunWithMounts(binaryVariable)

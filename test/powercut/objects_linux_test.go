@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/s3/sigv4"
 	"github.com/foci-store/foci/test/process"
@@ -31,6 +31,9 @@ var bucketFlags = map[string]string{
 
 func (c *cluster) createBuckets() {
 	for name, flags := range bucketFlags {
+		if c.IsServer {
+			flags = serverBucketFlags[name]
+		}
 		c.run("bucket create " + name + " " + flags + c.compressFlag())
 	}
 	c.run("bucket set versioned --versioning enabled")
@@ -40,9 +43,7 @@ func (c *cluster) createBuckets() {
 // compressFlag returns the flag that turns compression on for a new bucket or file system, if FOCI_COMPRESS is set. The
 // scenario "upgrade" starts at a feature level without compression.
 func (c *cluster) compressFlag() string {
-	l, err := layout.Parse(c.Files["layout.json"])
-	must(c.t, err)
-	if !process.Compressed() || !l.Allows(feature.Assurance) {
+	if !process.Compressed() || !peer.Of(c.client).Layout().Allows(feature.Assurance) {
 		return ""
 	}
 	return " --compress=all"

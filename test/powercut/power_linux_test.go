@@ -74,13 +74,20 @@ func (r *run) random(t *testing.T) *rand.Rand {
 	return rand.New(rand.NewPCG(r.seed, uint64(crc32.ChecksumIEEE([]byte(t.Name())))))
 }
 
-// round makes one recording, and checks cuts of that recording.
-func (r *run) round(t *testing.T, round, cuts int) {
+func (r *run) newSite(t *testing.T) (*site, state) {
+	if r.isServer {
+		return newServerSite(t, r.fileSystem)
+	}
 	kinds := []string{systemDisk, dataDisk}
 	if r.hasIndexDisks {
 		kinds = append(kinds, indexDisk)
 	}
-	s, blank := newSite(t, r.fileSystem, kinds)
+	return newSite(t, r.fileSystem, kinds)
+}
+
+// round makes one recording, and checks cuts of that recording.
+func (r *run) round(t *testing.T, round, cuts int) {
+	s, blank := r.newSite(t)
 	var rec *recording
 	t.Run("record", func(t *testing.T) {
 		c := powerOn(t, s, blank)
@@ -101,7 +108,7 @@ func (r *run) round(t *testing.T, round, cuts int) {
 func (r *run) checkCut(t *testing.T, s *site, rec *recording) {
 	rng := r.random(t)
 	c, from, dropped := rec.choose(t, rng)
-	isLate := rng.IntN(2) == 0
+	isLate := rng.IntN(2) == 0 && !r.isServer
 	defer func() {
 		if t.Failed() {
 			t.Logf("%v, of the events %d to %d", c, rec.first, len(rec.events))

@@ -46,6 +46,7 @@ type recorder struct {
 	mu    sync.Mutex
 	disks map[string]image // disks includes the unflushed writes.
 	recording
+	spindles spindles
 }
 
 func newRecorder(start state) *recorder {
@@ -135,6 +136,7 @@ func (d *diskFile) Open(context.Context, uint32) (fs.FileHandle, uint32, syscall
 }
 
 func (d *diskFile) Read(_ context.Context, _ fs.FileHandle, b []byte, offset int64) (fuse.ReadResult, syscall.Errno) {
+	d.recorder.spindles.use(d.name)
 	d.recorder.mu.Lock()
 	defer d.recorder.mu.Unlock()
 	d.recorder.disks[d.name].read(b, offset)
@@ -142,6 +144,7 @@ func (d *diskFile) Read(_ context.Context, _ fs.FileHandle, b []byte, offset int
 }
 
 func (d *diskFile) Write(_ context.Context, _ fs.FileHandle, b []byte, offset int64) (uint32, syscall.Errno) {
+	d.recorder.spindles.use(d.name)
 	d.recorder.add(event{kind: wrote, name: d.name, offset: offset, data: bytes.Clone(b)})
 	return uint32(len(b)), 0
 }

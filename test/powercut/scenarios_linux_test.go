@@ -27,6 +27,8 @@ type scenario struct {
 	cutsRecovery bool
 	// hasControl adds a cut whose disks ignore flushes.
 	hasControl bool
+	// isServer replaces the three nodes by a single server.
+	isServer bool
 }
 
 var scenarios = []scenario{
@@ -37,6 +39,8 @@ var scenarios = []scenario{
 	{name: "upgrade", record: recordUpgrade},
 	{name: "recovery", record: recordObjects, cutsRecovery: true},
 	{name: "index", record: recordIndexDisks, hasIndexDisks: true},
+	{name: "server", record: recordServer, isServer: true},
+	{name: "overwrite", record: recordOverwrites, isServer: true},
 }
 
 // The prefixes of keys and files.
@@ -96,7 +100,11 @@ func (c *cluster) workDuring(workers []worker, activity func()) {
 
 // create starts a new cluster.
 func (c *cluster) create() {
-	c.install()
+	if c.IsServer {
+		c.createServer()
+	} else {
+		c.install()
+	}
 	c.startNodes()
 	c.awaitLayout()
 }
@@ -203,13 +211,13 @@ func (c *cluster) setFirstLevel(level feature.Level) {
 // the nodes write the index rows that they have buffered.
 func recordIndexDisks(c *cluster, rng *rand.Rand) {
 	c.createWithObjects(rng)
-	must(c.t, inParallel(allNodes, c.stopNode))
+	must(c.t, inParallel(c.allNodes, c.stopNode))
 	c.HasIndex = true
 	c.begin()
 	c.startNodes()
 	c.workAndCompact(c.objectWriters(rng, during, 0))
 	must(c.t, c.checkBackends())
-	must(c.t, inParallel(allNodes, c.stopNode))
+	must(c.t, inParallel(c.allNodes, c.stopNode))
 }
 
 // recordRecovery records how the file systems and the nodes recover from a cut.

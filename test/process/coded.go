@@ -7,28 +7,39 @@ import (
 	"strings"
 )
 
-// codedGroups is the number of groups that the code 4+2 needs.
-const codedGroups = 6
-
 // Coded reports whether FOCI_CODED is set. The suites that call [NewCodableCluster] then run on buckets with erasure coding.
 func Coded() bool { return os.Getenv("FOCI_CODED") != "" }
 
-// NewCodableCluster is like [NewCluster]. If [Coded] reports true, the nodes have six groups between them, so a cluster
+// IsWide reports whether FOCI_CODED is "wide", which selects a wide code.
+func IsWide() bool { return os.Getenv("FOCI_CODED") == "wide" }
+
+// Code returns the code that FOCI_CODED selects, and its groups. Each of three nodes holds as many groups as the code has
+// parity shards.
+func Code() (code, groups string) {
+	if IsWide() {
+		return "6+3", "1,2,3,4,5,6,7,8,9"
+	}
+	return "4+2", "1,2,3,4,5,6"
+}
+
+// NewCodableCluster is like [NewCluster]. If [Coded] reports true, the nodes share the groups of [Code], so a cluster
 // of three nodes still survives the loss of one node. Call [Cluster.ApplyCode] once the nodes run.
 func NewCodableCluster(binary, dir string, port, nodes int, settings string) (*Cluster, error) {
 	if !Coded() {
 		return NewCluster(binary, dir, port, nodes, settings)
 	}
-	return newCluster(binary, dir, port, nodes, codedGroups, settings)
+	_, groups := Code()
+	return newCluster(binary, dir, port, nodes, strings.Count(groups, ",")+1, settings)
 }
 
-// ApplyCode makes 4+2 the code of new buckets and file systems, if [Coded] reports true. It uses the credential in
+// ApplyCode makes [Code] the code of new buckets and file systems, if [Coded] reports true. It uses the credential in
 // FOCI_CREDENTIAL, if there is one.
 func (c *Cluster) ApplyCode(binary string) error {
 	if !Coded() {
 		return nil
 	}
-	return c.run(binary, "layout", "erasure", "4+2", "--groups", "1,2,3,4,5,6")
+	code, groups := Code()
+	return c.run(binary, "layout", "erasure", code, "--groups", groups, "--yes")
 }
 
 // run runs a command as a client of the cluster.

@@ -20,8 +20,8 @@ import (
 	"github.com/foci-store/foci/test/process"
 )
 
-// TestGeneratedAdminClient manages a tenant with a client that oazapfts generates from the served OpenAPI document.
-// The TypeScript compiler checks the script against the generated types.
+// TestGeneratedAdminClient manages a tenant with openapi-fetch, and with the types that openapi-typescript generates from
+// the served OpenAPI document. The TypeScript compiler checks the script against those types in strict mode.
 func TestGeneratedAdminClient(t *testing.T) {
 	dir := t.TempDir()
 	program(t, dir, "npm", "--version")
@@ -41,8 +41,8 @@ func TestGeneratedAdminClient(t *testing.T) {
 	origin, token := "http://"+console, strings.TrimSpace(string(out))
 
 	must(t, os.WriteFile(filepath.Join(dir, "openapi.json"), openAPIDocument(t, origin, token), 0o600))
-	program(t, dir, "node_modules/.bin/oazapfts", "--optimistic", "openapi.json", "foci.ts")
-	program(t, dir, "node_modules/.bin/tsc")
+	program(t, dir, "node_modules/.bin/openapi-typescript", "openapi.json", "--output", "foci.ts")
+	program(t, dir, "node_modules/.bin/tsc", "--strict")
 	tenant := func(step string) (string, error) {
 		return runProgramWith(t.Context(), []string{"FOCI_TOKEN=" + token}, dir, "node", "tenant.js", origin, step)
 	}

@@ -112,7 +112,7 @@ users: []
 
 # Buckets to create:
 #   - {name: photos, versioning: true, objectLock: false, quota: 500GiB}
-# In a bucket with an erasure code, "erasureMinSize: 16KiB" stores objects over 16 KiB as shards (default: 256KiB).
+# In a bucket with an erasure code, "erasureMinSize: 16KiB" stores objects over 16 KiB as shards (default: 256KiB, or 16KiB with a wide code).
 # A bucket's "compress" takes the same values as the default below.
 buckets: []
 

@@ -3,6 +3,7 @@ package memory
 import (
 	"context"
 	"os"
+	"runtime"
 	"runtime/debug"
 	"sync/atomic"
 )
@@ -38,6 +39,13 @@ func Size(small, ample int64) int64 {
 		return small * max(bytes, leastLimit) / smallLimit
 	}
 	return small + int64(float64(ample-small)*float64(bytes-smallLimit)/(ampleLimit-smallLimit))
+}
+
+// Surplus returns the extra bytes that a pool for large transfers gets: 1/24 of the memory above 6 GiB. The limit is 128 MiB
+// per CPU, counting at least four CPUs, because more transfers would only wait for a CPU.
+func Surplus() int64 {
+	const share, bytesPerCPU, minCPUs = 24, 128 << 20, 4
+	return min(max(limit.Load()-ampleLimit, 0)/share, int64(max(runtime.GOMAXPROCS(0), minCPUs))*bytesPerCPU)
 }
 
 // softLimit returns the runtime's soft memory limit. A quarter of the process's limit remains for the program's code,

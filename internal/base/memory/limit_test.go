@@ -1,6 +1,9 @@
 package memory
 
-import "testing"
+import (
+	"runtime"
+	"testing"
+)
 
 func TestSize(t *testing.T) {
 	defer SetLimit(0)
@@ -8,6 +11,21 @@ func TestSize(t *testing.T) {
 		SetLimit(bytes)
 		if got := Size(100, 300); got != want {
 			t.Errorf("the size for a limit of %d is %d, want %d", bytes, got, want)
+		}
+	}
+}
+
+func TestSurplus(t *testing.T) {
+	defer SetLimit(0)
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
+	for _, c := range []struct {
+		cpus           int
+		gib, wantedMiB int64
+	}{{2, 0, 0}, {2, 4, 0}, {2, 6, 0}, {2, 9, 128}, {2, 256, 512}, {16, 30, 1024}, {16, 256, 2048}} {
+		runtime.GOMAXPROCS(c.cpus)
+		SetLimit(c.gib << 30)
+		if got := Surplus() >> 20; got != c.wantedMiB {
+			t.Errorf("the surplus for %d CPUs and %d GiB is %d MiB, want %d", c.cpus, c.gib, got, c.wantedMiB)
 		}
 	}
 }

@@ -34,10 +34,13 @@ type trigger struct {
 	quiet       int       // consecutive idle samples
 	heldAfterGC uint64    // bytes held after the last collection
 	notBefore   time.Time // earliest time of the next collection
+	// mustRepeat reports that a second collection is due. The first collection cannot free buffers that are still in a
+	// pool or held for a lagging replica.
+	mustRepeat bool
 }
 
 // due reports whether to collect: the last two samples showed little
-// allocation, and the heap has grown substantially since the last collection.
+// allocation, and the heap has grown substantially since one of the last two collections.
 func (m *trigger) due(now time.Time, s sample) bool {
 	grown := s.allocated - m.last.allocated
 	m.last = s
@@ -46,7 +49,12 @@ func (m *trigger) due(now time.Time, s sample) bool {
 		return false
 	}
 	m.quiet++
-	return m.quiet >= 2 && s.held > m.heldAfterGC+m.heldAfterGC/4+8<<20 && !now.Before(m.notBefore)
+	hasGrown := s.held > m.heldAfterGC+m.heldAfterGC/4+8<<20
+	if m.quiet < 2 || now.Before(m.notBefore) || !hasGrown && !m.mustRepeat {
+		return false
+	}
+	m.mustRepeat = hasGrown
+	return true
 }
 
 // collected records the size of the heap after a collection.

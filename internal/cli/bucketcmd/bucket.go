@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/bucketadmin"
 )
 
@@ -128,11 +129,22 @@ func bucketCreate(a *command.App) *cobra.Command {
 	return c
 }
 
+// warnAboutGrants names the grants on a bucket's name. The bucket has already been created or removed, so a failure is only a warning.
+func warnAboutGrants(ctx context.Context, a *command.App, cl *client.Client, name string) {
+	grants, err := account.ReadGrants(ctx, cl.Session(client.SessionOptions{}))
+	if err != nil {
+		a.Message("warning: cannot check who has rights on the name %s: %v", name, err)
+	} else if warning := grants.Warning(name); warning != "" {
+		a.Message("warning: %s", warning)
+	}
+}
+
 func createBucket(ctx context.Context, a *command.App, cl *client.Client, name string, o *bucketadmin.Creation) error {
 	defer a.Waiting("bucket " + name + " is being created: checking that its previous groups hold none of its objects")()
 	if err := bucketadmin.Create(ctx, cl, name, o); err != nil {
 		return err
 	}
+	defer warnAboutGrants(ctx, a, cl, name)
 	b := cl.Bucket(name)
 	if o.DryRun {
 		b = bucketadmin.Preview(cl, name, &o.BucketOptions)
@@ -193,7 +205,11 @@ This command needs an administrator credential, such as the admin.credential tha
 				ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 				defer cancel()
 				o.Why = command.Invocation()
-				return bucketadmin.Remove(ctx, cl, name, o)
+				if err := bucketadmin.Remove(ctx, cl, name, o); err != nil {
+					return err
+				}
+				warnAboutGrants(ctx, a, cl, name)
+				return nil
 			})
 		},
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 // GroupRequest is a change of groups or a conversion as given on the command line.
@@ -102,6 +103,9 @@ func confirmLowerRedundancy(ctx context.Context, a *command.App, p *client.Group
 		warning = cmp.Or(riskOf(p.Erasure), fmt.Sprintf("%s lowers the redundancy: the result stays available through %s (now %d), and keeps its data through %s (now %d)",
 			change, command.Plural(max(p.After.Nodes, 0), "node failure"), max(p.Before.Nodes, 0),
 			command.Plural(max(p.After.DataNodes, 0), "node failure"), max(p.Before.DataNodes, 0)))
+		if places := topology.PlacesWarning(p); places != "" {
+			warning += "; " + places
+		}
 	}
 	if !a.Interactive() {
 		return command.Usagef("%s; pass --yes to confirm, or --dry-run to see the details", warning)

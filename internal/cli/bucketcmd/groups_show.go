@@ -143,16 +143,15 @@ func stageText(c *client.GroupChange) string {
 	if isReforming(c) {
 		return reformText(c)
 	}
-	var fraction float64
 	var bytes int64
 	for _, w := range c.Backends {
-		fraction, bytes = fraction+w.Fraction/float64(len(c.Backends)), bytes+w.Bytes
+		bytes += w.Bytes
 	}
 	current := "current groups " + layout.GroupList(c.Groups)
 	if c.Automatic {
 		current = "each object is on " + command.Plural(len(c.Groups), "disk")
 	}
-	return fmt.Sprintf("%s, stage %s at %.0f%%, %v copied", current, c.Stage, 100*fraction, settings.Size(bytes))
+	return fmt.Sprintf("%s, stage %s at %.0f%%, %v copied", current, c.Stage, 100*topology.StageFraction(c), settings.Size(bytes))
 }
 
 // obstacles returns a message for each reason that delays a change of groups.
@@ -206,8 +205,9 @@ func PrintGroupChange(a *command.App, c *client.GroupChange) error {
 // progressInterval is the shortest time between two progress messages for the same stage.
 const progressInterval = 5 * time.Second
 
-// WaitForGroups waits for a change of groups. It reports the progress and each new obstacle on standard error.
-func WaitForGroups(ctx context.Context, a *command.App, cl *client.Client, p *client.GroupPlan) error {
+// FollowGroups waits for a change, and prints what delays it. It passes the finished part of each stage to advance. If
+// advance is nil, it prints the stages instead.
+func FollowGroups(ctx context.Context, a *command.App, cl *client.Client, p *client.GroupPlan, advance func(float64)) error {
 	var stage string
 	var due time.Time
 	reported := make(map[string]bool)
@@ -226,7 +226,9 @@ func WaitForGroups(ctx context.Context, a *command.App, cl *client.Client, p *cl
 			stage, due = current, time.Time{}
 			clear(reported)
 		}
-		if time.Now().After(due) {
+		if advance != nil {
+			advance(topology.StageFraction(c))
+		} else if time.Now().After(due) {
 			due = time.Now().Add(progressInterval)
 			once(stageText(c))
 		}
@@ -237,7 +239,12 @@ func WaitForGroups(ctx context.Context, a *command.App, cl *client.Client, p *cl
 	if err == nil {
 		warnOfDamage(ctx, a, cl)
 	}
-	if err != nil || a.JSON {
+	return err
+}
+
+// WaitForGroups waits for a change of groups. It reports the progress and each new obstacle on standard error.
+func WaitForGroups(ctx context.Context, a *command.App, cl *client.Client, p *client.GroupPlan) error {
+	if err := FollowGroups(ctx, a, cl, p, nil); err != nil || a.JSON {
 		return err
 	}
 	if p.Automatic {

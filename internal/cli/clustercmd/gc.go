@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/filesys/fsadmin"
 	"github.com/foci-store/foci/internal/s3/upload"
 )
 
@@ -29,7 +30,7 @@ func gcCommand(a *command.App) *cobra.Command {
 		Short: "Free the space of deleted objects and abandoned uploads now",
 		Long: `Free the chunks that no object uses, compact the logs, and report how much disk space returned.
 Nodes do the same automatically within minutes, so you need this command only if you cannot wait, or
-to abort uploads.
+to abort uploads. The command also empties the trash of unmounted file systems, after its grace period.
 
 The content of a deleted object stays for the bucket's retention, one minute by default. The command
 waits for a retention of up to two minutes if a disk is nearly full, or if you pass --wait. Versions
@@ -104,6 +105,11 @@ func runGC(ctx context.Context, a *command.App, c *client.Client, s *gcFlags) er
 			r.problem("not all S3 uploads were aborted: %v", err)
 		}
 	}
+	emptied := a.Waiting("emptying the trash of unmounted file systems")
+	if err := (fsadmin.Scheduler{Client: c}).EmptyTrash(ctx); err != nil {
+		r.problem("not all trash was emptied: %v", err)
+	}
+	emptied()
 	all, err := c.Collect(ctx, client.CollectOptions{AbortUploads: s.abort, AbortOlderThan: s.abortAge, AwaitRetention: s.awaitRetention, Progress: gcProgress(a)})
 	if err != nil {
 		return err

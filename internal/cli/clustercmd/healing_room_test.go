@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/core/healing"
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/testing/clitest"
@@ -17,12 +18,14 @@ const (
 	freeRoomAdvice = "free its space with foci gc"
 )
 
+// diskReserve is the space that a backend keeps free.
+const diskReserve = 64 << 20
+
 // pinnedObjects is the number of large objects whose keys belong to the disk that fails.
 var pinnedObjects = testmain.Size(1, 2)
 
 // newCrampedCluster stores large objects, and lets the disk of n1 fail while n4 lacks the room for a rebuild.
 func newCrampedCluster(t *testing.T) (c *healingCluster, largeKeys []string) {
-	const reserve = 64 << 20
 	stored := int64(3 * pinnedObjects * foci.MaxPayload)
 	spare := stored / 2
 	c = newHealingCluster(t, 4, 0)
@@ -36,7 +39,7 @@ func newCrampedCluster(t *testing.T) (c *healingCluster, largeKeys []string) {
 			c.put(name.String(), content)
 		}
 	}
-	c.disk.capacity.Store(c.logBytes(3) + spare + reserve)
+	c.disk.capacity.Store(c.logBytes(3) + spare + diskReserve)
 	c.isDead.Store(true)
 	c.awaitRemedy(doctor.Disk, "healing rebuilds the data on other disks")
 	c.foci("healing set --disk-delay 1s")
@@ -87,5 +90,30 @@ func TestNewDiskMakesRoomForARebuild(t *testing.T) {
 	if testmain.Size(false, true) { // TestHealingRebuildsAFailedDisk makes this check in every run.
 		c.checkProduct()
 	}
+	c.checkWithoutGroup2()
+}
+
+// Healing estimates the size of a rebuild from the disks that work, so a few large records can exceed the room. The target
+// then refuses a record although its free space is above the margin.
+func TestTargetWithoutRoomForARecordEndsItsMove(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	c := newHealingCluster(t, 4, 0)
+	content := strings.Repeat("x", foci.MaxPayload)
+	for i, stored := 0, 0; stored < 2; i++ {
+		name := foci.Name{Bucket: "docs", Key: fmt.Sprint("large/", i)}
+		if _, owner, _ := c.Nodes[0].Layout().Owner(1, foci.ObjectID(name)); owner == c.Nodes[0].ID() {
+			c.objects[name.String()] = content
+			c.putObjects(foci.All, map[string]string{name.String(): content})
+			stored++
+		}
+	}
+	c.disk.capacity.Store(c.logBytes(3) + foci.MaxPayload*3/2 + diskReserve)
+	c.isDead.Store(true)
+	c.awaitRemedy(doctor.Disk, "healing rebuilds the data on other disks")
+	c.foci("healing set --disk-delay 1s")
+	c.awaitHealing("the move to end", func(s *client.HealingStatus) bool { return hasAction(s, "is nearly full") })
+	c.eventually("backend add n1 --group 1 --dir new-disk")
+	c.awaitVacant(healing.DiskFailed)
 	c.checkWithoutGroup2()
 }

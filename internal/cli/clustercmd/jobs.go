@@ -42,7 +42,7 @@ func runJobs(ctx context.Context, n *node.Node, dir string, own *client.Client, 
 	defer running.Wait()
 	running.Go(func() { alerter.Run(ctx) })
 	runner.Runner{
-		Client: own, Keys: keys, Log: log, Node: name, Others: others, Defined: alerter.Define,
+		Client: own, Keys: keys, Log: log, Node: name, Others: others, Defined: alerter.Define, Disks: n,
 		Kinds: map[job.Kind]runner.Open{
 			job.Mirror: mirror.Open, job.FileSystemMirror: mirror.Open, job.Notification: notify.Opener(n.Denied),
 			job.Lifecycle: expiry.Open, job.Backup: backups.Open, job.Alerts: alerter.Open,

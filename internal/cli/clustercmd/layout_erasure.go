@@ -21,9 +21,11 @@ default. It applies to foci bucket create, foci fs create, the console and S3's 
 the request names replicas, other groups or --erasure off.
 
 Existing buckets do not change; convert them with foci bucket set --erasure. A bucket that is created
-by its first object is always replicated, and so are the users and the settings. With automatic
+by its first object is replicated, and so are the users and the settings. With automatic
 placement, the default replicas therefore rise until they survive as many failures as the code, for
-example to five for 4+2. The command shows the effect and asks for confirmation.
+example to five for 4+2. The command shows the effect and asks for confirmation. With a wide code,
+such as 8+4, the existing buckets keep their number of replicas, and foci put, cp and sync create
+a missing bucket with the code.
 
 Changing the default needs an administrator credential.
 
@@ -79,35 +81,48 @@ func setDefaultErasure(ctx context.Context, a *command.App, r *command.Remote, c
 		o := client.GroupOptions{DryRun: dryRun, AcceptLowerRedundancy: true, AcceptMoreReplicas: raises, Why: command.Invocation()}
 		return cl.SetDefaultErasure(ctx, e.Code, groups, o)
 	}
-	if raises {
+	if raises || parsed.IsWide() {
 		if err := send(true); err != nil {
 			return err
 		}
-		if err := confirmMoreReplicas(ctx, a, r, cl, layout.ReplicasFor(*parsed), e.Yes || dryRun); err != nil {
+		if parsed.IsWide() {
+			err = prepareWideDefault(ctx, a, r, cl, layout.Placement{Code: *parsed, Groups: groups}, e.Yes, dryRun)
+		} else {
+			err = confirmMoreReplicas(ctx, a, r, cl, layout.ReplicasFor(*parsed), e.Yes || dryRun)
+		}
+		if err != nil {
 			return err
 		}
 	}
 	if err := send(dryRun); err != nil {
 		return err
 	}
-	switch {
-	case e.Code == client.ErasureOff:
+	if e.Code == client.ErasureOff {
 		return showDefaultErasure(a, nil, false, dryRun)
-	case len(groups) > 0:
-	case l.IsAutomatic():
-		if groups, err = peer.Of(cl).Layout().GroupsFor(parsed.Shards(), nil); err != nil {
-			return err
-		}
-	default:
-		groups = l.GroupsForCode(*parsed, l.DefaultGroups)
+	}
+	if groups, err = defaultCodeGroups(cl, layout.Placement{Code: *parsed, Groups: groups}); err != nil {
+		return err
 	}
 	d := &client.DefaultErasure{Code: parsed.String(), Groups: slices.Sorted(slices.Values(groups))}
-	if !raises { // Otherwise the figures would describe the present default replicas.
+	// prepareWideDefault has shown the figures of a wide code. If the default replicas rise, the figures would be outdated.
+	if !raises && !parsed.IsWide() {
 		defer bucketcmd.ExplainPlacement(ctx, a, cl, &client.Bucket{Groups: d.Groups, Erasure: &client.BucketErasure{Code: d.Code, State: "coding"}})
-	} else if !dryRun {
+	} else if raises && !dryRun {
 		a.Message("the default replicas rise in the background; follow them with foci layout placement --wait")
 	}
 	return showDefaultErasure(a, d, l.IsAutomatic(), dryRun)
+}
+
+// defaultCodeGroups returns the groups that the request names, or else chooses groups for the code.
+func defaultCodeGroups(cl *client.Client, p layout.Placement) ([]foci.Group, error) {
+	switch l := peer.Of(cl).Layout(); {
+	case len(p.Groups) > 0:
+		return p.Groups, nil
+	case l.IsAutomatic():
+		return l.GroupsFor(p.Code.Shards(), nil)
+	default:
+		return l.GroupsForCode(p.Code, l.DefaultGroups), nil
+	}
 }
 
 // confirmMoreReplicas shows the effect of the default replicas that a default code needs, and asks for confirmation.
@@ -125,7 +140,43 @@ func confirmMoreReplicas(ctx context.Context, a *command.App, r *command.Remote,
 	case !plan.Fits:
 		return bucketcmd.ErrNoSpace
 	}
-	if warning := topology.GrowthWarning(len(plan.From), len(plan.Target)); warning != "" {
+	return confirmGrowth(ctx, a, notice, len(plan.From), len(plan.Target), isConfirmed)
+}
+
+// prepareWideDefault shows the tolerance of a wide code, which may be below the present one, and asks for confirmation. If the
+// default replicas have to rise, it gives the existing buckets their present number as a fixed number.
+func prepareWideDefault(ctx context.Context, a *command.App, r *command.Remote, cl *client.Client, p layout.Placement, isConfirmed, dryRun bool) (err error) {
+	if p.Groups, err = defaultCodeGroups(cl, p); err != nil {
+		return err
+	}
+	for _, text := range topology.DescribePlacement(ctx, cl, "", p) {
+		a.Message("%s", text)
+	}
+	l, notice := peer.Of(cl).Layout(), "new buckets get the wide code "+p.Code.String()
+	present, replicas := len(l.TargetOf("").Groups), layout.ReplicasFor(p.Code)
+	if !l.IsAutomatic() || replicas <= l.Automatic.Replicas {
+		return confirmGrowth(ctx, a, notice, present, present, isConfirmed || dryRun)
+	}
+	notice += fmt.Sprintf("; users and settings need %d replicas; the existing replicated buckets keep %d until you convert them with foci bucket set", replicas, present)
+	if err := confirmGrowth(ctx, a, notice, present, replicas, isConfirmed || dryRun); err != nil || dryRun {
+		return err
+	}
+	for b, err := range cl.Session(client.SessionOptions{}).Buckets(ctx) {
+		if l := peer.Of(cl).Layout(); err == nil && l.MovesWith(b.Name, "") && l.Buckets[b.Name].Export == nil {
+			one, cancel := context.WithTimeout(ctx, r.Timeout)
+			_, err = cl.SetReplicas(one, b.Name, present, client.GroupOptions{Why: command.Invocation()})
+			cancel()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// confirmGrowth asks for confirmation of a change that may raise the default replicas.
+func confirmGrowth(ctx context.Context, a *command.App, notice string, before, after int, isConfirmed bool) error {
+	if warning := topology.GrowthWarning(before, after); warning != "" {
 		notice += "; " + warning
 	}
 	switch {

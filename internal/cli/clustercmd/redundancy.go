@@ -1,38 +1,42 @@
 package clustercmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"strings"
-	"time"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
-	"github.com/foci-store/foci/internal/base/wait"
-	"github.com/foci-store/foci/internal/cli/bucketcmd"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/cluster/capacity"
 	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 const redundancyHelp = `Change the redundancy of the whole cluster: of new buckets, and of the existing buckets and file systems.
 Give a number of replicas, or an erasure code such as 4+2. Without an argument, the command shows the
-present default, and the redundancy that suits the disks.
+choices. For each, it gives the usable space, how many failures the cluster can serve through, how many
+its data survives, and whether the conversion fits on the disks.
 
-The command converts one bucket after another, while reads and writes continue. It skips the buckets that
-have their own number of replicas or their own groups. Between two erasure codes, a bucket is temporarily
-stored as replicas, which need free space. If the command is interrupted, run it again.
+The command first checks that the whole conversion fits. It then converts one bucket after another,
+while reads and writes continue. It skips the buckets that have their own number of replicas or their
+own groups. Between two erasure codes, a bucket is temporarily stored as replicas, which need free
+space. If the command is interrupted, run it again.
 
-  # Show the default
+Foci never raises a tolerance by itself if that costs more than a tenth of the usable space. foci status
+then offers --spread, which accepts that cost and converts nothing. Setting a redundancy also accepts it.
+
+  # Show the choices
   foci redundancy
-  # Use the space of six disks better
-  foci redundancy 4+2
+  # See what a code for six disks would give
+  foci redundancy 4+2 --dry-run
   # Keep three copies, one on each of three machines
-  foci redundancy 3`
+  foci redundancy 3
+  # Give up space to survive the loss of a machine
+  foci redundancy --spread`
 
 func redundancyCommand(a *command.App) *cobra.Command {
 	r := command.Remote{TimeoutPerOperation: true}
@@ -40,11 +44,13 @@ func redundancyCommand(a *command.App) *cobra.Command {
 		Use: "redundancy [REPLICAS|CODE]", Short: "Show or change the replicas or erasure code of all data", Long: redundancyHelp,
 		Args: command.UsageArgs(cobra.MaximumNArgs(1)),
 	}
-	yes := c.Flags().Bool("yes", false, "skip the confirmation prompt")
+	change := redundancyChange{a: a, remote: &r}
+	c.Flags().BoolVar(&change.isConfirmed, "yes", false, "skip the confirmation prompt")
+	c.Flags().BoolVar(&change.isDryRun, "dry-run", false, "show the effect, and change nothing")
+	spreads := c.Flags().Bool("spread", false, "raise the tolerance as far as the hardware allows, even if that costs space")
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
-		change := redundancyChange{a: a, remote: &r, isConfirmed: *yes}
 		if len(args) > 0 {
-			if change.to, err = topology.ParseRedundancy(args[0]); err != nil {
+			if change.to, err = capacity.ParseRedundancy(args[0]); err != nil {
 				return command.Usage(err)
 			}
 		}
@@ -53,152 +59,189 @@ func redundancyCommand(a *command.App) *cobra.Command {
 			if !change.layout().IsAutomatic() {
 				return &foci.Error{Kind: foci.Invalid, Msg: "the cluster has groups", Fix: "use foci layout groups and foci bucket set, or switch with foci layout placement automatic"}
 			}
-			if len(args) > 0 {
-				if err := change.run(ctx); err != nil {
-					return err
-				}
+			s, err := change.survey(ctx)
+			switch {
+			case err != nil:
+				return err
+			case len(args) > 0:
+				return change.run(ctx, s)
+			case *spreads:
+				return change.spread(ctx, s)
 			}
-			return showRedundancy(a, change.layout())
+			return s.show(a)
 		})
 	}
 	r.Add(a, c)
 	return c
 }
 
-func showRedundancy(a *command.App, l *layout.Layout) error {
-	now := topology.RedundancyOf(l)
-	suited, benefit := topology.RedundancyAdvice(l)
-	if benefit == "" {
-		suited = now
+// redundancySurvey holds the facts on which the choices depend.
+type redundancySurvey struct {
+	*capacity.Cluster
+	present capacity.Choice
+}
+
+func (c *redundancyChange) survey(ctx context.Context) (s *redundancySurvey, err error) {
+	ctx, cancel := context.WithTimeout(ctx, c.remote.Timeout)
+	defer cancel()
+	nodes, err := c.cl.Nodes(ctx)
+	if err != nil {
+		return nil, err
 	}
-	return a.Print(map[string]string{"redundancy": now.String(), "suited": suited.String()}, func() error {
-		if benefit == "" {
-			return a.Line("the default is %s", now.Describe())
+	buckets, _ := c.cl.Session(client.SessionOptions{}).Redundancies(ctx) // Without the right to list the buckets, all data counts as one bucket.
+	s = &redundancySurvey{Cluster: topology.Capacity(c.layout(), nodes, buckets)}
+	s.present, err = s.Present()
+	return s, err
+}
+
+// compare continues a sentence with the space and the risks of a choice.
+func (s *redundancySurvey) compare(c *capacity.Choice) (text string) {
+	if s.IsMeasured() {
+		text = fmt.Sprintf("; the usable space goes from %v to %v", display.Size(s.present.Usable), display.Size(c.Usable))
+	}
+	before, after := s.present.Tolerance, c.Tolerance
+	fewer := func(unit string, before, after int) string {
+		return fmt.Sprintf("the data then survives the loss of %s instead of %d", display.Plural(after, unit), before)
+	}
+	for _, risk := range []struct {
+		applies bool
+		text    string
+	}{
+		{after.DataDisks == 0, "one failed disk then loses data"},
+		{after.DataDisks == 1, "two failed disks then lose data"},
+		{after.DataDisks > 0 && after.Disks == 0, "one failed disk then stops reads and writes"},
+		{after.DataMachines == 0 && before.DataMachines > 0, "the loss of one machine then loses data"},
+		{after.DataMachines > 0 && after.Machines == 0 && before.Machines > 0, "the outage of one machine then stops reads and writes"},
+		{after.DataZones == 0 && before.DataZones > 0 && after.ZonesKnown, "the loss of one zone then loses data"},
+		{after.DataZones > 0 && after.Zones == 0 && before.Zones > 0 && after.ZonesKnown, "the outage of one zone then stops reads and writes"},
+		{after.DataDisks > 1 && after.DataDisks < before.DataDisks, fewer("disk", before.DataDisks, after.DataDisks)},
+		{after.DataMachines > 0 && after.DataMachines < before.DataMachines, fewer("machine", before.DataMachines, after.DataMachines)},
+		{after.DataZones > 0 && after.DataZones < before.DataZones && after.ZonesKnown, fewer("zone", before.DataZones, after.DataZones)},
+	} {
+		if risk.applies {
+			text += "; " + risk.text
 		}
-		return a.Line("the default is %s; run foci redundancy %v to %s", now.Describe(), suited, benefit)
+	}
+	return text
+}
+
+// redundancyReport is the JSON output of foci redundancy without an argument.
+type redundancyReport struct {
+	Redundancy string             `json:"redundancy"`
+	Suited     string             `json:"suited"`
+	Choices    []redundancyChoice `json:"choices,omitempty"`
+}
+
+type redundancyChoice struct {
+	Redundancy string           `json:"redundancy"`
+	Usable     int64            `json:"usable_bytes"`
+	Tolerance  client.Tolerance `json:"tolerance"`
+	Fits       bool             `json:"fits"`
+	Lacks      int64            `json:"lacks_bytes,omitempty"`
+}
+
+func reportOf(c *capacity.Choice) redundancyChoice {
+	return redundancyChoice{c.String(), c.Usable, client.Tolerance(c.Tolerance), c.Lacks == 0, c.Lacks}
+}
+
+func (c *redundancyChoice) row(isPresent bool) []string {
+	t, fits := c.Tolerance, "fits"
+	failures := func(disks, machines, zones int) string {
+		text := display.Plural(disks, "disk") + ", " + display.Plural(machines, "machine")
+		if t.ZonesKnown {
+			text += ", " + display.Plural(zones, "zone")
+		}
+		return text
+	}
+	if isPresent {
+		fits = "in use"
+	} else if !c.Fits {
+		fits = fmt.Sprintf("a disk lacks %v", display.Size(c.Lacks))
+	}
+	return []string{c.Redundancy, display.Size(c.Usable).String(), failures(t.Disks, t.Machines, t.Zones), failures(t.DataDisks, t.DataMachines, t.DataZones), fits}
+}
+
+// show lists the present redundancy, the advised one, and the common ones for which the cluster has enough disks.
+func (s *redundancySurvey) show(a *command.App) error {
+	now := s.present.String()
+	report, line := redundancyReport{Redundancy: now, Suited: now, Choices: []redundancyChoice{reportOf(&s.present)}}, "the default is "+s.present.Describe()
+	candidates := capacity.Common()
+	if advice := s.Advise(); advice != nil {
+		candidates, line = append(candidates, advice.Redundancy), line+"; "+advice.String()
+		if advice.Lacks == 0 {
+			report.Suited = advice.Redundancy.String()
+		}
+	}
+	if s.Outage != "" {
+		line += "; no conversion can start until " + s.Outage + " takes writes"
+	}
+	for _, r := range candidates {
+		if slices.ContainsFunc(report.Choices, func(c redundancyChoice) bool { return c.Redundancy == r.String() }) || cmp.Or(r.Code.Shards(), r.Replicas) > len(s.Disks) {
+			continue
+		}
+		if choice, err := s.Try(r); err == nil {
+			report.Choices = append(report.Choices, reportOf(&choice))
+		}
+	}
+	return a.Print(report, func() error {
+		var rows [][]string
+		for i := range report.Choices {
+			rows = append(rows, report.Choices[i].row(i == 0))
+		}
+		return cmp.Or(a.Line("%s", line), a.Table("CHOICE USABLE SERVES-THROUGH KEEPS-DATA-THROUGH CONVERSION", rows))
 	})
 }
 
-// redundancyChange is one run of foci redundancy. Each step does nothing if an earlier run has done its work.
-type redundancyChange struct {
-	a           *command.App
-	remote      *command.Remote
-	cl          *client.Client
-	to          topology.Redundancy
-	isConfirmed bool
-}
-
-func (c *redundancyChange) layout() *layout.Layout { return peer.Of(c.cl).Layout().Layout }
-
-// run turns the old default code off first, so that no new bucket gets that code during the conversions. A conversion
-// needs room for the replicas, so run lowers the number of replicas before the conversions, and raises it after them.
-func (c *redundancyChange) run(ctx context.Context) error {
-	if err := c.confirm(ctx); err != nil {
-		return err
-	}
-	if err := c.setDefaultCode(ctx, client.ErasureOff); err != nil {
-		return err
-	}
-	if c.to.Replicas < c.layout().Automatic.Replicas {
-		if err := c.request(ctx, bucketcmd.GroupRequest{Replicas: bucketcmd.Replicas(c.to.Replicas)}); err != nil {
-			return err
+func (c *redundancyChange) run(ctx context.Context, s *redundancySurvey) error {
+	effect, err := c.check(ctx, s)
+	if foci.KindOf(err) == foci.TooLarge && !c.isDryRun { // An interrupted conversion leaves garbage behind.
+		if err = c.compact(ctx); err == nil {
+			s, err = c.survey(ctx)
+		}
+		if err == nil {
+			effect, err = c.check(ctx, s)
 		}
 	}
-	if err := c.convertBuckets(ctx); err != nil {
-		return err
-	}
-	if err := c.request(ctx, bucketcmd.GroupRequest{Replicas: bucketcmd.Replicas(c.to.Replicas)}); err != nil || !c.to.IsCoded() {
-		return err
-	}
-	if err := c.setDefaultCode(ctx, c.to.String()); err != nil {
-		return err
-	}
-	return c.convertBuckets(ctx) // Clients may have created buckets meanwhile.
-}
-
-func (c *redundancyChange) confirm(ctx context.Context) error {
-	if c.to.IsCoded() {
-		if _, err := c.layout().GroupsFor(c.to.Code.Shards(), nil); err != nil {
-			return err
-		}
-	}
-	buckets, err := c.unconverted(ctx)
-	if err != nil || c.isConfirmed {
-		return err
-	}
-	var names []string
-	for _, b := range buckets {
-		names = append(names, b.Name)
-	}
-	warning := fmt.Sprintf("this changes the default from %s to %s, and converts %s", topology.RedundancyOf(c.layout()).Describe(), c.to.Describe(), display.Plural(len(names), "bucket"))
-	if len(names) > 0 {
-		warning += " (" + strings.Join(topology.FirstOf(names, 8), ", ") + ")"
-	}
-	if !c.to.IsCoded() && c.to.Replicas < 3 || c.to.Code.Parity == 1 {
-		warning += "; two failed disks then lose data"
-	}
-	if !c.a.Interactive() {
-		return command.Usagef("%s; pass --yes to confirm", warning)
-	}
-	return c.a.Confirm(ctx, warning)
-}
-
-func (c *redundancyChange) setDefaultCode(ctx context.Context, code string) error {
-	if now := c.cl.DefaultErasure(); now == nil && code == client.ErasureOff || now != nil && now.Code == c.to.String() {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, c.remote.Timeout)
-	defer cancel()
-	return c.cl.SetDefaultErasure(ctx, code, nil, client.GroupOptions{AcceptLowerRedundancy: true, AcceptMoreReplicas: true, Why: command.Invocation()})
-}
-
-// unconverted returns the buckets that follow the default, and do not have the wanted code.
-func (c *redundancyChange) unconverted(ctx context.Context) (all []client.Bucket, err error) {
-	for b, err := range c.cl.Session(client.SessionOptions{}).Buckets(ctx) {
-		switch e := b.Erasure; {
-		case err != nil:
-			return nil, err
-		case !b.Automatic, b.Export != nil, b.FixedReplicas && e == nil:
-		case e == nil && !c.to.IsCoded(), e != nil && e.Code == c.to.String() && e.State == "coding":
-		default:
-			all = append(all, b)
-		}
-	}
-	return all, nil
-}
-
-func (c *redundancyChange) convertBuckets(ctx context.Context) error {
-	buckets, err := c.unconverted(ctx)
 	if err != nil {
 		return err
+	} else if c.isDryRun {
+		return c.report(effect)
 	}
-	for _, b := range buckets {
-		var codes []string
-		if e := b.Erasure; e != nil && (e.Code != c.to.String() || e.State != "growing") {
-			codes = append(codes, client.ErasureOff)
-		}
-		if c.to.IsCoded() {
-			codes = append(codes, c.to.String())
-		}
-		for _, code := range codes {
-			if err := c.request(ctx, bucketcmd.GroupRequest{Bucket: b.Name, Erasure: code}); err != nil {
-				return err
-			}
-		}
+	if err := c.confirm(ctx, effect); err != nil {
+		return err
 	}
-	return nil
+	if err := c.convert(ctx); err != nil {
+		return err
+	}
+	return c.report("")
 }
 
-// request makes one change, and waits until it has finished. It first waits for a running change, which would refuse the request.
-func (c *redundancyChange) request(ctx context.Context, q bucketcmd.GroupRequest) error {
-	q.Yes, q.Wait = true, true
-	if c.layout().Regroup != nil {
-		c.a.Message("waiting for the running change of redundancy; foci layout groups shows its progress")
+// spread makes the trade that foci status offers.
+func (c *redundancyChange) spread(ctx context.Context, s *redundancySurvey) error {
+	t := s.Trade()
+	if t == nil {
+		return c.report("no higher tolerance is being held back, so nothing changes")
 	}
-	for c.layout().Regroup != nil {
-		if !wait.For(ctx, time.Second/4) {
-			return context.Cause(ctx)
-		}
+	effect := fmt.Sprintf("this spreads the data to %s; the usable space goes from %v to %v", t.Benefit, display.Size(t.Before), display.Size(t.After))
+	switch {
+	case !t.Fits:
+		return &foci.Error{Kind: foci.TooLarge, Msg: "too little space: the data does not fit in " + display.Size(t.After).String(), Fix: "add disks, or delete data"}
+	case c.isDryRun:
+		return c.report(effect)
 	}
-	return q.Run(ctx, c.a, c.remote)
+	if err := c.confirm(ctx, effect); err != nil {
+		return err
+	}
+	if err := c.setReplicas(ctx, c.layout().Automatic.Replicas, true); err != nil {
+		return err
+	}
+	return c.report("the data moves in the background; follow it with foci layout placement --wait")
+}
+
+// report prints an effect, or else the default.
+func (c *redundancyChange) report(effect string) error {
+	now := capacity.RedundancyOf(c.layout().Layout)
+	return c.a.Print(map[string]string{"redundancy": now.String(), "suited": now.String(), "effect": effect}, func() error {
+		return c.a.Line("%s", cmp.Or(effect, "the default is "+now.Describe()))
+	})
 }

@@ -34,6 +34,7 @@ const (
 	bucketReplicasAdvice  = "store three replicas with foci bucket set"
 	moreMachinesAdvice    = "and add it with foci node add"
 	redundancyAdvice      = "convert all data with foci redundancy"
+	spreadAdvice          = "run foci redundancy --spread"
 	raiseLimitAdvice      = "limit with foci backend limit"
 )
 
@@ -126,13 +127,31 @@ func TestUnsuitedCodeAsAdvised(t *testing.T) {
 	t.Parallel()
 	c := onMachines(t, "aabc")
 	c.foci("bucket create fixed --replicas 3")
-	c.refuses("redundancy 2+2", "converts 1 bucket (docs); pass --yes")
+	c.refuses("redundancy 2+2", "converts 1 bucket (docs); the usable space goes from 186MiB to 372MiB")
+	c.refuses("redundancy 2+2", "the outage of one machine then stops")
+	c.refuses("redundancy 1", "one failed disk then loses data")
+	c.prints("redundancy 2+2 --dry-run", "converts 1 bucket")
+	c.prints("redundancy", "the default is 3 replicas")
 	c.refuses("redundancy 4+2 --yes", "need 6 disks")
 	c.foci("redundancy 2+2 --yes")
 	c.prints("bucket stat docs", "2+2")
 	c.prints("redundancy", "the default is code 2+2; run foci redundancy 3")
 	c.followToTheEnd([]string{redundancyAdvice})
 	c.prints("bucket stat fixed", "3 (fixed)")
+	c.prints("get docs/kept", keptContent)
+}
+
+// A second replica on the small disk would leave a sixth of the space.
+func TestOpenChoiceAsAdvised(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	c := onMachines(t, "a")
+	c.foci("backend add " + c.Layout.Nodes[0].Name + " --dir small-disk --limit 96MiB --yes --wait")
+	c.awaitScreen("WARNING", "open choice", "from 186MiB to 31", "with 1 replica", "stays unused")
+	c.check(c.Stop(0))
+	c.check(c.Start(0))
+	c.followToTheEnd([]string{spreadAdvice})
+	c.awaitScreen("with 2 replicas")
 	c.prints("get docs/kept", keptContent)
 }
 
@@ -205,7 +224,7 @@ func TestStatusOfMachines(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
 	c := onMachines(t, "abcd")
-	c.awaitScreen("all data is available", "4 of 4 disks in service", "% of 192MiB; d", "of 768MiB used", "fill evenly", "add next a disk on any machine")
+	c.awaitScreen("all data is available", "4 of 4 disks in service", "% of 192MiB; d", "of 768MiB used", "fill evenly", "of 192MiB on")
 
 	old, err := mesh.New(mesh.Config{Cluster: "test", Role: foci.RoleTransport, Protocols: wire.Protocols{Min: 8, Max: 8}})
 	c.check(err)

@@ -66,6 +66,7 @@ var remediesTestedElsewhere = map[string]func(*testing.T){
 
 	keepDataAdvice:   TestReturnedDiskIsErasedLast,
 	redundancyAdvice: TestUnsuitedCodeAsAdvised,
+	spreadAdvice:     TestOpenChoiceAsAdvised,
 
 	"store the secret again with foci destination set": TestRestoredJobsAsAdvised,
 	"using the destination, run foci jobs resume":      TestRestoredJobsAsAdvised,

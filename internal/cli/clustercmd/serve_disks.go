@@ -28,9 +28,9 @@ const serveDisksHelp = `Store data on the given disks, and serve S3 on port 9000
 empty directory on its own disk, usually the mount point. The first start creates a cluster, and prints
 where its keys are. The node listens only on loopback until you give --addr.
 
-With one to three disks, each disk holds a replica. Four disks use the erasure code 2+2, five use 3+2, and
-more use 4+2. To add a disk, name it at the next start. Omitting a disk never removes it; to remove a disk,
-use foci backend remove.
+With one to three disks, each disk holds a replica. Four equal disks use the erasure code 2+2, five use 3+2,
+and more use 4+2. Unequal disks use whichever of these gives the most space. To add a disk, name it at the
+next start. Omitting a disk never removes it; to remove a disk, use foci backend remove.
 
 The keys are in the node's directory, which is /var/lib/foci for root and ~/.local/state/foci for other
 users. Keep a copy of cluster.key on another machine. With that file and the disks, foci serve restores
@@ -169,7 +169,7 @@ func describeSafety(ctx context.Context, n *node.Node) [][2]string {
 	t := newBuckets.ToleranceOn(l.Ring, h).Min(l.Tolerance(l.GroupsOf(""), h))
 	rows := [][2]string{{"space", space}, {"keeps serving", through(t.Disks, t.Machines)}, {"keeps data", through(t.DataDisks, t.DataMachines)}}
 	if !isSettled(l) {
-		rows = append(rows, [2]string{"note", "data may still move to new disks, and these figures then rise"})
+		rows = append(rows, [2]string{"note", "data may still move to new disks; foci status then shows the final figures"})
 	}
 	if s.Disks.Total == 2 && l.Automatic.Replicas > 1 {
 		rows = append(rows, [2]string{"note", "two copies stop serving when one is gone; if it is gone for good, foci survive continues on the other"})

@@ -2,12 +2,14 @@ package clustercmd
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/settings"
@@ -15,7 +17,7 @@ import (
 )
 
 func usageCommand(a *command.App) *cobra.Command {
-	var byBackend bool
+	var byBackend, bySpace bool
 	c := a.QueryCommand(&cobra.Command{
 		Use:   "usage",
 		Short: "Show the space used by objects, old versions, uploads and garbage",
@@ -36,6 +38,10 @@ LIVE, OLD and UPLOADS count towards the bucket's quota. The other columns descri
   MISSING        shards that the backends have to rebuild
   TOLERATES      how many more disks or nodes may fail before an object cannot be read, or S3 stops
 
+A second table divides the used space of all disks into content, versions, history, trash, uploads,
+garbage, leftovers, indexes and other files. It says when each part returns. The table needs the right
+to see the nodes. With --space, only this table is shown, and --json prints its rows.
+
 With --backends, each backend has one row. LOG is the size of its log, and GARBAGE is the part of
 the log that is replaced or deleted. Compaction frees the garbage once its retention has ended.
 LIVE, OLD and CHUNKS count a record in full even if the backend has only a shard of it. SHARDS is
@@ -50,15 +56,17 @@ versions and chunks after compression, and SAVED is the space that compression s
 		if byBackend {
 			return backendUsage(ctx, a, cl)
 		}
-		return bucketUsages(ctx, a, cl)
+		return showUsage(ctx, a, cl, bySpace)
 	})
 	c.Flags().BoolVar(&byBackend, "backends", false, "show one row for each backend instead of each bucket")
+	c.Flags().BoolVar(&bySpace, "space", false, "show only what fills the disks, and when the space returns")
+	c.MarkFlagsMutuallyExclusive("backends", "space")
 	return c
 }
 
 func sizeCell[T int64 | uint64](n T) string { return settings.Size(n).String() }
 
-func bucketUsages(ctx context.Context, a *command.App, cl *client.Client) error {
+func showUsage(ctx context.Context, a *command.App, cl *client.Client, onlySpace bool) error {
 	s := cl.Session(client.SessionOptions{})
 	all, err := s.Usages(ctx)
 	if err != nil {
@@ -68,6 +76,27 @@ func bucketUsages(ctx context.Context, a *command.App, cl *client.Client) error 
 	if err != nil {
 		a.Message("cannot determine the redundancy of the buckets: %v", err)
 	}
+	if !onlySpace {
+		if err := bucketUsages(a, all, redundancies); err != nil || a.JSON {
+			return err
+		}
+	}
+	nodes, err := cl.Nodes(ctx)
+	mayNotSee := errors.Is(err, foci.Denied) || !slices.ContainsFunc(nodes, func(n client.NodeStatus) bool { return n.Node != nil })
+	switch {
+	case mayNotSee && !onlySpace:
+		return nil
+	case err != nil:
+		return err
+	case !onlySpace:
+		if err := a.Line(""); err != nil {
+			return err
+		}
+	}
+	return spaceUsage(ctx, a, cl, nodes, all, redundancies)
+}
+
+func bucketUsages(a *command.App, all map[string]client.Usage, redundancies map[string]client.Redundancy) error {
 	isCompressed := slices.ContainsFunc(slices.Collect(maps.Values(all)), func(u client.Usage) bool { return u.StoredBytes < u.TotalBytes() })
 	var rows [][]string
 	for _, name := range slices.Sorted(maps.Keys(all)) {

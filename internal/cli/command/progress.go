@@ -32,6 +32,26 @@ func (a *App) Bar(name string, total int64) *Bar {
 	return b
 }
 
+// percentSteps is the resolution of a [App.PercentBar].
+const percentSteps = 1000
+
+// PercentBar starts a progress bar for work that has no size; see [Bar.Reach].
+func (a *App) PercentBar(name string) *Bar {
+	if !a.OnTerminal() {
+		return nil
+	}
+	b := &Bar{all: mpb.New(mpb.WithOutput(a.Stderr))}
+	b.one = b.all.AddBar(percentSteps, mpb.PrependDecorators(decor.Name(EscapeText(name)+" ")), mpb.AppendDecorators(decor.Percentage()))
+	return b
+}
+
+// Reach advances a [App.PercentBar] to a fraction. The bar never moves back.
+func (b *Bar) Reach(fraction float64) {
+	if b != nil {
+		b.one.SetCurrent(max(b.one.Current(), min(percentSteps-1, int64(fraction*percentSteps))))
+	}
+}
+
 // explainAfter is how long a command waits before it explains the delay.
 const explainAfter = 2 * time.Second
 

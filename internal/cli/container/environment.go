@@ -13,10 +13,10 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/cluster/capacity"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/operate/provision"
-	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/storage/hardware"
@@ -74,7 +74,7 @@ type environment struct {
 
 	// The fields below concern only a node with named disks.
 	disks            []string
-	redundancy       topology.Redundancy
+	redundancy       capacity.Redundancy
 	allowsSystemDisk bool
 	volumeOf         func(path string) hardware.Volume
 	hasFlags         bool   // hasFlags reports that the settings come from foci serve or foci survive.
@@ -171,7 +171,7 @@ func (e *environment) parseDisks(name, value string) (err error) {
 			err = foci.Errorf(foci.Invalid, "want absolute paths, separated by commas or spaces, such as /disk1,/disk2")
 		}
 	case envRedundancy:
-		e.redundancy, err = topology.ParseRedundancy(value)
+		e.redundancy, err = capacity.ParseRedundancy(value)
 	case envAllowSystemDisk:
 		if e.allowsSystemDisk, err = strconv.ParseBool(strings.ToLower(value)); err != nil {
 			err = foci.Errorf(foci.Invalid, "want true or false")

@@ -4,18 +4,22 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cli/credential"
+	"github.com/foci-store/foci/internal/cluster/capacity"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/startup"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/operate/provision"
-	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/store"
+	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 const (
@@ -76,7 +80,7 @@ func (n *Node) prepareMachine(ctx context.Context, e *environment, hostname stri
 			err = n.vol.saveUserKeys()
 		}
 	}
-	if l, want := layoutOf(m.plan.Layout), e.redundancy; want.Replicas > 0 && l.IsAutomatic() && want.String() != topology.RedundancyOf(l).String() {
+	if l, want := layoutOf(m.plan.Layout), e.redundancy; want.Replicas > 0 && l.IsAutomatic() && want.String() != capacity.RedundancyOf(l).String() {
 		n.log.Warn(fmt.Sprintf("%s applies only to a new cluster; to change this cluster, run foci redundancy %v", e.term(envRedundancy), want))
 	}
 	m.start.ContextCommand = n.saveContext()
@@ -101,14 +105,36 @@ func (m *machine) configure(p *startup.Plan) error {
 
 func (m *machine) describe(p *startup.Plan) (*layout.Plan, error) {
 	own, err := m.planNode(0)
-	own.Backends = slices.Repeat([]layout.PlanBackend{{Limit: display.Size(m.limit.bytes)}}, len(p.Fresh))
+	sizes := m.sizesOf(p.Fresh)
+	for _, size := range sizes {
+		b := layout.PlanBackend{Limit: display.Size(m.limit.bytes)}
+		b.SetSize(size)
+		own.Backends = append(own.Backends, b)
+	}
 	own.SetPlace(m.Placing.Place)
-	r := cmp.Or(m.env.redundancy, topology.SuitedRedundancy(len(p.Fresh)))
+	r := cmp.Or(m.env.redundancy, capacity.Suited(sizes))
 	plan := &layout.Plan{Cluster: m.config.Cluster, Nodes: []layout.PlanNode{own}, Replicas: r.Replicas}
 	if r.IsCoded() {
 		plan.Erasure = r.Code.String()
 	}
 	return plan, err
+}
+
+// sizesOf returns the space that new disks offer. Directories on one file system divide its space, unless they have limits.
+func (m *machine) sizesOf(dirs []string) []int64 {
+	sizes, spaces, sharers := make([]int64, len(dirs)), make([]wire.DiskSpace, len(dirs)), map[uint64]int64{}
+	for i, dir := range dirs {
+		for spaces[i].Total == 0 && dir != filepath.Dir(dir) { // The directory may not exist yet.
+			spaces[i], dir = store.SpaceAt(vfs.OS(), dir), filepath.Dir(dir)
+		}
+		sharers[spaces[i].ID]++
+	}
+	for i, s := range spaces {
+		if sizes[i] = int64(s.Total) / sharers[s.ID]; m.limit.bytes > 0 {
+			sizes[i] = min(int64(s.Total), m.limit.bytes)
+		}
+	}
+	return sizes
 }
 
 func (m *machine) declaration() (*provision.Declaration, error) {

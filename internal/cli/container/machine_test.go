@@ -12,10 +12,10 @@ import (
 
 	"github.com/foci-store/foci/internal/base/mounts"
 	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/cluster/capacity"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/core/startup"
-	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/storage/hardware"
 )
 
@@ -76,7 +76,7 @@ func TestDefaultRedundancy(t *testing.T) {
 		must(t, err)
 		l := storedLayout(t, n)
 		used := len(summarize(l).Disks)
-		if got := fmt.Sprintf("%v on %d disks, %d replicas", topology.RedundancyOf(l), used, len(l.DefaultGroups)); got != want {
+		if got := fmt.Sprintf("%v on %d disks, %d replicas", capacity.RedundancyOf(l), used, len(l.DefaultGroups)); got != want {
 			t.Errorf("%s: got %s, want %s", disks, got, want)
 		}
 		if unused := n.Start().Unused; used+len(unused) != len(strings.Fields(disks)) {
@@ -93,7 +93,7 @@ func TestDefaultRedundancy(t *testing.T) {
 // A refused first start leaves neither a key nor a layout, and changes no disk.
 func TestRefusedFirstStarts(t *testing.T) {
 	const label = `{"format":2,"backend":"6addfdd4-c689-8ee4-c7e6-ccb1cd0a68cf","cluster":"foci"}`
-	code, _ := topology.ParseRedundancy("4+2")
+	code, _ := capacity.ParseRedundancy("4+2")
 	for name, test := range map[string]struct {
 		disks, keysDir, file, want string
 		change                     func(*environment)

@@ -100,7 +100,7 @@ func summarize(l *layout.Layout) *startup.Layout {
 	s.Spare, s.HasObjectLock = foci.MaxGroups, l.HasObjectLock()
 	for _, p := range l.Placements() {
 		s.Width = max(s.Width, len(p.Groups))
-		s.Spare = min(s.Spare, foci.Quorum.Need(len(p.Groups))-max(1, int(p.Code.Data)))
+		s.Spare = min(s.Spare, p.Needed()-max(1, int(p.Code.Data)))
 	}
 	for name, b := range l.Buckets {
 		s.HasCompliance = s.HasCompliance || l.IsLocked(name) && b.ObjectLock.Mode == record.Compliance

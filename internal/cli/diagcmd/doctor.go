@@ -35,6 +35,7 @@ has one of these kinds:
   crowded node        a node holds more groups of a bucket than the bucket's erasure code tolerates
   crowded machine     a bucket survives the loss of any node, but not that of one machine
   crowded zone        a bucket loses its quorum if one zone fails, although a better placement exists
+  open choice         the hardware allows a higher tolerance, but only with much less space
   crowded keepers     one machine runs a majority of the keepers
   unfinished spread   a disk that foci layout spread moves has not joined its new group
   weights             the weights of a manual group do not fit the sizes of its disks

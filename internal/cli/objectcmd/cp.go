@@ -226,7 +226,14 @@ func checkWritable(ctx context.Context, s *client.Session, places ...transfer.Pl
 
 // copyWith is like [runCopy], but first uses the session to check whether the copy will create a bucket.
 func copyWith(ctx context.Context, a *command.App, s *client.Session, o transfer.Options) error {
-	return runCopy(ctx, a, o, o.To.Remote && !o.DryRun && bucketIsMissing(ctx, s, o.To.Bucket))
+	if !o.To.Remote || o.DryRun {
+		return runCopy(ctx, a, o, false)
+	}
+	creates, err := prepareBucket(ctx, s, o.To.Bucket)
+	if err != nil {
+		return err
+	}
+	return runCopy(ctx, a, o, creates)
 }
 
 // runCopy runs a cp, mv or sync and prints its summary. If newBucket is set, the target bucket does not

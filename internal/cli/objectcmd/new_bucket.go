@@ -2,20 +2,22 @@ package objectcmd
 
 import (
 	"context"
+	"fmt"
 	"time"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/operate/provision"
 )
 
-// bucketIsMissing reports whether a bucket is known not to exist, so that a write would create it. The
-// result only decides whether to print a notice. A write can succeed where reads cannot, so the lookup
-// is brief and its errors are ignored.
-func bucketIsMissing(ctx context.Context, s *client.Session, bucket string) bool {
+// bucketIsMissing reports whether a bucket is known not to exist, so that a write would create it. A write
+// can succeed where reads cannot, so the errors of the lookup are ignored.
+func bucketIsMissing(ctx context.Context, s *client.Session, bucket string, timeout time.Duration) bool {
 	if s.Client().HasBucket(bucket) {
 		return false
 	}
-	timeout := probeTimeout
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = min(timeout, time.Until(deadline)/4)
 	}
@@ -27,6 +29,32 @@ func bucketIsMissing(ctx context.Context, s *client.Session, bucket string) bool
 	exists, err := s.BucketExists(ctx, bucket)
 	return err == nil && !exists
 }
+
+// prepareBucket reports whether a write creates its bucket. Such a bucket would get the default replicas, which a wide
+// default code raises to as many as 13. With such a code, prepareBucket therefore creates the bucket itself.
+func prepareBucket(ctx context.Context, s *client.Session, bucket string) (isNew bool, err error) {
+	if p := peer.Of(s.Client()).Layout().DefaultErasure; p == nil || !p.Code.IsWide() {
+		return bucketIsMissing(ctx, s, bucket, probeTimeout), nil
+	}
+	if !bucketIsMissing(ctx, s, bucket, creationTimeout) {
+		return false, nil
+	}
+	ctx, cancel := context.WithTimeout(client.WithTrace(ctx, 0), creationTimeout)
+	defer cancel()
+	isNew, err = provision.CreateBucket(ctx, s, bucket, command.Invocation())
+	if foci.KindOf(err) == foci.Denied {
+		return false, &foci.Error{
+			Kind: foci.Denied, Where: "bucket " + bucket, Msg: "the bucket does not exist, and only an administrator can give it the default erasure code",
+			Fix: "run foci bucket create " + bucket + " with an administrator credential",
+		}
+	}
+	if err != nil {
+		return false, fmt.Errorf("create bucket %s with the default erasure code: %w", bucket, err)
+	}
+	return isNew, nil
+}
+
+const creationTimeout = 30 * time.Second
 
 func reportNewBucket(a *command.App, bucket string) {
 	a.Message("created bucket %s, which did not exist; foci bucket ls lists all buckets", bucket)

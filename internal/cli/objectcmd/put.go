@@ -130,7 +130,10 @@ func writeObject(a *command.App, c *cobra.Command, r *command.Remote, args []str
 	}
 	defer done()
 	return r.Session(c.Context(), a, func(s *client.Session) error {
-		creates := bucketIsMissing(c.Context(), s, name.Bucket)
+		creates, err := prepareBucket(c.Context(), s, name.Bucket)
+		if err != nil {
+			return err
+		}
 		bar := a.Bar(args[0], size)
 		res, err := do(s, name, bar.Reader(in), size)
 		bar.Done()

@@ -73,7 +73,7 @@ func BenchmarkForecast(b *testing.B) {
 	}
 	for percent, want := range map[int64]int{50: 0, 95: 3} {
 		b.Run(fmt.Sprint(percent, "% full"), func(b *testing.B) {
-			w.size = 4 * percent * capacity
+			w.size = 4 * percent * diskSize
 			f, seen := new(Forecaster), w.observe()
 			for b.Loop() {
 				if gaps := f.Forecast(w.l, seen); len(gaps) != want {

@@ -29,7 +29,7 @@ func (w *world) joinReports(o *Observation) {
 	}
 	for _, b := range w.l.Backends {
 		if r, main := o.Disks[b.ID], w.disks[b.Disk]; main != nil {
-			r.Total, r.Device = cmp.Or(main.total, capacity), main.device
+			r.Total, r.Device = cmp.Or(main.total, diskSize), main.device
 			r.Free = r.Total - stored[b.Disk] - main.foreign
 			if main.state == healing.Failed || main.state == healing.Recovering {
 				r.State = main.state
@@ -277,7 +277,7 @@ func BenchmarkStep(b *testing.B) {
 		nodes = append(nodes, fmt.Sprintf("n%d-=0", i)+strings.Repeat(",0", 11))
 	}
 	w := newWorld(b, nodes)
-	w.size = 200 * capacity
+	w.size = 200 * diskSize
 	w.settle()
 	measure := func(name string, kind healing.Kind) {
 		b.Run(name, func(b *testing.B) {

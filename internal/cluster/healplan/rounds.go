@@ -102,6 +102,9 @@ func (p *planner) planTask(lost, targets []foci.BackendID) (healing.Task, *layou
 		err = placement.ErrNoRoom
 	}
 	safe, o := p.safeMoves(p.now.Layout, m, moves, false)
+	if len(moves) == 0 && err == nil && resize.Obstacle == nil && len(lost) == 0 && !p.isRegrouping() {
+		return p.planMarks(m)
+	}
 	if len(safe) > 0 {
 		next, o = p.verified(p.now.EditHealing().MoveSlots(m, safe, nil))
 	} else if err != nil {
@@ -117,6 +120,15 @@ func (p *planner) planTask(lost, targets []foci.BackendID) (healing.Task, *layou
 		return healing.Task{Obstacle: cmp.Or(resize.Obstacle, o)}, nil
 	}
 	return healing.Task{Action: &healing.Action{Kind: healing.Balance, Text: describeRound(safe)}}, next
+}
+
+// planMarks records the space and the tolerances of a final placement, if they are the best so far.
+func (p *planner) planMarks(m *layout.Model) (healing.Task, *layout.Layout) {
+	next, err := p.now.EditHealing().RecordMarks(m)
+	if next == nil || err != nil { // A layout that has no room for the marks must not keep the placement from becoming final.
+		return healing.Task{}, nil
+	}
+	return healing.Task{Action: &healing.Action{Kind: healing.Mark, Text: "recording the usable space"}}, next
 }
 
 // awaitsRoom reports whether only a lack of room keeps the planner from finding moves. Compaction may free that room.
@@ -157,7 +169,7 @@ func (p *planner) planReplicas(modelOf func(...layout.Placement) (*layout.Model,
 			}
 			return healing.Task{Action: &healing.Action{Kind: healing.Regroup, Text: text}}, next
 		}
-		if !errors.Is(err, placement.ErrTolerance) { // ErrTolerance means that the present number is the best for these machines.
+		if !errors.Is(err, placement.ErrTolerance) && !errors.Is(err, layout.ErrCostsSpace) { // These errors mean that the present number suits the hardware.
 			o := diskObstacle(err)
 			if o.Reason == healing.Refused && len(p.refusals.task.lost) > 0 { // The original error names groups, which the operator does not see.
 				o = noQuorum
@@ -172,8 +184,12 @@ func (p *planner) planReplicas(modelOf func(...layout.Placement) (*layout.Model,
 	return task, nil
 }
 
-// checkGrowth adds the data of the default groups to the model's joining groups, and fails if that data does not fit.
+// checkGrowth adds the data of the default groups to the model's joining groups. It fails if that data does not fit, or
+// if the usable space would shrink too much.
 func (p *planner) checkGrowth(m *layout.Model, target []foci.Group) error {
+	if err := m.AdmitDefaults(p.now.Layout, layout.Placement{Groups: target}); err != nil {
+		return err
+	}
 	bytes, gains := math.Inf(1), make([]float64, len(m.Groups))
 	for _, id := range p.now.DefaultGroups {
 		bytes = min(bytes, m.Groups[slices.Index(m.GroupIDs, id)].Bytes)

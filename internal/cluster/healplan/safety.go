@@ -203,13 +203,8 @@ func (p *planner) checkSwitch(b *healing.Backend, m *layout.Move) *healing.Obsta
 // HasSpareGroup implements [healing.Planner].
 func (p *planner) HasSpareGroup(g foci.Group) bool {
 	return !slices.ContainsFunc(p.allPlacements(), func(pl layout.Placement) bool {
-		return slices.Contains(pl.Groups, g) && len(pl.Groups) <= groupsNeeded(pl)
+		return slices.Contains(pl.Groups, g) && len(pl.Groups) <= pl.Needed()
 	})
-}
-
-// groupsNeeded returns how many groups must serve for all reads and writes of a bucket to succeed.
-func groupsNeeded(pl layout.Placement) int {
-	return max(foci.Quorum.Need(len(pl.Groups)), int(pl.Code.Data))
 }
 
 // keepsQuorum reports whether the other groups can serve the ranges that a move takes from a serving owner (invariant 6).
@@ -235,7 +230,7 @@ func (p *planner) keepsQuorum(s *layout.Snapshot, m *layout.Move) bool {
 					others++
 				}
 			}
-			if slices.Contains(pl.Groups, m.Group) && others < groupsNeeded(pl) && (!isPlanned || others < len(pl.Groups)-1) {
+			if slices.Contains(pl.Groups, m.Group) && others < pl.Needed() && (!isPlanned || others < len(pl.Groups)-1) {
 				return false
 			}
 		}

@@ -147,7 +147,7 @@ func (p *player) change(event string, args []string) {
 	case "failing", "lacks-shards":
 		each(args, func(d *disk) { d.isFailing, d.lacksShards = event == "failing", event == "lacks-shards" })
 	case "occupy":
-		each(args[1:], func(d *disk) { d.foreign = capacity / 100 * int64(p.Number(args[0])) })
+		each(args[1:], func(d *disk) { d.foreign = diskSize / 100 * int64(p.Number(args[0])) })
 	case "restart":
 		p.decider = New()
 	case "suspend":

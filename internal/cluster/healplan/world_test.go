@@ -17,7 +17,7 @@ import (
 
 // A disk has a capacity of 1,000 units. A group stores 300 units, unless a test changes world.size.
 const (
-	capacity  = 1000 << 20
+	diskSize  = 1000 << 20
 	groupSize = 300 << 20
 )
 
@@ -137,13 +137,13 @@ func (w *world) observe() *Observation {
 	}
 	report := func(id foci.BackendID, node foci.NodeID, share float64) {
 		d, stored := w.disks[id], int64(share*float64(w.size))
-		r := healing.Disk{State: d.state, IsFailing: d.isFailing, LacksShards: d.lacksShards, Device: d.device, Total: capacity}
+		r := healing.Disk{State: d.state, IsFailing: d.isFailing, LacksShards: d.lacksShards, Device: d.device, Total: diskSize}
 		if d.state == healing.Serving {
 			r.Stored = stored
 		} else {
 			r.NextBirth = d.nextBirth
 		}
-		r.Free = capacity - r.Stored - d.foreign
+		r.Free = diskSize - r.Stored - d.foreign
 		if w.troubles[node] != "" && d.state != healing.Failed {
 			r.State = healing.Recovering
 		} else if d.state == healing.Recovering {

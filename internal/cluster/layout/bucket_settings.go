@@ -1,6 +1,10 @@
 package layout
 
 import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -114,4 +118,13 @@ func ErrFileSystemVersioning(name string) error {
 		Kind: foci.Invalid, Where: "bucket " + foci.Clip(name), Err: foci.Cause(foci.ErrFileSystem),
 		Msg: "the bucket holds a file system, whose objects cannot have versions", Fix: "use foci backups create to keep earlier states, and foci mount to reach the files",
 	}
+}
+
+// SettingsSum returns a checksum of the settings that users choose for a bucket. Background work does not change the checksum.
+func (l *Layout) SettingsSum(name string) string {
+	b := l.Buckets[name]
+	text, _ := json.Marshal([]any{ // These types always encode.
+		l.TargetOf(name), b.FixedReplicas, b.LowRedundancyAccepted, b.Retention, b.Versioning, b.Quota, b.Encryption, b.Compression, b.ObjectLock,
+	})
+	return fmt.Sprintf("%x", sha256.Sum256(text))
 }

@@ -3,6 +3,7 @@ package layout
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/regroup"
@@ -97,8 +98,11 @@ func (cat *Catalog) configureMoving(groups []foci.Group) {
 // ErrChanging is the cause of a refusal that lasts only until a running move, creation or change of groups has ended.
 var ErrChanging = errors.New("the layout is changing")
 
+// changingRetry is the RetryAfter of such a refusal. Unlike the cause, RetryAfter reaches a remote caller.
+const changingRetry = time.Second
+
 func refuseForNow(where, msg, fix string) error {
-	return &foci.Error{Kind: foci.Invalid, Where: where, Msg: msg, Fix: fix, Err: foci.Cause(ErrChanging)}
+	return &foci.Error{Kind: foci.Invalid, Where: where, Msg: msg, Fix: fix, Err: foci.Cause(ErrChanging), RetryAfter: changingRetry}
 }
 
 // refusal returns the error for a request that conflicts with the running change.

@@ -24,6 +24,7 @@ type Automatic struct {
 	Replicas int `json:"replicas"`
 	// Swept is the last value of [Catalog.Regrouped] for which all backends have confirmed their sweep, or 0.
 	Swept foci.Epoch `json:"swept,omitempty"`
+	Marks Marks      `json:"marks,omitempty"`
 }
 
 // DiskFields are the fields of a backend that automatic placement adds. They need feature level 5, and only a main
@@ -155,7 +156,7 @@ func (v *validator) checkDisks() error {
 			return err
 		}
 	}
-	return nil
+	return v.checkMarks()
 }
 
 func (f DiskFields) check(id foci.BackendID) error {

@@ -1,6 +1,7 @@
 package layout
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 
@@ -53,7 +54,7 @@ func (ed BucketEditor) Create(n *NewBucket) (created *Layout, err error) {
 		if scheme, err = ed.base.newScheme(p); err != nil {
 			return nil, err
 		}
-		scheme = scheme.WithMinSize(uint32(n.ErasureMinSize))
+		scheme = scheme.WithMinSize(cmp.Or(uint32(n.ErasureMinSize), erasure.DefaultMinSize(p.Code, n.FileSystem)))
 	}
 	// Only the state Creating verifies that the bucket is empty. In the other cases, existing shards must stay readable.
 	switch b := next.Buckets[n.Name]; {

@@ -109,6 +109,7 @@ func (mc *memberChange) changeDisks(c *Change) (*Change, error) {
 			return nil, mc.refuseExtra(id, f.Disk)
 		default:
 			f.Leaving = true
+			mc.forgetSpace()
 			mc.stopFilling(id)
 		}
 	}
@@ -139,6 +140,7 @@ func (next draft) setLimits(limits map[foci.BackendID]int64) error {
 			return next.refuseExtra(id, f.Disk)
 		default:
 			f.Limit = limits[id]
+			next.forgetSpace()
 		}
 	}
 	return nil

@@ -39,7 +39,7 @@ func (ed ErasureEditor) WithFailed(backends []foci.BackendID) ErasureEditor {
 //
 // A bucket that is expanding its shards can return to the code and groups that it had.
 func (ed ErasureEditor) StartCoding(bucket string, c record.Code, target, absent []foci.Group) (*Layout, error) {
-	if err := cmp.Or(ed.base.RefuseExport(bucket), ed.checkCodable(bucket)); err != nil {
+	if err := cmp.Or(ed.base.RefuseExport(bucket), ed.checkCodable(bucket), ed.base.checkCode(c)); err != nil {
 		return nil, err
 	}
 	if err := ed.base.CheckMinSize(bucket, ed.minSize, Placement{Code: c}, ed.base.Buckets[bucket].FileSystem); err != nil {
@@ -52,7 +52,11 @@ func (ed ErasureEditor) StartCoding(bucket string, c record.Code, target, absent
 	}
 	old, r := ed.base.SchemeOf(bucket), ed.base.RegroupOf(bucket)
 	isSame := old != nil && old.Code == c && slices.Equal(old.Groups, scheme.Groups)
-	scheme = scheme.WithMinSize(cmp.Or(uint32(ed.minSize), old.Threshold()))
+	minSize := old.Threshold()
+	if old == nil {
+		minSize = erasure.DefaultMinSize(c, ed.base.Buckets[bucket].FileSystem)
+	}
+	scheme = scheme.WithMinSize(cmp.Or(uint32(ed.minSize), minSize))
 	isResized := scheme.Threshold() != old.Threshold()
 	switch {
 	case isSame && old.State == erasure.Growing && sameGroups(r.Target, target) && !isResized:

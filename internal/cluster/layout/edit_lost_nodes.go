@@ -61,6 +61,7 @@ func (ed MemberEditor) RemoveLostDisks(disks []foci.BackendID, down ...foci.Back
 }
 
 func (mc *memberChange) acceptLossOf(disks, down []foci.BackendID) (*Layout, error) {
+	mc.forgetSpace()
 	if err := mc.removeLostDisks(disks, down); err != nil {
 		return nil, err
 	}

@@ -24,6 +24,9 @@ type Placement struct {
 // IsCoded reports whether the placement has an erasure code.
 func (p Placement) IsCoded() bool { return p.Code != record.Code{} }
 
+// Needed returns how many of the groups must serve for every read and write to succeed.
+func (p Placement) Needed() int { return p.Code.Needed(len(p.Groups)) }
+
 // Equal reports whether two placements have the same code and the same groups in any order.
 func (p Placement) Equal(o Placement) bool { return p.Code == o.Code && sameGroups(p.Groups, o.Groups) }
 

@@ -99,9 +99,22 @@ func TestGoldenDisks(t *testing.T) {
 	}
 }
 
+// TestGoldenMarks uses level6.json, which is level5-disks.json with the fields of feature level 6.
+func TestGoldenMarks(t *testing.T) {
+	l := must(t)(Parse(golden(t, "level6")))
+	if got := encoded(t, l); got != string(golden(t, "level6")) {
+		t.Errorf("the encoding differs from level6.json:\n%s", got)
+	}
+	reduced := l.ForProtocol(feature.Assurance.Info().Protocol)
+	delete(reduced.Buckets, reductions[feature.Capacity].mark)
+	if got := encoded(t, reduced); got != string(golden(t, "level5-disks")) || len(l.Automatic.Marks) == 0 {
+		t.Errorf("the reduced layout differs from level5-disks.json, or the original has changed:\n%s", got)
+	}
+}
+
 func TestGoldenLayoutUsesEveryField(t *testing.T) {
 	used := make(map[string]bool)
-	for _, name := range []string{"level3", "level4", "level4-healing", "level4-exports", "level5", "level5-disks"} {
+	for _, name := range []string{"level3", "level4", "level4-healing", "level4-exports", "level5", "level5-disks", "level6"} {
 		var l Layout
 		if err := json.Unmarshal(golden(t, name), &l); err != nil {
 			t.Fatal(err)

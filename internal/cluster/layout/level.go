@@ -7,6 +7,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 // StoredLevel is the part of a layout that encodes the feature level. Releases up to 0.4.0 have one flag for each level.
@@ -64,10 +65,21 @@ func (s *StoredLevel) raise(level feature.Level) { *s = s.at(max(s.Level(), leve
 
 // newScheme returns the scheme of a bucket that has a code from its start.
 func (s *StoredLevel) newScheme(p Placement) (*erasure.Scheme, error) {
-	if !s.Allows(feature.Recovery) {
-		return nil, errErasureLevel()
+	if err := s.checkCode(p.Code); err != nil {
+		return nil, err
 	}
 	return erasure.Start(p.Code, p.Groups, p.Groups)
+}
+
+// checkCode fails if the feature level is too low for a code.
+func (s *StoredLevel) checkCode(c record.Code) error {
+	switch {
+	case !s.Allows(feature.Recovery):
+		return errErasureLevel()
+	case c.IsWide() && !s.Allows(feature.Capacity):
+		return feature.Capacity.Refuse("erasure code " + c.String())
+	}
+	return nil
 }
 
 func errErasureLevel() error { return feature.Recovery.Refuse("erasure coding") }

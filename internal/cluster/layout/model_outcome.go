@@ -3,10 +3,12 @@ package layout
 import (
 	"slices"
 
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/placement"
 	"github.com/foci-store/foci/internal/core/ring"
 )
+
+// ContentShare is the part of a disk that is expected to hold content. Record headers, checksums and the index take the rest.
+const ContentShare = 0.97
 
 // Loads returns the fraction of a group's ring that each disk owns. The argument is the group's index.
 func (m *Model) Loads(g int) []float64 {
@@ -19,6 +21,25 @@ func (m *Model) Loads(g int) []float64 {
 	return loads
 }
 
+// SetOf returns the index of one of the model's placements.
+func (m *Model) SetOf(p Placement) int { return slices.IndexFunc(m.Placements, p.Equal) }
+
+// Usable returns how many bytes of objects fit on the empty disks with one of the model's placements.
+func (m *Model) Usable(p Placement) float64 { return m.Space(m.SetOf(p)).Usable }
+
+// Outcome returns a model that has only some of the placements, after all rounds of the planner. It fails if a new group
+// cannot be placed. It ignores a lack of room for later moves, so the result then has a lower tolerance.
+func (m *Model) Outcome(placements ...Placement) (*Model, error) {
+	next := *m
+	next.Narrow(placements)
+	filled, err := next.Fill()
+	if err != nil {
+		return nil, err
+	}
+	next.Cluster, _, _ = filled.Settle()
+	return &next, nil
+}
+
 // Narrow reduces the model to some of its placements, as if the running moves and changes had finished. The disks
 // regain the room of the groups that only other placements use.
 func (m *Model) Narrow(placements []Placement) {
@@ -26,6 +47,9 @@ func (m *Model) Narrow(placements []Placement) {
 	m.Cluster = &placement.Cluster{Disks: slices.Clone(old.Disks), Ranges: make([]placement.Range, len(old.Ranges))}
 	m.Placements, m.GroupIDs = placements, nil
 	m.addSets()
+	for i, p := range placements {
+		m.Sets[i].Mark = old.Sets[old.SetOf(p)].Mark
+	}
 	for d := range m.Disks {
 		m.Disks[d].Backends = nil
 	}
@@ -51,7 +75,7 @@ func (m *Model) Narrow(placements []Placement) {
 // ToleranceOf returns how many failures one of the model's placements survives. The nominal tolerance assumes that all
 // disks work and that nodes share no devices, because a node that is down does not report its devices.
 func (m *Model) ToleranceOf(p Placement, places Places, isNominal bool) Tolerance {
-	set := m.Sets[slices.IndexFunc(m.Placements, p.Equal)]
+	set := m.Sets[m.SetOf(p)]
 	devices := make([]int, len(m.Disks))
 	for i, d := range m.Disks {
 		devices[i] = i
@@ -59,7 +83,7 @@ func (m *Model) ToleranceOf(p Placement, places Places, isNominal bool) Toleranc
 			devices[i] = slices.IndexFunc(m.Disks, func(o placement.Disk) bool { return o.Device == d.Device && (!isNominal || o.Node == d.Node) })
 		}
 	}
-	worst, quorum := UniformTolerance(len(set.Groups)), foci.Quorum.Need(len(set.Groups))
+	worst, quorum := UniformTolerance(len(set.Groups)), p.Needed()
 	worst.MachinesKnown, worst.ZonesKnown = places.known()
 	for _, r := range m.Ranges {
 		var nodes, disks, machines, zones []int

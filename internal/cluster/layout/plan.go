@@ -57,7 +57,13 @@ type PlanBackend struct {
 	Weight uint32       `toml:"weight"` // 0 = DefaultWeight
 	Dir    string       `toml:"dir"`
 	Limit  display.Size `toml:"limit"` // Limit is 0 for the whole disk.
+
+	size int64
 }
+
+// SetSize gives the measured size of an automatically placed disk, so that the first placement needs no moves.
+// The layout does not record it, because a recorded size proves that the disk has been created.
+func (b *PlanBackend) SetSize(size int64) { b.size = size }
 
 // DefaultWeight is the weight of a backend that has none in the plan.
 const DefaultWeight = 100

@@ -151,6 +151,15 @@ func (next draft) placeFirstDisks(p *Plan) error {
 	if err != nil {
 		return err
 	}
+	var planned []PlanBackend
+	for _, n := range p.Nodes {
+		planned = append(planned, n.Backends...)
+	}
+	if !slices.ContainsFunc(planned, func(b PlanBackend) bool { return b.size == 0 }) {
+		for d, b := range planned {
+			m.Disks[d].Size = float64(b.size)
+		}
+	}
 	return next.fillGroups(m)
 }
 

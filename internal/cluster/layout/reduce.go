@@ -53,6 +53,10 @@ var reductions = [feature.Newest + 1]struct {
 		l.hideCompression()
 		l.AcceptedRisks = nil
 	}},
+	feature.Capacity: {"foci.hidden-level-6", func(l *Layout) {
+		l.setMarks(nil)
+		l.hideWideCodes()
+	}},
 }
 
 // hiddenFileSystemsMark names the placeholder bucket of a layout whose FileSystem fields were cleared.
@@ -105,6 +109,22 @@ func (cat *Catalog) hideFileSystems() {
 		}
 	})
 	cat.addMark(hiddenFileSystemsMark)
+}
+
+// hideWideCodes shows the buckets with wide codes as replicated. An older client then writes full copies, which the
+// replicas shrink, and the nodes decode for its reads.
+func (cat *Catalog) hideWideCodes() {
+	if p := cat.DefaultErasure; p != nil && p.Code.IsWide() {
+		cat.DefaultErasure = nil
+	}
+	cat.editBuckets(func(b *Bucket) {
+		if b.Erasure != nil && b.Erasure.IsWide() {
+			b.Erasure = nil
+		}
+		if c := b.Creating; c != nil && c.Erasure.IsWide() {
+			c.Erasure, c.ErasureMinSize = record.Code{}, 0
+		}
+	})
 }
 
 // clearProtection clears the settings that need [feature.Protection].

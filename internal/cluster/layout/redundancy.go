@@ -142,7 +142,7 @@ func (l *Layout) WithGroups(m *Model) (*Layout, error) {
 	if len(l.Moves) > 0 && m.fillsAfterMoves() {
 		return nil, &foci.Error{
 			Kind: foci.NotReady, Msg: "the replicas or shards cannot be placed while data is moving between the disks",
-			Fix: "try again after foci layout placement --wait", Err: foci.Cause(ErrChanging),
+			Fix: "try again after foci layout placement --wait", Err: foci.Cause(ErrChanging), RetryAfter: changingRetry,
 		}
 	}
 	kind := foci.Invalid
@@ -250,5 +250,6 @@ func (next draft) wantReplicas(n int) error {
 	}
 	next.Automatic = new(*next.Automatic)
 	next.Automatic.Replicas = n
+	next.chooseReplicas(n)
 	return nil
 }

@@ -178,7 +178,6 @@ func TestDefaultReplicasSurviveWhatTheCodeSurvives(t *testing.T) {
 	for _, code := range []record.Code{{Data: 2, Parity: 1}, {Data: 2, Parity: 2}, {Data: 2, Parity: 4}, code42, {Data: 6, Parity: 3}} {
 		all, n := groupsOf("123456789"), ReplicasFor(code)
 		coded := s.CodedTolerance(all[:code.Shards()], code, Health{})
-		coded.Nodes, coded.Disks = min(coded.Nodes, coded.DataNodes), min(coded.Disks, coded.DataDisks)
 		if s.Tolerance(all[:n], Health{}).Below(coded) || !s.Tolerance(all[:n-1], Health{}).Below(coded) {
 			t.Errorf("%d is not the lowest number of replicas that matches code %v", n, code)
 		}

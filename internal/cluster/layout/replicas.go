@@ -112,7 +112,7 @@ func (cat *Catalog) groupsToKeep(bucket string, n int) []foci.Group {
 // changed is nil and the number is already recorded.
 func (ed GroupEditor) RecordReplicas(changed *Layout, bucket string, n int) (*Layout, error) {
 	l := cmp.Or(changed, ed.base)
-	if bucket == "" && l.Automatic.Replicas == n || bucket != "" && l.Buckets[bucket].FixedReplicas == (n > 0) {
+	if bucket == "" && l.Automatic.Replicas == n && changed == nil || bucket != "" && l.Buckets[bucket].FixedReplicas == (n > 0) {
 		return changed, nil
 	}
 	next := draft{changed}

@@ -13,10 +13,10 @@ import (
 // Tolerance is the number of further failures that a set of groups survives in its weakest token range.
 // A value of -1 means that too many backends have already failed.
 type Tolerance struct {
-	Nodes, Disks         int // Nodes and Disks count the failures that leave a quorum.
+	Nodes, Disks         int // Nodes and Disks count the failures after which all requests still succeed.
 	DataNodes, DataDisks int // DataNodes and DataDisks count the failures that leave one replica, or enough shards.
 
-	Machines, Zones           int  // Machines and Zones count the failures that leave a quorum.
+	Machines, Zones           int  // Machines and Zones count the failures after which all requests still succeed.
 	DataMachines, DataZones   int  // DataMachines and DataZones count the failures that leave one replica, or enough shards.
 	MachinesKnown, ZonesKnown bool // MachinesKnown and ZonesKnown are true if some node has reported its machine or its zone.
 }
@@ -95,7 +95,7 @@ func (s *Snapshot) CodedTolerance(groups []foci.Group, code record.Code, h Healt
 
 // ToleranceOn returns how many failures the objects of a bucket with this placement survive on the given ring.
 func (p Placement) ToleranceOn(r *ring.Ring, h Health) Tolerance {
-	return toleranceFor(r, p.Groups, foci.Quorum.Need(len(p.Groups)), max(1, int(p.Code.Data)), h)
+	return toleranceFor(r, p.Groups, p.Needed(), max(1, int(p.Code.Data)), h)
 }
 
 // StatedTolerance returns the tolerance that Foci states for a bucket, given the tolerances of the bucket's objects and

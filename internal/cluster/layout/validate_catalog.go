@@ -140,7 +140,7 @@ func (v *validator) checkErasure(name string, b *Bucket) error {
 		_, err = v.newScheme(Placement{b.Creating.Erasure, b.Creating.Groups})
 	}
 	if err == nil && e != nil {
-		if err = e.Check(); err == nil && !v.fitsState(name, b) {
+		if err = cmp.Or(e.Check(), v.checkCode(e.Code)); err == nil && !v.fitsState(name, b) {
 			err = foci.Errorf(foci.Invalid, "the erasure coding has groups or an epoch that do not fit its state %q", e.State)
 		}
 	}

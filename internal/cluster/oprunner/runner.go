@@ -59,6 +59,9 @@ type Config struct {
 	Linger  time.Duration // see [core.Config]
 
 	Forward txn.ForwardConfig // which payloads are sent once, through a forwarder; the zero value forwards none
+
+	Self        foci.NodeID // see [txn.Config]
+	ExtraWindow func() int64
 }
 
 // Runner runs operations.
@@ -84,7 +87,7 @@ func New(cfg Config) *Runner {
 		// reached.
 		Txn: txn.Config{
 			Route: cfg.Layouts.Route, Stall: cfg.Stall, Resends: cfg.Resends, Forward: cfg.Forward, MaxRequests: 1 << 20, MaxBytes: 1 << 40,
-			Outage: cfg.Paths.Outage,
+			Outage: cfg.Paths.Outage, Self: cfg.Self, ExtraWindow: cfg.ExtraWindow,
 		},
 		Linger: cfg.Linger, WhyDown: cfg.Paths.WhyDown, Channel: channel, Ended: r.observeLatency,
 	})

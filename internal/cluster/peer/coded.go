@@ -56,6 +56,11 @@ func (p *Peer) ReadCoded(ctx context.Context, w coded.Want, op Op, take func(*co
 	if err != nil {
 		return err
 	}
+	if mayBalance(&w, &cfg.Plan) {
+		var end func()
+		w.Down, end = p.balanceShards(op.Bucket, w.ID)
+		defer end()
+	}
 	return p.RunCoded(ctx, cfg, w, op, take)
 }
 

@@ -45,6 +45,12 @@ type Peer struct {
 
 	witnessed atomic.Pointer[layout.Snapshot] // witnessed is the argument of the last [Peer.TrustWitnesses].
 	reachable reachabilityLog
+
+	uploadLoans, downloadLoans Loans
+	shardReads                 shardReads
+
+	jobStates sync.Map // jobStates maps a job's ID to the argument of the last [Peer.KeepJobState].
+
 	*membership.Members
 }
 
@@ -69,6 +75,7 @@ func New(cfg Config) (*Peer, error) {
 		p.traces = new(status.Traces)
 	}
 	p.names = p.nodeName
+	p.uploadLoans.peer, p.downloadLoans.peer = p, p
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	if err := p.wire(); err != nil {
 		p.stop()
@@ -89,7 +96,7 @@ func (p *Peer) wire() (err error) {
 	p.ops = oprunner.New(oprunner.Config{
 		Paths: p.paths, Layouts: planner{p}, Traces: p.traces, Now: p.Now,
 		Stall: p.cfg.Stall, Resends: p.cfg.Resends, MaxOps: p.cfg.MaxOps, MaxHeld: p.cfg.MaxHeld, Linger: p.cfg.Linger,
-		Forward: p.forwarding(),
+		Forward: p.forwarding(), Self: p.cfg.Mesh.Node, ExtraWindow: p.extraWindow,
 	})
 	p.renewal = renewal.New(p.cfg.Mesh.Auth.Certificates(), event.Of(p.cfg.Logger, event.Certificate))
 	members := p.cfg.membership()

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"cmp"
+	"strings"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -108,6 +109,10 @@ func (p *Peer) Trace(id foci.TraceID) []report.TraceStep { return p.traces.Of(id
 // Task describes a background storage task. If start is set, Task starts it
 // first.
 func (p *Peer) Task(name string, start bool) (any, error) {
+	if id, is := strings.CutPrefix(name, wire.AskJobState); is {
+		state, _ := p.jobStates.Load(id)
+		return state, nil
+	}
 	return p.cfg.Host.Task(name, start)
 }
 

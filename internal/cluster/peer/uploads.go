@@ -64,6 +64,12 @@ func (us Uploads) Release(ctx context.Context, u claims.Upload, r claims.Release
 	return runClaims(ctx, us, u, func(cfg quorum.Config) *claims.Machine[claims.Outcome] { return claims.NewRelease(cfg, u, r) })
 }
 
+// Remove runs [claims.NewRemove].
+func (us Uploads) Remove(ctx context.Context, u claims.Upload, chunks foci.Version, age time.Duration) error {
+	_, err := runClaims(ctx, us, u, func(cfg quorum.Config) *claims.Machine[bool] { return claims.NewRemove(cfg, u, chunks, age) })
+	return err
+}
+
 func (us Uploads) firstChunk(u claims.Upload) (quorum.Config, Op, error) {
 	id := foci.ChunkID(u.Bucket, u.ID, 0)
 	cfg, err := us.p.Config(u.Bucket, id, foci.Quorum, us.p.Now()+claimsTimeout)

@@ -3,6 +3,7 @@ package peer
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -39,11 +40,21 @@ func (p *Peer) TrustsWitnesses() bool {
 	}
 	kept := 0
 	for i := 0; i < len(then.Backends) && kept < minWitnessBackends; i++ {
-		if now.Backend(then.Backends[i].ID) != nil {
+		if hasStayed(then.Layout, now.Layout, &then.Backends[i]) {
 			kept++
 		}
 	}
 	return kept == minWitnessBackends
+}
+
+// hasStayed reports whether a backend of one layout was in every layout up to a later one. Healing takes a backend back
+// under its former ID, but leaves a vacancy or a new disk generation.
+func hasStayed(then, now *layout.Layout, b *layout.Backend) bool {
+	if !slices.ContainsFunc(now.Backends, func(o layout.Backend) bool { return o.ID == b.ID && o.Birth == b.Birth }) {
+		return false
+	}
+	was, is := then.VacancyOf(b.ID), now.VacancyOf(b.ID)
+	return is == nil || is.State == layout.Draining || was != nil && was.State == is.State && was.Failures == is.Failures
 }
 
 type witnessKey struct{}

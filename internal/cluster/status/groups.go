@@ -29,6 +29,9 @@ type GroupsRequest struct {
 	ErasureMinSize int64 `json:"erasure_min_size,omitempty"`
 	// Replicas replaces Target in an automatic cluster, and may be [layout.DefaultReplicas]. It needs feature level 5.
 	Replicas int `json:"replicas,omitempty"`
+	// BestTolerance accompanies Replicas for the default groups, and raises the layout's marks. A node that ignores the
+	// field has no marks.
+	BestTolerance bool `json:"best_tolerance,omitempty"`
 	// AcceptLower confirms a change that lowers the redundancy.
 	AcceptLower bool `json:"accept_lower,omitempty"`
 	// MinEpoch is the requester's epoch. A node with an older layout responds with NotReady.

@@ -80,9 +80,18 @@ type ChangeRequest struct {
 	// RotateKey names a master key whose newest generation takes over. It may be combined only with Why.
 	RotateKey string `json:"rotate_key,omitempty"`
 
+	// IfBucket may be combined with any request. A node of a release before 0.8.0 ignores it.
+	IfBucket *BucketCondition `json:"if_bucket,omitempty"`
+
 	Bucket  *BucketRequest `json:"bucket,omitempty"`
 	Recover *Recover       `json:"recover,omitempty"` // may be combined only with Why
 	Why     string         `json:"why,omitempty"`     // the command, recorded in the layout's history
+}
+
+// BucketCondition makes a change fail with Conflict unless a bucket has certain settings.
+type BucketCondition struct {
+	Name string `json:"name"`
+	Sum  string `json:"sum"` // Sum is the result of [layout.Layout.SettingsSum].
 }
 
 // Finalize is an operator's request to raise the feature level.
@@ -157,4 +166,6 @@ type Change struct {
 	Recovery  *Recovery         `json:"recovery,omitempty"`
 	Groups    json.RawMessage   `json:"groups,omitempty"` // Groups is a report.GroupPlan.
 	Impact    json.RawMessage   `json:"impact,omitempty"` // Impact is a report.LayoutImpact, and is set only in a dry run.
+	// Bucket is [ChangeRequest.IfBucket] with the settings that the change has left.
+	Bucket *BucketCondition `json:"bucket,omitempty"`
 }

@@ -101,7 +101,7 @@ func answer(s Source, what string) (any, error) {
 	if strings.HasPrefix(what, wire.AskNewDisk) || strings.HasPrefix(what, wire.AskMeasure) || what == wire.AskExpiries {
 		return s.Task(what, false)
 	}
-	if what == AskDisks || what == AskHealing || strings.HasPrefix(what, wire.AskRequests) {
+	if what == AskDisks || what == AskHealing || strings.HasPrefix(what, wire.AskRequests) || strings.HasPrefix(what, wire.AskJobState) {
 		return s.Task(what, false)
 	}
 	if what == AskRetention || strings.HasPrefix(what, AskEvents) || strings.HasPrefix(what, AskSurvey) || strings.HasPrefix(what, wire.AskSharing) || strings.HasPrefix(what, wire.AskKey) {

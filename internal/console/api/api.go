@@ -92,7 +92,7 @@ type versioned interface{ etag() string }
 
 func (route Route) serve(w http.ResponseWriter, r *http.Request) {
 	caller, _ := r.Context().Value(callerKey{}).(Caller)
-	c := &call{Caller: caller, name: r.PathValue("name"), key: r.PathValue("key")}
+	c := &call{Caller: caller, options: options{dryRun: route.preview}, name: r.PathValue("name"), key: r.PathValue("key")}
 	var response any
 	err := c.parse(w, r, &route)
 	fields := c.fieldNames()
@@ -108,10 +108,16 @@ func (route Route) serve(w http.ResponseWriter, r *http.Request) {
 		fail(w, err)
 		return
 	}
+	version := ""
 	if v, ok := response.(versioned); ok {
-		w.Header().Set("ETag", `"`+v.etag()+`"`)
+		version = v.etag()
+		w.Header().Set("ETag", `"`+version+`"`)
 	}
 	switch {
+	case route.Method == http.MethodGet && c.CheckVersion(version) != nil:
+		fail(w, c.CheckVersion(version))
+	case route.Method == http.MethodGet && isCached(r.Header, version):
+		w.WriteHeader(http.StatusNotModified)
 	case c.dryRun || route.Method == http.MethodGet || route.Method == http.MethodPatch:
 		write(w, http.StatusOK, response)
 	case route.Method == http.MethodPost:

@@ -3,11 +3,11 @@
 //
 // One table, [Routes], drives both the dispatch and the OpenAPI document. The routes of resources make their changes
 // through package declare, so they share the validation, the risks and the order of steps with foci apply.
+// The files resources.yaml and reports.yaml hold the descriptions and the enums of the document's properties.
 //
-// A resource can consist of several records and an entry in the layout, so no single compare-and-set can protect it.
-// Every change therefore holds one cluster-wide lock while it checks its condition and its references, and while it
-// writes. The command line, the console and S3 clients do not take this lock.
+// A resource can consist of several records and an entry in the layout. Each write of a change is a compare-and-set
+// against the state that the change has read; see [declare.Request.Execute]. Only a conditional change that takes no
+// access away also holds a lock, which belongs to its resource. Such a change sends no request to another store.
 //
-// The package keeps no state between requests, and has no mutexes. Each change runs two goroutines: one watches the lock,
-// and the other belongs to the lock session.
+// The package keeps no state between requests, and has no mutexes. A lock session runs one goroutine.
 package api

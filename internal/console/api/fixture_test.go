@@ -113,7 +113,7 @@ func (r *rig) do(method, path, body string, ifMatch ...string) *reply {
 	}
 	_, pattern := mux().Handler(request)
 	if strings.HasPrefix(pattern, method+" ") {
-		if err := checkExchange(pattern, body, got); err != nil {
+		if err := checkExchange(pattern, request.URL.Query(), body, got); err != nil {
 			r.t.Errorf("%s: the OpenAPI document is untrue: %v\n%s", got.request, err, got.text)
 		}
 		r.mu.Lock()
@@ -126,6 +126,19 @@ func (r *rig) do(method, path, body string, ifMatch ...string) *reply {
 func (r *rig) get(path string) *reply {
 	r.t.Helper()
 	return r.do("GET", path, "").want(200)
+}
+
+// preview sends a dry run to a preview route and with the parameter dry_run. Both must succeed with the same response,
+// and neither may be audited as a change.
+func (r *rig) preview(method, path, body string) *reply {
+	r.t.Helper()
+	audited := len(r.audit)
+	got := r.do(method, "preview/"+path, body).want(200)
+	r.do(method, path+"?dry_run=true", body).want(200, got.text)
+	if len(r.audit) != audited {
+		r.t.Errorf("%s: the audit log has %q", got.request, r.audit[audited:])
+	}
+	return got
 }
 
 func (r *rig) create(path, body string) *reply {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/declare"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
@@ -182,31 +183,39 @@ func createKey(ctx context.Context, c *call) (any, error) {
 		generated = account.NewSecret()
 		secret = &generated
 	}
-	return c.exclusively(ctx, func(ctx context.Context) (any, error) {
-		if err := c.checkNewKey(ctx, &spec); err != nil || c.dryRun {
-			return newPreview(declare.Create), err
-		}
-		if _, err := c.users().AddKey(ctx, c.name, spec, *secret); err != nil {
-			return nil, err
-		}
-		created, err := c.findKey(ctx)
-		if err != nil {
-			return nil, err
-		}
-		created.Secret = generated
-		return created, nil
-	})
+	ctx, cancel := c.detach(ctx)
+	defer cancel()
+	if err := c.checkNewKey(ctx, &spec); err != nil || c.dryRun {
+		return newPreview(declare.Create), err
+	}
+	if _, err := c.users().AddKey(ctx, c.name, spec, *secret); err != nil {
+		return nil, err
+	}
+	created, err := c.findKey(ctx)
+	if err != nil {
+		return nil, err
+	}
+	created.Secret = generated
+	return created, nil
 }
 
 func removeKey(ctx context.Context, c *call) (any, error) {
-	return c.exclusively(ctx, func(ctx context.Context) (any, error) {
+	ctx, cancel := c.detach(ctx)
+	defer cancel()
+	for restarts := 0; ; restarts++ {
+		watch := new(peer.Watch) // The key could be replaced after its version has been checked.
+		ctx := watch.Context(ctx)
 		present, err := c.findKey(ctx)
 		if err != nil {
 			return nil, err
 		}
-		if err := c.checkVersion(present.Version); err != nil || c.dryRun {
+		if err := c.CheckVersion(present.Version); err != nil || c.dryRun {
 			return newPreview(declare.Remove), err
 		}
-		return nil, c.users().RemoveKey(ctx, c.name, c.key)
-	})
+		watch.Seal()
+		err = c.users().RemoveKey(ctx, c.name, c.key)
+		if err == nil || !watch.MayRestart() || restarts == account.MaxKeys {
+			return nil, err
+		}
+	}
 }

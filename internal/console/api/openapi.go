@@ -9,11 +9,10 @@ import (
 	"github.com/foci-store/foci/internal/operate/declare"
 )
 
-// queryParameters describes the query parameters by name.
+// queryParameters describes the query parameters by name. It omits dry_run, which changes the type of the result.
 var queryParameters = map[string]schema{
 	"after":        {"type": "string", "description": "The value of next from the previous page."},
 	"limit":        {"type": "integer", "minimum": 1, "maximum": maxLimit, "default": defaultLimit, "description": "The largest number of items."},
-	"dry_run":      {"type": "boolean", "description": "Return the differences and the risks, and change nothing."},
 	"accept_risks": {"type": "boolean", "description": "Permit a change that has risks."},
 }
 
@@ -32,6 +31,16 @@ var errorStatuses = map[string]string{
 	"503": "The cluster is unavailable or busy.",
 }
 
+// consoleServer describes the address of a node's console. The paths include Prefix.
+var consoleServer = schema{
+	"url":         "{scheme}://{host}",
+	"description": "A node that serves the console. Plain HTTP works only on a loopback address.",
+	"variables": schema{
+		"scheme": schema{"default": "http", "enum": []string{"http", "https"}},
+		"host":   schema{"default": "localhost:9001", "description": "The host and the port of the console."},
+	},
+}
+
 // openAPI returns the OpenAPI document.
 func openAPI() schema {
 	d := &document{Components: declare.Components{}, names: map[reflect.Type]string{}}
@@ -42,8 +51,10 @@ func openAPI() schema {
 		}
 		paths[route.Path][strings.ToLower(route.Method)] = d.operation(&route)
 	}
+	d.addDescriptions()
 	return schema{
 		"openapi":  "3.1.0",
+		"servers":  []schema{consoleServer},
 		"info":     schema{"title": "Foci administration API", "version": path.Base(Prefix)},
 		"security": []schema{{"token": []string{}}},
 		"paths":    paths,
@@ -66,6 +77,11 @@ func (d *document) operation(route *Route) schema {
 		}
 	}
 	for _, name := range route.parameters() {
+		if name == "dry_run" {
+			o["description"] = "With ?dry_run=true, the request changes nothing, and returns a Preview with the status 200. " +
+				"Generated clients should call " + route.Method + " " + previewPath(route.Path) + " instead."
+			continue
+		}
 		parameters = append(parameters, schema{"name": name, "in": "query", "schema": queryParameters[name]})
 	}
 	if route.Method == http.MethodPatch || route.Method == http.MethodDelete {
@@ -84,7 +100,7 @@ func (d *document) responses(route *Route) schema {
 	}
 	all := schema{}
 	for status, description := range errorStatuses {
-		if route.Method != http.MethodGet || status != "409" && status != "412" && status != "413" {
+		if route.Method != http.MethodGet || status != "409" && status != "413" {
 			all[status] = response(description, typeOf[failure](d))
 		}
 	}
@@ -94,16 +110,32 @@ func (d *document) responses(route *Route) schema {
 		reference, _ := item["$ref"].(string)
 		properties := schema{"items": schema{"type": "array", "items": item}, "next": schema{"type": "string"}}
 		all["200"] = response("One page. The last page has no next.", d.Ref(path.Base(reference)+"Page", declare.Object(properties, "items")))
+	case route.preview:
+		all["200"] = response("The effect that the request would have. Nothing was changed.", route.response(d))
 	case route.Method == http.MethodGet:
-		all["200"] = response("The present state.", route.response(d))
+		all["200"] = d.result("The present state.", route)
 	case route.Method == http.MethodPatch:
-		all["200"] = response("The changed resource, or the result of a dry run.", schema{"oneOf": []schema{route.response(d), typeOf[preview](d)}})
+		all["200"] = d.result("The changed resource.", route)
 	case route.Method == http.MethodPost:
-		all["200"] = response("The result of a dry run.", typeOf[preview](d))
-		all["201"] = response("The new resource.", route.response(d))
+		all["201"] = d.result("The new resource.", route)
 	default:
-		all["200"] = response("The result of a dry run.", typeOf[preview](d))
 		all["204"] = schema{"description": "The resource was removed."}
 	}
 	return all
+}
+
+// result describes a successful response with its headers. A body that has a version also has an ETag.
+func (d *document) result(description string, route *Route) schema {
+	header := func(description string) schema {
+		return schema{"description": description, "required": true, "schema": schema{"type": "string"}}
+	}
+	body, headers := route.response(d), schema{}
+	reference, _ := body["$ref"].(string)
+	if properties, _ := d.Components[path.Base(reference)]["properties"].(schema); properties["version"] != nil {
+		headers["ETag"] = header("The resource's version in double quotes. Send it in If-Match to make a change conditional.")
+	}
+	if route.Method == http.MethodPost {
+		headers["Location"] = header("The path of the new resource.")
+	}
+	return schema{"description": description, "headers": headers, "content": content(body)}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net/url"
 	"regexp"
 	"slices"
 	"strconv"
@@ -122,12 +123,20 @@ func validateObject(s, v any) error {
 }
 
 // checkExchange validates a response, and the body of a request that has succeeded.
-func checkExchange(pattern, body string, got *reply) error {
+func checkExchange(pattern string, query url.Values, body string, got *reply) error {
 	method, path, _ := strings.Cut(pattern, " ")
+	if got.status < 300 && strings.EqualFold(query.Get("dry_run"), "true") {
+		path = previewPath(path)
+	}
 	operation := dig(published(), "paths", path, strings.ToLower(method))
 	response := dig(operation, "responses", strconv.Itoa(got.status))
 	if response == nil {
 		return fmt.Errorf("the status %d is not described", got.status)
+	}
+	for _, name := range []string{"ETag", "Location"} {
+		if isSent := got.header.Get(name) != ""; isSent != (dig(response, "headers", name) != nil) {
+			return fmt.Errorf("the header %s is %q, which contradicts the document", name, got.header.Get(name))
+		}
 	}
 	if got.status == 204 {
 		return nil
@@ -201,9 +210,9 @@ func (r *rig) checkChanges(s sample) {
 		r.t.Errorf("%s: the ETag is %s, and the version is %s", path, etag, version)
 	}
 	r.get(s.section).want(200, version)
-	r.do("PATCH", path+"?dry_run=true", read.text).want(200, `"action":"none"`)
+	r.preview("PATCH", path, read.text).want(200, `"action":"none"`)
 	r.do("PATCH", path, read.text).want(200, version)
-	planned := r.do("PATCH", path+"?dry_run=true", "{"+s.change+"}").want(200, `"action":"change"`)
+	planned := r.preview("PATCH", path, "{"+s.change+"}").want(200, `"action":"change"`)
 	changed := r.do("PATCH", path+"?accept_risks=true", "{"+s.change+"}", `"`+version+`"`).want(200)
 	r.do("PATCH", path, read.text).want(412)
 	r.do("DELETE", path, "", version).want(412)
@@ -219,31 +228,35 @@ func TestEveryRouteMatchesOpenAPI(t *testing.T) {
 	all := samples(emptyStore(t))
 	for _, s := range all {
 		body := `{"name":"` + s.name + `",` + s.settings + `}`
-		r.do("POST", s.section+"?dry_run=true", body).want(200, `"action":"create"`)
+		r.preview("POST", s.section, body).want(200, `"action":"create"`)
+		r.do("POST", "preview/"+s.section+"?dry_run=false", body).want(400, `"field":"dry_run"`)
 		r.do("GET", s.section+"/"+s.name, "").want(404)
 		r.create(s.section, body)
 		r.do("POST", s.section, body).want(409)
 		r.checkChanges(s)
 	}
 	// The creation of a mirror needs a real store, so the test stores the job itself.
-	r.do("POST", "mirrors?dry_run=true", `{"name":"copy","bucket":"docs","destination":"offsite"}`).want(200)
+	r.preview("POST", "mirrors", `{"name":"copy","bucket":"docs","destination":"offsite"}`)
 	mirror := job.Job{Name: "copy", Kind: job.Mirror, Bucket: "docs", Destination: "offsite", Paused: true, Spec: []byte(`{"id":"0123456789abcdef","bucket":"copy"}`)}
 	must(job.Store{Session: r.caller.Client.Session(client.SessionOptions{})}.Create(t.Context(), mirror, func([]job.Job) error { return nil }))
 	r.checkChanges(sample{section: "mirrors", name: "copy", change: `"bytes_per_second":"1MiB"`})
 
+	r.preview("POST", "users/ann/keys", `{"name":"app"}`)
 	r.create("users/ann/keys", `{"name":"app","rights":"docs=r","expires":"30d","policies":["home"]}`)
 	for _, path := range []string{"users/ann/keys", "users/ann/keys/app", "status", "findings", "usage", "buckets/docs/usage", "openapi.json"} {
 		r.get(path)
 	}
+	r.preview("DELETE", "users/ann/keys/app", "")
 	r.do("DELETE", "users/ann/keys/app", "").want(204)
 	for _, path := range []string{"policies/home", "users/ann", "roles/staff", "destinations/hook", "destinations/offsite", "buckets/logs", "buckets/docs"} {
 		r.do("DELETE", path, "").want(409, "cannot be removed, because")
 	}
+	r.preview("DELETE", "mirrors/copy", "")
 	r.do("DELETE", "mirrors/copy", "").want(204)
 	r.do("PATCH", "buckets/docs?accept_risks=true", `{"notifications":[]}`).want(200)
 	for _, s := range slices.Backward(all) {
 		path := s.section + "/" + s.name
-		r.do("DELETE", path+"?dry_run=true", "").want(200, `"action":"remove"`)
+		r.preview("DELETE", path, "").want(200, `"action":"remove"`)
 		r.do("DELETE", path, "", r.get(path).field("version")).want(204)
 		r.do("DELETE", path, "").want(404)
 	}

@@ -37,13 +37,13 @@ type options struct {
 
 // parse reads the query, the conditions and the body of a request.
 func (c *call) parse(w http.ResponseWriter, r *http.Request, route *Route) error {
-	if err := c.parseQuery(r.URL.RawQuery, route.parameters()); err != nil || route.Method == http.MethodGet {
+	if err := c.parseQuery(r.URL.RawQuery, route.parameters()); err != nil {
 		return err
 	}
 	if err := checkConditionHeaders(r.Header, route); err != nil {
 		return err
 	}
-	if err := c.parseIfMatch(r.Header.Values("If-Match"), route); err != nil {
+	if err := c.parseIfMatch(r.Header.Values("If-Match"), route); err != nil || route.Method == http.MethodGet {
 		return err
 	}
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
@@ -98,11 +98,12 @@ func (o *options) parseQuery(raw string, known []string) error {
 	return nil
 }
 
-// checkConditionHeaders refuses the conditions that a change cannot honor. A creation always meets If-None-Match: *.
+// checkConditionHeaders refuses the conditions that a request cannot honor. A creation always meets If-None-Match: *.
 func checkConditionHeaders(h http.Header, route *Route) error {
 	for _, name := range []string{"If-None-Match", "If-Unmodified-Since"} {
 		values := h.Values(name)
-		if values != nil && (name != "If-None-Match" || route.Method != http.MethodPost || !slices.Equal(values, []string{"*"})) {
+		isMet := route.Method == http.MethodGet || route.Method == http.MethodPost && slices.Equal(values, []string{"*"})
+		if values != nil && (name != "If-None-Match" || !isMet) {
 			return invalid(name, "the API does not support this condition: send the resource's version in If-Match")
 		}
 	}
@@ -118,15 +119,23 @@ func (c *call) parseIfMatch(lines []string, route *Route) error {
 	if route.Method == http.MethodPost {
 		return invalid("If-Match", "a creation has no condition, and fails if the name is taken")
 	}
-	var versions []string
-	for tag := range strings.SplitSeq(strings.Join(lines, ","), ",") {
-		if tag = strings.TrimSpace(tag); tag == "*" {
-			return nil
-		}
-		versions = append(versions, strings.Trim(strings.TrimPrefix(tag, "W/"), `"`))
+	if versions := parseTags(lines); !slices.Contains(versions, "*") {
+		c.conditions = append(c.conditions, versions)
 	}
-	c.conditions = append(c.conditions, versions)
 	return nil
+}
+
+func parseTags(lines []string) (versions []string) {
+	for tag := range strings.SplitSeq(strings.Join(lines, ","), ",") {
+		versions = append(versions, strings.Trim(strings.TrimPrefix(strings.TrimSpace(tag), "W/"), `"`))
+	}
+	return versions
+}
+
+// isCached reports whether the If-None-Match header of a GET matches the version of its response, which may be empty.
+func isCached(h http.Header, version string) bool {
+	versions := parseTags(h.Values("If-None-Match"))
+	return slices.Contains(versions, "*") || version != "" && slices.Contains(versions, version)
 }
 
 // newName returns a pointer to the field that receives the name from the body of a POST: c.key for a named key, and

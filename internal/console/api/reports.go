@@ -20,7 +20,27 @@ func getStatus(ctx context.Context, c *call) (any, error) {
 		return nil, err
 	}
 	d := o.Diagnose()
-	return o.Summarize(&d), nil
+	c.hideNames(&d)
+	s := o.Summarize(&d)
+	for i := range s.Backups {
+		if b := &s.Backups[i]; c.ReadOnly && b.Reason != "" {
+			b.Reason = hiddenReason
+		}
+	}
+	return s, nil
+}
+
+const hiddenReason = "the reason can name objects, so only an administrator's token can read it"
+
+// hideNames removes the names of objects from the findings of a read-only caller, who has no right to list objects.
+func (c *call) hideNames(d *checkup.Diagnosis) {
+	for _, all := range [][]checkup.Finding{d.Findings, d.Notes} {
+		for i := range all {
+			if c.ReadOnly && all[i].MayNameObjects {
+				all[i].Why = hiddenReason
+			}
+		}
+	}
 }
 
 // diagnosis holds the results of the checks of foci doctor.
@@ -36,6 +56,7 @@ func getFindings(ctx context.Context, c *call) (any, error) {
 		return nil, err
 	}
 	d := o.Diagnose()
+	c.hideNames(&d)
 	return diagnosis{
 		append([]checkup.Finding{}, d.Findings...), append([]checkup.Finding{}, d.Notes...), append([]checkup.Skipped{}, d.Skipped...),
 	}, nil

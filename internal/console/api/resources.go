@@ -6,7 +6,6 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/declare"
 	"github.com/foci-store/foci/internal/remote/destination"
 )
@@ -84,68 +83,28 @@ func (k collection) edit(action string) handler {
 		if err != nil {
 			return nil, err
 		}
-		return c.exclusively(ctx, func(ctx context.Context) (any, error) {
-			planned, err := k.run(ctx, c, request)
-			if err != nil || c.dryRun || action == declare.Remove {
-				return planned, err
-			}
-			r, err := k.Get(ctx, c.Client, c.name)
-			if err != nil {
-				return nil, err
-			}
-			flat := flatten(r)
-			if request.GeneratedSecret != "" {
-				flat["secret"] = request.GeneratedSecret
-			}
-			if len(planned.Warnings) > 0 {
-				flat["warnings"] = planned.Warnings
-			}
-			return flat, nil
-		})
-	}
-}
-
-// run checks the conditions of a request and plans the request. It applies the plan unless the call is a dry run.
-func (k collection) run(ctx context.Context, c *call, request *declare.Request) (*preview, error) {
-	if k.Section == "buckets" {
-		// The layout holds some settings of a bucket, and the lock's previous holder may have changed them through another node.
-		if err := peer.Of(c.Client).AwaitNewestLayout(ctx); err != nil {
+		change := &change{call: c, in: k}
+		ctx, cancel := c.detach(ctx)
+		defer cancel()
+		defer change.unlock(ctx)
+		if err := change.refresh(ctx); err != nil {
 			return nil, err
 		}
-	}
-	if len(c.conditions) > 0 {
-		request.Condition = func(ctx context.Context) error {
-			present, err := k.Get(ctx, c.Client, c.name)
-			if err != nil {
-				return err
-			}
-			return c.checkVersion(present.Version)
+		o := declare.Options{AcceptRisks: c.acceptRisks, Timeout: bucketTimeout, Notify: func(message string) { change.notes = append(change.notes, message) }}
+		if err := request.Execute(ctx, c.Client, "API token "+c.Name, o, change); err != nil || c.dryRun || action == declare.Remove {
+			return change.preview, err
 		}
-		// This first check covers dry runs, and reports an outdated version ahead of the plan's errors and risks.
-		if err := request.Condition(ctx); err != nil {
+		r, err := k.Get(ctx, c.Client, c.name)
+		if err != nil {
 			return nil, err
 		}
-	}
-	p := newPreview("none")
-	o := declare.Options{AcceptRisks: c.acceptRisks, Timeout: bucketTimeout, Notify: p.warn}
-	plan, err := request.Plan(ctx, c.Client, "API token "+c.Name, o)
-	if err != nil {
-		return nil, err
-	}
-	for _, e := range plan.Edits {
-		if e.Kind != k.Noun || e.Name != c.name { // The plan also cleans up after an interrupted run.
-			continue
+		flat := flatten(r)
+		if request.GeneratedSecret != "" {
+			flat["secret"] = request.GeneratedSecret
 		}
-		p.Action, p.Differences, p.Risks = e.Action, append(p.Differences, e.Differences...), append(p.Risks, e.Risks...)
-		for _, message := range e.Warnings {
-			p.warn(message)
+		if len(change.preview.Warnings) > 0 {
+			flat["warnings"] = change.preview.Warnings
 		}
+		return flat, nil
 	}
-	if c.dryRun {
-		return p, nil
-	}
-	if err := c.consent(p); err != nil {
-		return nil, err
-	}
-	return p, plan.Apply(ctx)
 }

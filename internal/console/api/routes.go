@@ -23,6 +23,7 @@ type Route struct {
 	id, summary string // id and summary describe the operation in the OpenAPI document.
 	action      string // action names a change in the audit log. It is empty for a GET.
 	paged       bool
+	preview     bool // preview makes every request to the route a dry run.
 	// request and response describe the bodies, and are nil if there is no body. A paged route describes one item.
 	request, response describer
 	handle            handler
@@ -33,6 +34,8 @@ func (route Route) parameters() []string {
 	switch {
 	case route.paged:
 		return []string{"after", "limit"}
+	case route.preview:
+		return []string{"accept_risks"}
 	case route.Method != http.MethodGet:
 		return []string{"accept_risks", "dry_run"}
 	}
@@ -45,7 +48,27 @@ func Routes() []Route {
 	for _, k := range declare.Collections() {
 		all = append(all, collection{k}.routes()...)
 	}
-	return slices.Concat(all, keyRoutes(), reportRoutes())
+	all = append(all, keyRoutes()...)
+	return slices.Concat(all, previewRoutes(all), reportRoutes())
+}
+
+// previewPath returns the path of a route's preview. The added segment comes first, so it cannot be a resource's name.
+func previewPath(path string) string { return Prefix + "preview/" + strings.TrimPrefix(path, Prefix) }
+
+// previewRoutes returns a dry run of each change among the routes. The parameter dry_run has the same effect, but an
+// OpenAPI operation cannot make the type of its result depend on a parameter.
+func previewRoutes(routes []Route) (previews []Route) {
+	for _, route := range routes {
+		if route.Method == http.MethodGet {
+			continue
+		}
+		route.Path = previewPath(route.Path)
+		route.id = "preview" + capitalized(route.id)
+		route.summary += " (dry run)"
+		route.preview, route.response = true, typeOf[preview]
+		previews = append(previews, route)
+	}
+	return previews
 }
 
 // singular returns the noun for one resource. It trims the s because the Noun of the alerts section is plural.

@@ -41,9 +41,9 @@ func (k collection) properties(d *document, withSecrets bool, texts ...string) s
 
 func (k collection) resourceSchema(d *document) schema {
 	all := k.properties(d, false, "name", "version")
-	all["warnings"] = schema{"type": "array", "items": schema{"type": "string"}, "description": "Only the response to a change has warnings."}
+	all["warnings"] = schema{"type": "array", "items": schema{"type": "string"}}
 	if k.Section == "users" {
-		all["secret"] = schema{"type": "string", "description": "Only the response that has generated the secret contains it."}
+		all["secret"] = schema{"type": "string"}
 	}
 	return d.Ref(capitalized(k.singular()), declare.Object(all, "name", "version"))
 }

@@ -43,6 +43,9 @@ type Operation struct {
 type Stored struct {
 	Name foci.Name
 	Base foci.Version // Base is zero if the record is missing.
+	// Seen is the newest version that the quorum knows, including tombstones and watermarks. If the record was
+	// removed, Seen is at least the version of its tombstone.
+	Seen foci.Version
 }
 
 // Missing reports whether the record did not exist.
@@ -71,14 +74,14 @@ func (o *Operation) Read(now time.Duration, n foci.Name, next func(now time.Dura
 	r := quorum.NewRead(o.recordConfig(), foci.ObjectID(n), inlineBytes)
 	return o.begin(now, r, n, func(now time.Duration) quorum.Out {
 		found, err := r.Result()
-		s := Stored{Name: n, Base: found.ReplicaState.Base}
+		s := Stored{Name: n, Base: found.ReplicaState.Base, Seen: r.Seen()}
 		switch {
 		case err != nil && foci.KindOf(err) == foci.Outbid: // a promise blocks the write-back
 			return o.propose(now, n, paxos.Change{}, func(now time.Duration) quorum.Out { return o.restart(now, again) }, again)
 		case err != nil:
 			return o.Fail(err)
 		case !found.ReplicaState.Exists():
-			return next(now, Stored{Name: n}, nil)
+			return next(now, Stored{Name: n, Seen: s.Seen}, nil)
 		case found.Inline:
 			return next(now, s, found.Payload)
 		}
@@ -92,6 +95,14 @@ func (o *Operation) Write(now time.Duration, s Stored, meta, payload []byte, nex
 	rec := record.Record{Entry: record.Entry{Op: record.OpPut, Size: uint64(len(payload))}, Meta: meta, Payload: payload}
 	rec.Seal()
 	return o.propose(now, s.Name, paxos.Change{Record: rec, If: paxos.Condition{Absent: s.Missing(), Version: s.Base}}, next, again)
+}
+
+// Remove replaces a record with a tombstone whose version is higher than the parameter above. It continues like
+// [Operation.Write].
+func (o *Operation) Remove(now time.Duration, s Stored, above foci.Version, next, again Step) quorum.Out {
+	rec := record.Record{Entry: record.Entry{Op: record.OpRemove}}
+	rec.Seal()
+	return o.propose(now, s.Name, paxos.Change{Record: rec, If: paxos.Condition{Version: s.Base}, Edit: paxos.Edit{Above: above}}, next, again)
 }
 
 // fetch gets the payload of a record that did not arrive with the read.

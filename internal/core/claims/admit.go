@@ -5,8 +5,10 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/casrecord"
 	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // The errors by which a replica refuses a head. After TooLarge, the client copies the content instead.
@@ -26,34 +28,113 @@ type Admission struct {
 	// HeldSince, if not zero, claims the upload for a multipart upload that has no head yet. See
 	// [Claim.HeldSince]. Shared must be set too, and Object must come from [Holder].
 	HeldSince int64
-	// Unproven reports that the upload is so old that its chunks may have been freed without a
-	// reference record, before all nodes were upgraded. The machine then does not make the first claim.
+	// Chunks is the version of the upload's chunks, which is the time at which the upload began.
+	Chunks foci.Version
+	// Age is the time within which an upload must be completed. The upload is behind the fence if the replicas of its record have seen a version that is at least
+	// Age newer than Chunks. Use zero if some object must already reference the upload. A negative Age means no fence.
+	Age time.Duration
+	// Unproven reports that the upload is so old that its chunks may have been freed without a reference record. The
+	// upload then counts as being behind the fence.
 	Unproven bool
+	// Used reports that the object's content or one of its versions references the upload, so that no further proof is needed.
+	Used bool
+}
+
+// isBehindFence reports whether a missing record may have been removed, or may never have noted that the chunks were freed.
+func (a *Admission) isBehindFence(s *casrecord.Stored) bool {
+	return a.Unproven || a.Age >= 0 && s.Seen.Time-a.Chunks.Time >= int64(a.Age) && !mutant.On(mutant.FenceIgnored)
+}
+
+// admission is the state of [NewAdmit].
+type admission struct {
+	*Machine[bool]
+	Admission
+	asked, referenced bool  // referenced is the origin's response, once asked is set.
+	askErr            error // askErr is the reason why the origin has not responded.
 }
 
 // NewAdmit returns a machine that makes sure that an object has an active claim on an upload. It
-// writes nothing if the claim exists, or if the record is missing and the head is not shared.
+// writes nothing if the claim exists, or if the record is missing and the head is not shared. It takes these steps:
 //
-// The result is false only if Admission.Unproven is set and no head has made a claim. The machine fails
-// with [ErrDead], [ErrTooManyClaims] or the errors of a read and a compare-and-set.
+//  1. Read the record. If it is missing, cannot have been removed, and the head is not shared, succeed.
+//  2. Behind the fence, ask whether the origin references the upload, unless a head has already made a claim.
+//  3. Make the claim.
+//  4. Check that the first chunk has content. The record may have been removed since step 2, and written anew in step 3.
+//
+// The result is false if step 2 or 4 finds no proof that the chunks exist. The machine fails with [ErrDead],
+// [ErrTooManyClaims] or the errors of a read and a compare-and-set.
 func NewAdmit(cfg quorum.Config, u Upload, a Admission) *Machine[bool] {
-	m := newMachine[bool](cfg, u)
-	admitted := func(time.Duration) quorum.Out { return m.finish(true) }
-	m.start = func(now time.Duration) quorum.Out {
-		return m.read(now, func(now time.Duration, s *snapshot) quorum.Out {
-			if a.Unproven && s.hasOnlyOrigin() || s.stored.Missing() && !a.Shared {
-				return m.finish(!a.Unproven)
+	m := &admission{Machine: newMachine[bool](cfg, u), Admission: a}
+	m.start = func(now time.Duration) quorum.Out { return m.read(now, m.decide) }
+	return m.Machine
+}
+
+func (m *admission) decide(now time.Duration, s *snapshot) quorum.Out {
+	needsProof := s.hasOnlyOrigin() && !m.Used && !m.referenced && m.isBehindFence(&s.stored)
+	isImplied := s.stored.Missing() && !m.Shared
+	switch {
+	case needsProof && !m.asked:
+		return m.askOrigin(now)
+	case needsProof && m.askErr != nil:
+		return m.Fail(m.askErr)
+	case needsProof:
+		return m.finish(false)
+	case isImplied && s.stored.Seen.Less(m.Chunks): // A removal leaves a tombstone or a watermark above the chunks.
+		return m.finish(true)
+	case isImplied:
+		return m.checkFirstChunk(now)
+	}
+	switch changed, err := s.activate(&m.Admission); {
+	case err != nil:
+		return m.Fail(err)
+	case !changed:
+		return m.checkFirstChunk(now)
+	}
+	return m.write(now, s, m.checkFirstChunk, m.start)
+}
+
+// askOrigin asks whether the origin references the upload, and starts again. A copy may have made a claim meanwhile.
+func (m *admission) askOrigin(now time.Duration) quorum.Out {
+	m.asked = true
+	ask := func(now time.Duration, origin foci.ID) quorum.Out {
+		p := m.newPoll(origin)
+		return m.Begin(now, p, func(now time.Duration) quorum.Out {
+			m.referenced = p.referenced
+			if origin != m.Object { // The head's own replicas fail this request while the head is in flight.
+				m.askErr = p.err
 			}
-			switch changed, err := s.activate(&a); {
-			case err != nil:
-				return m.Fail(err)
-			case !changed:
-				return admitted(now)
-			}
-			return m.write(now, s, admitted, m.start)
+			return m.start(now)
 		})
 	}
-	return m
+	if !m.Shared {
+		return ask(now, m.Object)
+	}
+	y := quorum.NewAny(m.Config, wire.Fetch{ID: m.upload.firstChunk(), Limit: 1})
+	return m.Begin(now, y, func(now time.Duration) quorum.Out {
+		switch reply, _, err := y.Result(); {
+		case err == nil:
+			return ask(now, foci.ObjectID(reply.Name))
+		case foci.KindOf(err) == foci.NotFound:
+			return m.finish(false)
+		default:
+			return m.Fail(err)
+		}
+	})
+}
+
+// checkFirstChunk ends the admission.
+func (m *admission) checkFirstChunk(now time.Duration) quorum.Out {
+	if m.Used || mutant.On(mutant.ChunkUnchecked) {
+		return m.finish(true)
+	}
+	p := quorum.NewPresence(m.Config, m.upload.firstChunk(), m.Chunks)
+	return m.Begin(now, p, func(time.Duration) quorum.Out {
+		err := p.Result()
+		if err != nil && foci.KindOf(err) != foci.Gone {
+			return m.Fail(err)
+		}
+		return m.finish(err == nil)
+	})
 }
 
 // activate gives the object an active claim, and reports whether the record changed.

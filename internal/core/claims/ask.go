@@ -20,11 +20,16 @@ func NewAsk(cfg quorum.Config, u Upload, object foci.ID) *Machine[bool] {
 	return m
 }
 
-func (o *operation) ask(now time.Duration, object foci.ID, next func(time.Duration, *poll) quorum.Out) quorum.Out {
+func (o *operation) newPoll(object foci.ID) *poll {
 	p := &poll{plan: o.Config.Plan, deadline: o.Config.Deadline, request: wire.Referenced{Object: object, Upload: o.upload.ID}}
 	if mutant.On(mutant.QuorumAsked) {
 		p.plan.Groups = p.plan.Groups[:len(p.plan.Groups)/2+1]
 	}
+	return p
+}
+
+func (o *operation) ask(now time.Duration, object foci.ID, next func(time.Duration, *poll) quorum.Out) quorum.Out {
+	p := o.newPoll(object)
 	return o.Begin(now, p, func(now time.Duration) quorum.Out {
 		if p.err != nil && !p.referenced {
 			return o.Fail(p.err)

@@ -3,7 +3,10 @@
 //
 // An upload may have a reference [Record], a small object that changes only by compare-and-set. It
 // lists the objects that claim the upload. A missing record stands for one claim by the origin, the
-// object whose name is in the chunks. A record without claims is dead, and stays dead.
+// object whose name is in the chunks. A record without claims is dead, and accepts no claim again.
+//
+// [NewRemove] removes a dead record once the upload is too old to be completed. The upload is then *behind the fence*:
+// a missing record proves nothing, and a head needs a proof that the chunks exist. ADR 0172 explains the proofs.
 //
 // To store a head for which [NeedsAdmission] is true, a replica does the following, in order:
 //
@@ -28,6 +31,8 @@
 //     that began earlier is in flight or has stored its head. Both cases block the removal.
 //  3. A claim is removed only after every replica has the newest base that any replica reported.
 //     A repair, which needs no admission, can then only add a released head to the history.
+//  4. A dead record is removed only after every replica has freed the first chunk, and only by a
+//     tombstone that puts the upload behind the fence.
 //
 // The machines send requests about both the record and the object, so they need the rights of a
 // member. Their scope is that of the record, and their plan is that of the upload's bucket.

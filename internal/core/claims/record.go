@@ -34,6 +34,8 @@ func (u Upload) RecordName() foci.Name {
 	return foci.Name{Bucket: rights.ReferencesOf(u.Bucket), Key: hex.EncodeToString(u.ID[:])}
 }
 
+func (u Upload) firstChunk() foci.ID { return foci.ChunkID(u.Bucket, u.ID, 0) }
+
 // Claim says that an object may reference an upload.
 type Claim struct {
 	// Object is the object's ID. The zero ID stands for the upload's origin, which a replica that

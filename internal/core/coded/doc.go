@@ -6,6 +6,7 @@
 //  1. The client sends the chunk once, to one replica's node.
 //  2. That node validates the chunk, calls erasure.Encode and runs a [Write].
 //  3. The [Write] stores one shard in each group. If a group is down, responds late or refuses, the Write stores full copies on a quorum instead.
+//     In a wide code, m+1 groups get a full copy, and the others get their shards.
 //
 // Other records are written as full copies, because a reader may find such a record before its write is complete. Replicas
 // shrink those records afterwards.

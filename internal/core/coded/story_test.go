@@ -85,10 +85,14 @@ func (p *player) begin(kind string, args []string) {
 	}
 	switch p.open = nil; kind {
 	case "write":
-		w := NewWrite(cfg, p.full, p.shards)
-		if len(args) > 0 {
-			w = NewWrite(cfg, p.full, nil)
+		shards, situation := p.shards, Situation{}
+		if slices.Contains(args, "unencoded") {
+			shards = nil
 		}
+		if n, ok := options["follows"]; ok {
+			situation.Earlier = p.Number(n)
+		}
+		w := NewWrite(cfg, p.full, shards, situation)
 		p.machine, p.result = w, func() string {
 			isCoded, err := w.Result()
 			return outcome(fmt.Sprint("coded=", isCoded), err)

@@ -12,6 +12,8 @@ type Segment struct {
 	Number uint64
 	Bytes  uint64 // Bytes is the total size of the segment's records.
 	Live   uint64 // Live is the part of Bytes that is current content. The rest is garbage or history.
+	// Dropped is the number of index rows that compaction would delete. Only [Chooser.Examined] reads it.
+	Dropped uint64
 }
 
 func (s *Segment) garbage() uint64 { return s.Bytes - min(s.Live, s.Bytes) }
@@ -46,7 +48,8 @@ type Chooser struct {
 
 	excluded map[uint64]string
 	skipped  map[uint64]skipped
-	damaged  map[uint64]bool // damaged holds the segments that are compacted however little garbage they have.
+	damaged  map[uint64]bool    // damaged holds the segments that are compacted however little garbage they have.
+	untidy   map[uint64]Waiting // untidy holds the segments from [Chooser.Tidy] until they are examined.
 }
 
 // skipped describes a segment that was examined and skipped. Either most of its garbage is
@@ -93,6 +96,9 @@ func (c *Chooser) Choose(now time.Duration, all []Segment, space Space) (best Se
 }
 
 func (c *Chooser) eligible(now time.Duration, s *Segment, space Space) bool {
+	if _, isUntidy := c.untidy[s.Number]; isUntidy {
+		return c.excluded[s.Number] == ""
+	}
 	if !c.damaged[s.Number] && !c.enough(s.Number, s.garbage(), s.Bytes, space) || c.excluded[s.Number] != "" {
 		return false
 	}
@@ -129,7 +135,7 @@ func (c *Chooser) enough(number, garbage, bytes uint64, space Space) bool {
 // of bytes to copy, including history. The blockedBytes argument is how many of those bytes are
 // kept only because an older segment still exists.
 func (c *Chooser) Examined(now time.Duration, s Segment, keepBytes, blockedBytes uint64, space Space) bool {
-	worth := c.damaged[s.Number] || c.enough(s.Number, s.Bytes-min(keepBytes, s.Bytes), s.Bytes, space)
+	worth := c.endTidy(&s, keepBytes) || c.damaged[s.Number] || c.enough(s.Number, s.Bytes-min(keepBytes, s.Bytes), s.Bytes, space)
 	if worth && space.fits(keepBytes) {
 		delete(c.skipped, s.Number)
 		return true
@@ -190,5 +196,6 @@ func (c *Chooser) Removed(number uint64) {
 	delete(c.excluded, number)
 	delete(c.skipped, number)
 	delete(c.damaged, number)
+	delete(c.untidy, number)
 	maps.DeleteFunc(c.skipped, func(n uint64, b skipped) bool { return b.waits && n > number })
 }

@@ -3,12 +3,13 @@
 //
 // Each directory has a disk generation ([foci.Birth]), chosen at random when it is created, and
 // a log position that only grows. Nodes report both to each other. A [Memory] holds what a node
-// remembers about other nodes' backends. A [Validator] uses the other nodes' memories to decide
-// which local backends may join quorums.
+// remembers about all backends. A [Validator] uses these memories to decide which local backends
+// may join quorums.
 //
 // The package has no goroutines, locks or clock. The caller does the following, in order:
 //
 //  1. At startup, call [NewValidator] with the local backends, and report them to the other nodes.
+//     Then, and from time to time, pass them to [Memory.ObserveOwn], and its result to [Validator.RecordConflicts].
 //  2. Pass each report from another node to [Memory.Observe]. Save the memory if it changed,
 //     and respond with any contradiction.
 //  3. Pass each response to [Validator.RecordResponse].

@@ -13,7 +13,7 @@ type Known struct {
 	New   bool             `json:"new,omitempty"` // the backend is not known to have joined a quorum
 }
 
-// Memory holds the last known state of other nodes' backends.
+// Memory holds the last known state of the cluster's backends.
 type Memory map[foci.BackendID]Known
 
 // Observe records a node's report about one of its backends, and reports whether the memory
@@ -38,4 +38,16 @@ func (m Memory) Observe(start foci.Incarnation, gen *wire.Generation, replacemen
 	}
 	m[gen.Backend] = next
 	return nil, next != k || !known
+}
+
+// ObserveOwn is like [Memory.Observe] for a backend of this node. The opening argument differs for each time that the
+// directory is opened.
+//
+// ObserveOwn finds only older copies of the remembered generation. It accepts any other generation, because the memory
+// may itself come from a backup of the node's directory.
+func (m Memory) ObserveOwn(opening foci.Incarnation, gen *wire.Generation) (contradicts *wire.Generation, changed bool) {
+	if m[gen.Backend].Birth != gen.Birth {
+		delete(m, gen.Backend)
+	}
+	return m.Observe(opening, gen, foci.Birth{})
 }

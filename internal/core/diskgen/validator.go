@@ -76,8 +76,13 @@ func (v *Validator) IsRepeat(from foci.NodeID, r *wire.GenerationsReply) bool {
 // RecordResponse records another node's response.
 func (v *Validator) RecordResponse(from foci.NodeID, r *wire.GenerationsReply) {
 	v.responded[from] = r.Founding
-	for i := range r.Known {
-		k := &r.Known[i]
+	v.RecordConflicts(r.Known)
+}
+
+// RecordConflicts records remembered states that contradict the local backends.
+func (v *Validator) RecordConflicts(known []wire.Generation) {
+	for i := range known {
+		k := &known[i]
 		b := v.backends[k.Backend]
 		switch {
 		case b == nil:

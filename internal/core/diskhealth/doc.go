@@ -6,6 +6,8 @@
 // progress in that time, or when a call has been in flight for [Ceiling] ticks. The disk has
 // recovered when every call that was in flight at that moment has returned.
 //
+// A disk that may sleep is probed only shortly after its use, and once a day. The calls that wake it get more time.
+//
 // The machine counts ticks instead of reading a clock. A paused process misses its ticks, so a
 // pause of any length ages a call by at most two ticks.
 //

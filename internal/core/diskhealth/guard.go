@@ -29,7 +29,8 @@ type Guard struct {
 }
 
 // Check returns an error unless the node may create a disk in dir. A replacement takes the path of a lost disk. It may share
-// a physical disk with a key, because its predecessor did.
+// a physical disk with a key, because its predecessor did. With a list of disks, a replacement must not lie below a
+// tmpfs, because its predecessor may have been mounted there.
 func (g Guard) Check(dir string, p Place, isReplacement bool) error {
 	const stolen = ", and a stolen data disk must not hold a key"
 	e := &foci.Error{Kind: foci.Invalid, Where: dir}
@@ -42,7 +43,7 @@ func (g Guard) Check(dir string, p Place, isReplacement bool) error {
 		e.Fix = "mount the disk; to store data on the root file system, give " + g.Setting
 	case g.HasList && p.IsWithKeys:
 		e.Msg, e.Fix = "the directory is on the same disk as the node's keys"+stolen, keysApart
-	case p.IsInMemory && !g.isChosen(p):
+	case p.IsInMemory && !g.isChosen(p, isReplacement):
 		e.Msg = "the directory is in memory, so its disk may be unmounted, and a reboot would destroy the data"
 		e.Fix = "mount the disk; to store data in memory, mount a tmpfs exactly at this directory"
 	case g.HasList && p.SharesKeyDevice && !isReplacement:
@@ -53,11 +54,11 @@ func (g Guard) Check(dir string, p Place, isReplacement bool) error {
 	return e
 }
 
-// isChosen reports whether the operator has deliberately put a directory in memory. The backend of a node without a list
-// usually lies in the node's own directory, or directly below its disk's mount point.
-func (g Guard) isChosen(p Place) bool {
+// isChosen reports whether the operator has deliberately put a directory in memory. A backend may lie directly below its
+// disk's mount point. The backend of a node without a list may also lie in the node's own directory.
+func (g Guard) isChosen(p Place, isReplacement bool) bool {
 	if g.HasList {
-		return p.Depth == 0 && !p.IsPartial
+		return !p.IsPartial && (p.Depth == 0 || p.Depth == 1 && !p.HoldsMountPoints && !isReplacement)
 	}
 	return p.IsWithKeys || p.Depth == 0 || p.Depth == 1 && !p.HoldsMountPoints
 }

@@ -21,6 +21,8 @@ func TestGuard(t *testing.T) {
 		{list, Place{SharesKeyDevice: true}, true, "<nil>"},
 		{list, Place{IsInMemory: true}, false, "<nil>"},
 		{list, Place{IsInMemory: true, Depth: 1}, true, "in memory"},
+		{list, Place{IsInMemory: true, Depth: 1}, false, "<nil>"},
+		{list, Place{IsInMemory: true, Depth: 1, HoldsMountPoints: true}, false, "in memory"},
 		{list, Place{IsInMemory: true, IsPartial: true}, false, "in memory"},
 		{Guard{HasList: true, AllowsSystemDisk: true}, Place{IsOnRoot: true, IsInMemory: true, Depth: 2}, false, "<nil>"},
 		{Guard{}, Place{IsOnRoot: true, IsWithKeys: true}, false, "<nil>"},

@@ -15,6 +15,16 @@ const (
 	minDiskWait = 2
 )
 
+// These times apply to a disk that may sleep; see [Machine.AllowSleep].
+const (
+	// sleepAfter is how long the probes continue after the disk was last used.
+	sleepAfter = 15 * time.Second
+	// spinUp is added to the patience for the calls that wake a disk.
+	spinUp = 25 * time.Second
+	// sleepProbe is the time between two probes of a sleeping disk.
+	sleepProbe = 24 * time.Hour
+)
+
 // Op is a kind of I/O call.
 type Op uint8
 
@@ -32,6 +42,8 @@ func (o Op) String() string { return [...]string{"read", "write", "sync"}[o] }
 type Call struct {
 	Op   Op
 	Path string
+	// IsProbe reports that the call belongs to a probe, and so does not keep the disk awake.
+	IsProbe bool
 	// Began is the start of the call. Only [Service] uses it.
 	Began time.Duration
 }
@@ -45,6 +57,9 @@ type Verdict struct {
 	Ticks int64
 	// Probe asks the caller to probe the disk.
 	Probe bool
+	// Wakes reports that a call is waiting for the sleeping disk. The caller wakes the machine's other disks, so that a request
+	// does not wait for one disk after the other.
+	Wakes bool
 }
 
 // Machine tracks the calls of one disk. The zero value is ready for use.
@@ -56,7 +71,23 @@ type Machine struct {
 	readProgress  int64
 	writeProgress int64
 	hungAt        int64 // 0 while the disk is not hung
+	used          int64 // used is the last sync other than a probe's, or the last call that has waited for the disk.
+
+	tick     time.Duration // tick is the argument of AllowSleep.
+	mustWake bool          // mustWake asks for one probe of the sleeping disk.
+	hasRead  bool          // hasRead reports that a read has returned since the last tick.
 }
+
+// AllowSleep ends the probes of an unused disk, except for one probe a day. The argument is the time between two calls of Tick. An argument of zero keeps the disk awake.
+func (m *Machine) AllowSleep(tick time.Duration) { m.tick = tick }
+
+// Wake asks for a probe if the disk sleeps.
+func (m *Machine) Wake() { m.mustWake = m.Sleeps() }
+
+// Sleeps reports whether the disk may have spun down.
+func (m *Machine) Sleeps() bool { return m.since(m.used) >= sleepAfter && m.hungAt == 0 }
+
+func (m *Machine) since(tick int64) time.Duration { return time.Duration(m.calls.now-tick) * m.tick }
 
 // Begin records the start of a call. The caller passes the ticket to End.
 func (m *Machine) Begin(c Call) Ticket { return m.calls.Add(c) }
@@ -69,8 +100,15 @@ func (m *Machine) Begin(c Call) Ticket { return m.calls.Add(c) }
 func (m *Machine) End(t Ticket) Call {
 	c, age := m.calls.Remove(t)
 	now := m.calls.now
+	m.hasRead = m.hasRead || c.Op == Read && !c.IsProbe
+	if c.Op == Sync && !c.IsProbe || age >= minDiskWait {
+		if m.Sleeps() { // The other calls have waited for the disk to spin up too.
+			m.readProgress, m.writeProgress = now, now
+		}
+		m.used = now
+	}
 	if c.Op == Sync {
-		m.synced, m.writeProgress = now, now
+		m.synced, m.writeProgress, m.mustWake = now, now, false
 	}
 	if age >= minDiskWait {
 		m.readProgress = now
@@ -86,7 +124,14 @@ func (m *Machine) Tick() Verdict {
 	m.calls.Tick()
 	now := m.calls.now
 	var v Verdict
+	sleeps, waits, isReading := m.Sleeps(), false, m.hasRead
+	m.hasRead = false
 	for c, age := range m.calls.All() {
+		waits, isReading = waits || age >= minDiskWait, isReading || c.Op == Read
+		beganAsleep := m.since(m.used)-m.since(now-age) >= sleepAfter
+		if sleeps && beganAsleep && m.since(now-age) < spinUp+Patience*m.tick {
+			continue
+		}
 		stillStuck := now-age < m.hungAt
 		if (stillStuck || m.overdue(c.Op, age)) && age > v.Ticks {
 			v = Verdict{Hung: true, Stuck: *c, Ticks: age}
@@ -98,7 +143,13 @@ func (m *Machine) Tick() Verdict {
 	case m.hungAt == 0:
 		m.hungAt = now
 	}
-	v.Probe = now-m.synced >= probeAfter
+	v.Probe, v.Wakes = now-m.synced >= probeAfter, sleeps && waits
+	switch {
+	case sleeps:
+		v.Probe = m.mustWake || m.since(m.synced) >= sleepProbe
+	case m.tick > 0 && isReading && !v.Hung: // The read itself tests the disk, and a probe would cost it seeks and flushes.
+		v.Probe = false
+	}
 	return v
 }
 

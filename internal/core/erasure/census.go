@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -86,8 +87,8 @@ func (c *Census) Outnumbers(wrong []foci.Group) bool {
 	return c.count(func(r *Report) bool { return r.HasShard() && !slices.Contains(wrong, r.Group) }) >= int(c.Scheme.Code.Data)
 }
 
-// rulesOutFulls reports whether a quorum has responded and none of its replicas holds a full copy. The record then cannot have
-// the n−q+1 full copies that an acknowledged write may depend on.
+// rulesOutFulls reports whether enough replicas have responded, and none of them holds a full copy. The record then cannot have
+// the full copies that an acknowledged write may depend on (invariant 1). A quorum is enough, but a wide code needs all groups except m.
 //
 // While the bucket's groups change, all full copies may be in the groups of [Scheme.Keep], so enough of those groups must also
 // respond. This condition ends when one of those groups has left the bucket, because the new groups then hold full copies.
@@ -98,13 +99,17 @@ func (c *Census) rulesOutFulls() bool {
 			return false
 		}
 	}
-	return len(c.Reports) >= foci.Quorum.Need(len(c.Groups)) && c.count(func(r *Report) bool { return r.Held && r.Shard.IsFull() }) == 0
+	needed := foci.Quorum.Need(len(c.Groups))
+	if c.Scheme.IsWide() && !mutant.On(mutant.FullsRuledOutByQuorum) {
+		needed = max(needed, len(c.Groups)-int(c.Scheme.Code.Parity))
+	}
+	return len(c.Reports) >= needed && c.count(func(r *Report) bool { return r.Held && r.Shard.IsFull() }) == 0
 }
 
 // IsUnneeded reports whether no reader can need a record that cannot be decoded. That is true of a chunk that was freed or never
 // acknowledged, and of an object's record that has been replaced and partly dropped. The entry is a shard or stub of the record.
 func (c *Census) IsUnneeded(e *record.Entry) bool {
-	// Shards replace the full copies only after every position has stored the record. One position that never stored it rules that out.
+	// Shards replace the last full copies only after every position has stored the record. One position that never stored it rules that out.
 	incomplete := !c.Scheme.reliesOnShards(e.Shard.Code) || c.count(c.neverStored) > 0
 	if e.Op == record.OpChunk {
 		return c.count(func(r *Report) bool { return r.Replaced }) > 0 || incomplete && c.rulesOutFulls()

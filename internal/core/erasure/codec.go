@@ -70,7 +70,8 @@ var ErrUndecodable = &foci.Error{
 	Kind: foci.Corrupt, Msg: "the record's shards do not decode to content with the record's hash", Fix: "run foci scrub to find the damaged shards",
 }
 
-// maxAttempts limits how many combinations of shards Decode tries. It covers all combinations of codes up to 5+4.
+// maxAttempts limits how many combinations of shards Decode tries. It covers all combinations of codes up to 5+4,
+// and is enough to leave out any two wrong shards of a larger code.
 const maxAttempts = 128
 
 // Decode returns the payload of a record as one fragment for each data position. The entry must have its encryption mark.

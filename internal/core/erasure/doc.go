@@ -4,15 +4,16 @@
 // A coded bucket has n = k+m groups, and each group has a position in the code. A replica holds each large record as
 // a full copy, as the shard of its position, or as a stub without any payload ([record.Form]). The forms of a record have
 // the same version and hash, so replication, repair and garbage collection treat them alike. A quorum is q = n/2+1 groups.
+// A code is wide if k > q.
 //
 // A bucket codes the records above its [Scheme.Threshold]. If the threshold falls, the replicas shrink their copies by the
 // usual rule. If it rises, they replace their shards by full copies, which never lowers the tolerance.
 //
 // # Invariants
 //
-//  1. Unless disks have failed, an acknowledged record has n−q+1 full copies, or every position has a shard or a full copy.
+//  1. Unless disks have failed, an acknowledged record has n−max(q, k)+1 full copies, or every position has a shard or a full copy.
 //     A bucket that grows into its code keeps at least the full copies that it had.
-//  2. A code has k ≤ q, so any quorum can decode.
+//  2. A quorum holds each acknowledged record in some form. Any max(q, k) groups can decode the record.
 //  3. A full copy replaces a shard, and a shard replaces a stub. Only the replica itself replaces a form by a smaller one.
 //  4. A replica refuses the shard of another position. Repairs and transfers between groups copy a stub instead.
 //  5. Decoded content is checked against the record's hash before it is returned or stored.

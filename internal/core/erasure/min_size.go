@@ -18,6 +18,15 @@ func CheckMinSize(size int64) error {
 	}
 }
 
+// DefaultMinSize returns the minimum size of a new bucket with a code. The full copies of small objects would cost a wide
+// code more space than the code saves. A file system rewrites its small records too often for a lower size.
+func DefaultMinSize(c record.Code, isFileSystem bool) uint32 {
+	if c.IsWide() && !isFileSystem {
+		return record.MinCodable
+	}
+	return record.MinCoded
+}
+
 // Threshold returns the size above which the bucket stores records as shards. It does not apply to chunks.
 func (s *Scheme) Threshold() uint32 {
 	if s == nil || s.MinSize == 0 {
@@ -26,12 +35,12 @@ func (s *Scheme) Threshold() uint32 {
 	return s.MinSize
 }
 
-// WithMinSize returns the scheme with another [Scheme.Threshold]. Zero stands for the default. Requests with an older epoch
+// WithMinSize returns the scheme with another [Scheme.Threshold]. Zero stands for [record.MinCoded]. Requests with an older epoch
 // must become stale when the threshold changes.
 func (s *Scheme) WithMinSize(size uint32) *Scheme {
 	changed := *s
 	changed.MinSize = size
-	if size == record.MinCoded { // The default has one encoding.
+	if size == record.MinCoded { // This size has one encoding.
 		changed.MinSize = 0
 	}
 	return &changed

@@ -62,7 +62,7 @@ func (r *Replica) Decide(c *Census) Action {
 	switch {
 	case !r.HasWork(s):
 		return Keep
-	case held.IsFull() && (c.IsCovered(r.Group) || mutant.On(mutant.ShrunkUncovered)):
+	case held.IsFull() && (c.IsCovered(r.Group) || r.isSurplus(c) || mutant.On(mutant.ShrunkUncovered)):
 		return Shrink
 	case held.IsFull():
 		return Wait
@@ -88,7 +88,10 @@ func (r *Replica) formerHas(c *Census) bool {
 // mayHoldShard reports whether a shard is enough, because no acknowledged write depends on a full copy in the replica's group.
 func (r *Replica) mayHoldShard(c *Census) bool {
 	s := c.Scheme
-	return s.keepsShards(r.Group) && (r.formerHas(c) || c.IsCovered(r.Group) || c.rulesOutFulls() || s.growsByShards(r.Group) && s.mayGrowWithout(r.Group, c))
+	if !s.keepsShards(r.Group) {
+		return false
+	}
+	return r.formerHas(c) || r.missedWrite(s) || c.IsCovered(r.Group) || c.rulesOutFulls() || s.growsByShards(r.Group) && s.mayGrowWithout(r.Group, c)
 }
 
 // verifyMoved returns the action for a shard that a move has copied. The former owner may have replaced the shard by a full copy afterwards,

@@ -48,7 +48,10 @@ func (s *step) place() {
 		}
 		return
 	}
-	o := cmp.Or(s.placementSuspension(), pause, task.Obstacle)
+	o := cmp.Or(pause, task.Obstacle)
+	if task.Action == nil || task.Action.Kind != Mark { // A mark moves nothing.
+		o = cmp.Or(s.placementSuspension(), o)
+	}
 	if o == nil {
 		o = s.try(task.Action)
 	}

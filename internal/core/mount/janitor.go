@@ -41,7 +41,8 @@ func (j *janitor) run(t *task) {
 		t.wait(func() bool { return j.trash.passWanted }, j.now+j.cfg.JanitorInterval)
 		j.exclusively(t, func() {
 			j.trash.beginPass()
-			j.emptyTrash(t, j.space.isShort(), j.space.isShort())
+			isUrgent := j.space.isShort() && !j.cfg.Limited // A node's session writes no data, so it has no reason to skip the grace period.
+			j.emptyTrash(t, isUrgent, isUrgent)
 			if j.now >= j.freeAt || j.space.isShort() && j.freedEdits != j.catalog.current.Edits {
 				j.freeSnapshots(t)
 			}

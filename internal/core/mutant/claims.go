@@ -16,4 +16,12 @@ const (
 	BasesUncompared Name = "bases-uncompared"
 	// HeldByKey gives all multipart uploads to one key the same claim on a copied part.
 	HeldByKey Name = "held-by-key"
+	// FenceIgnored trusts a missing reference record although the record may have been removed.
+	FenceIgnored Name = "fence-ignored"
+	// ChunkUnchecked admits a head without looking for the first chunk of its upload.
+	ChunkUnchecked Name = "chunk-unchecked"
+	// RemovedByClock removes a reference record under a version that only the collector's clock determines.
+	RemovedByClock Name = "removed-by-clock"
+	// RemovedUnfreed removes a dead reference record while the upload's first chunk still has content.
+	RemovedUnfreed Name = "removed-unfreed"
 )

@@ -29,3 +29,19 @@ const (
 	// LeftUnexpanded lets groups leave a coded bucket before the remaining groups have full copies.
 	LeftUnexpanded Name = "left-unexpanded"
 )
+
+// These mutants break the rules that only wide codes have.
+const (
+	// WideAckedByFewerCopies acknowledges a write during an outage with only as many full copies as parity shards.
+	WideAckedByFewerCopies Name = "wide-acked-by-fewer-copies"
+	// WideAckedByMinority acknowledges a write during an outage although no quorum has the record.
+	WideAckedByMinority Name = "wide-acked-by-minority"
+	// FullsRuledOutByQuorum concludes from a quorum without full copies that no replica has one.
+	FullsRuledOutByQuorum Name = "fulls-ruled-out-by-quorum"
+	// ShrunkBesideFewerCopies shrinks a copy during an outage, and leaves only as many full copies as parity shards.
+	ShrunkBesideFewerCopies Name = "shrunk-beside-fewer-copies"
+	// ShrunkOutOfOrder lets a replica rely on full copies that may shrink at the same time.
+	ShrunkOutOfOrder Name = "shrunk-out-of-order"
+	// MissingTakenAsUnwritten replaces a stub by a shard although the group may have lost a full copy.
+	MissingTakenAsUnwritten Name = "missing-taken-as-unwritten"
+)

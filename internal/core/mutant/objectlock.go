@@ -28,4 +28,8 @@ const (
 	TakenIDAccepted Name = "taken-id-accepted"
 	// LockedUnkept acknowledges a new version before a quorum has its Keep fact.
 	LockedUnkept Name = "locked-unkept"
+	// RemovedInForce removes a lock record whose retention or legal hold is in force.
+	RemovedInForce Name = "removed-in-force"
+	// FirstLockUnconfirmed acknowledges a version's first lock without checking that the version still exists.
+	FirstLockUnconfirmed Name = "first-lock-unconfirmed"
 )

@@ -24,4 +24,12 @@ const (
 	DeleteUnsettled Name = "delete-unsettled"
 	// VersionsUndelivered makes a repair skip noncurrent versions and facts.
 	VersionsUndelivered Name = "versions-undelivered"
+	// MentionedDestroyed destroys an erasure although a version header still names the erased version.
+	MentionedDestroyed Name = "mentioned-destroyed"
+	// LateKeepAccepted stores a client's Keep fact for an old ID of which the replica knows nothing.
+	LateKeepAccepted Name = "late-keep-accepted"
+	// LateTagAccepted stores new metadata for an old ID of which the replica knows nothing.
+	LateTagAccepted Name = "late-tag-accepted"
+	// LateHistoryAccepted stores repaired history whatever watermark its sender has seen.
+	LateHistoryAccepted Name = "late-history-accepted"
 )

@@ -50,6 +50,15 @@ func (w *world) readLock(id foci.Version, done func(Record, error)) {
 	w.run(m, true, func() { done(m.Result()) })
 }
 
+func (w *world) removeLock(id foci.Version, done func(error)) {
+	n := RecordName(objectName, id)
+	m := NewRemove(w.config(), n, w.replicas[0].log(foci.ObjectID(n)).ReplicaState().Base)
+	w.run(m, true, func() {
+		_, err := m.Result()
+		done(err)
+	})
+}
+
 // change changes a lock, based on its latest revision.
 func (w *world) change(q wire.ObjectLock, admin bool, done func(error)) {
 	w.readLock(q.Version, func(r Record, err error) {

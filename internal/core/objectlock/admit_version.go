@@ -14,7 +14,9 @@ var (
 	errTaken    = foci.Errorf(foci.Outbid, "another request has already used the new version's ID")
 	errNotEmpty = foci.Errorf(foci.Outbid, "the object still has versions")
 	errAlters   = lockedError("in a bucket with object lock, only the tags and the ACL of a version can change", "write a new version instead")
-	errClosing  = &foci.Error{
+	// ErrDeleted refuses to insert a version until its released lock record is removed.
+	ErrDeleted error = &foci.Error{Kind: foci.Gone, Msg: "the version ID cannot be used, because that version was deleted recently", Fix: "store the content as a new version, or try again in a few days"}
+	errClosing       = &foci.Error{
 		Kind: foci.Busy, Msg: "the bucket is being removed", Fix: "if the removal was interrupted, repeat it or set the bucket's object lock again", RetryAfter: 100 * time.Millisecond,
 	}
 	// ErrPending refuses a lock while some node may have an older layout, and so may accept any deletion.
@@ -35,7 +37,7 @@ func (m *Machine) admitVersioned(now time.Duration, a *Admission, next step) quo
 		case !r.Op.HoldsVersion():
 			return m.requireEmpty(now, foci.Version{}, next)
 		case h.ID != r.Version:
-			return m.match(now, h.ID, contentOf(r), next)
+			return m.match(now, h.ID, contentOf(r), next, m.refuseInsertion(a, next))
 		case r.Op == record.OpMarker:
 			return next(now)
 		}
@@ -92,11 +94,23 @@ func (m *Machine) create(now time.Duration, a *Admission, c content, next step) 
 	})
 }
 
+// refuseInsertion returns the step for a record whose version has a released lock record. The version's erasure may already be
+// destroyed. An inserted version would then keep the released record alive, and could never be locked.
+func (m *Machine) refuseInsertion(a *Admission, next step) step {
+	if !a.Store.Adds || !a.RemovesReleased {
+		return next
+	}
+	return func(time.Duration) quorum.Out { return m.Fail(ErrDeleted) }
+}
+
 // match admits content for an existing version. If the version's content is not fixed yet, match notes the
-// fingerprint, so that a concurrent first lock cannot protect other content.
-func (m *Machine) match(now time.Duration, version foci.Version, c content, next step) quorum.Out {
+// fingerprint, so that a concurrent first lock cannot protect other content. It continues with released for a deleted version.
+func (m *Machine) match(now time.Duration, version foci.Version, c content, next, released step) quorum.Out {
 	return m.read(now, version, func(now time.Duration, s *snapshot) quorum.Out {
-		if s.Released || mutant.On(mutant.ContentUnchecked) {
+		if s.Released {
+			return released(now)
+		}
+		if mutant.On(mutant.ContentUnchecked) {
 			return next(now)
 		}
 		content, err := s.fingerprint(c, m.keys)
@@ -116,7 +130,7 @@ func (m *Machine) match(now time.Duration, version foci.Version, c content, next
 		default:
 			s.Seen = mixed
 		}
-		return m.write(now, s, next, func(now time.Duration) quorum.Out { return m.match(now, version, c, next) })
+		return m.write(now, s, next, func(now time.Duration) quorum.Out { return m.match(now, version, c, next, released) })
 	})
 }
 

@@ -51,14 +51,14 @@ func NewChange(cfg quorum.Config, q Change) *Machine {
 			store := func(now time.Duration) quorum.Out {
 				return m.pin(now, q.Version, s, func(now time.Duration) quorum.Out {
 					s.Lock, s.Revision = lock, s.Revision+1
-					return m.write(now, s, func(time.Duration) quorum.Out { return m.finish(s.Record) }, m.start)
+					return m.write(now, s, func(now time.Duration) quorum.Out { return m.confirm(now, s) }, m.start)
 				})
 			}
 			switch {
 			case s.Released && !mutant.On(mutant.ReleasedLocked):
 				return m.Fail(errReleased)
 			case s.Revision == q.Revision+1 && lock == old: // an earlier attempt took effect
-				return m.finish(s.Record)
+				return m.confirm(now, s)
 			case s.Revision != q.Revision:
 				return m.Fail(errChanged)
 			case q.Degraded && !s.isBound():
@@ -72,6 +72,24 @@ func NewChange(cfg quorum.Config, q Change) *Machine {
 		})
 	}
 	return m
+}
+
+// confirm ends a change that has taken effect. The first lock of an older or inserted version may have created the lock
+// record. That write also succeeds if the version was deleted after its pin, and the released record was removed.
+func (m *Machine) confirm(now time.Duration, s *snapshot) quorum.Out {
+	if s.Seen == (Fingerprint{}) || s.Revision > 1 || mutant.On(mutant.FirstLockUnconfirmed) {
+		return m.finish(s.Record)
+	}
+	scan := versioning.NewScan(m.Config, m.name, versioning.Range{Only: s.version})
+	return m.Begin(now, scan, func(time.Duration) quorum.Out {
+		switch page, err := scan.Result(); {
+		case err != nil:
+			return m.Fail(&foci.Error{Kind: foci.OutcomeUnknown, Msg: "the lock has changed, but the version could not be read", Fix: "repeat the request", Err: err})
+		case page.Live() == nil:
+			return m.Fail(errReleased)
+		}
+		return m.finish(s.Record)
+	})
 }
 
 // changed returns the lock that results from a request.

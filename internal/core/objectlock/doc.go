@@ -3,7 +3,7 @@
 //
 // A version has a lock [Record], a small object that only storage nodes change, by compare-and-set. The
 // record holds the version's retention, its legal hold and a fingerprint of its content, or says that the
-// version is released for deletion. A released record stays released.
+// version is released for deletion. A released record stays released until [NewRemove] removes it.
 //
 // To store a record that is not a repair by a storage node, a replica does the following, in order:
 //
@@ -24,6 +24,7 @@
 //  5. A lock is acknowledged only after a quorum has a Keep fact for the version. No later header can
 //     then make the version look like a losing ballot.
 //  6. A chunk is replaced only after its upload is dead; see package claims.
+//  7. A lock record is removed only if it is released or its lock has ended. A removal therefore cannot shorten a retention.
 //
 // The machines need the rights of a storage node. Their plan is that of the version's bucket, and they
 // set the scope of their requests themselves. The package has no goroutines, locks or clock.

@@ -19,6 +19,17 @@ func RecordName(n foci.Name, version foci.Version) foci.Name {
 	return foci.Name{Bucket: rights.LocksOf(n.Bucket), Key: hex.EncodeToString(codec.AppendVersion(id[:sha256.Size], version))}
 }
 
+// ParseKey is the inverse of [RecordName] for the record's key. The key has only the first half of the object's ID, so the
+// second half of the result is zero.
+func ParseKey(key string) (object foci.ID, version foci.Version, ok bool) {
+	b, err := hex.DecodeString(key)
+	if err != nil || len(b) != len(codec.AppendVersion(object[:sha256.Size:sha256.Size], version)) {
+		return object, version, false
+	}
+	copy(object[:], b[:sha256.Size])
+	return object, codec.NewReader(b[sha256.Size:]).Version(), true
+}
+
 // subjectFormat is the first byte of a lock record's metadata.
 const subjectFormat = 1
 

@@ -35,23 +35,23 @@ type simulation struct {
 	versions []*written
 	problems []string
 	// The counters show that the runs do not pass merely because every request fails.
-	locks, deletions, insertions int
+	locks, deletions, insertions, removals int
 }
 
 // TestSeeds checks that no replica erases a version before the end of an acknowledged protection, and that
 // a protected version keeps its content through repair and compaction.
 func TestSeeds(t *testing.T) {
 	testmain.Slow(t)
-	locks, deletions, insertions := 0, 0, 0
+	locks, deletions, insertions, removals := 0, 0, 0, 0
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 		s := simulate(seed)
 		if len(s.problems) > 0 {
 			t.Fatalf("-seed %d -seeds 1: %s", seed, s.problems[0])
 		}
-		locks, deletions, insertions = locks+s.locks, deletions+s.deletions, insertions+s.insertions
+		locks, deletions, insertions, removals = locks+s.locks, deletions+s.deletions, insertions+s.insertions, removals+s.removals
 	}
-	t.Logf("%d locks, %d deletions and %d insertions were acknowledged", locks, deletions, insertions)
-	if *seeds >= 100 && (locks < int(*seeds)/2 || deletions < int(*seeds)/2 || insertions < int(*seeds)/2) {
+	t.Logf("%d locks, %d deletions, %d insertions and %d removals of lock records were acknowledged", locks, deletions, insertions, removals)
+	if *seeds >= 100 && min(locks, deletions, insertions, removals) < int(*seeds)/2 {
 		t.Error("too few requests succeeded")
 	}
 }
@@ -72,6 +72,7 @@ func simulate(seed uint64) *simulation {
 		for range 1 + s.rand.IntN(3) {
 			s.after(time.Duration(s.rand.IntN(20))*time.Millisecond, func() { s.act(target) })
 		}
+		s.after(time.Duration(s.rand.IntN(40))*time.Millisecond, func() { s.reclaim(s.versions[s.rand.IntN(len(s.versions))]) })
 		s.settle()
 		down.down = false
 		s.replicas[s.rand.IntN(3)].compact()
@@ -129,6 +130,23 @@ func (s *simulation) act(v *written) {
 		v.attacked = true
 		s.attack(v.id)
 	}
+}
+
+// reclaim removes the lock record of a version that every replica has erased. It also plays a collector that wrongly takes a
+// protected version for missing.
+func (s *simulation) reclaim(v *written) {
+	isListed := slices.ContainsFunc(s.replicas[:], func(r replica) bool {
+		row, _ := r.set().Row(v.id)
+		return !row.Erased
+	})
+	if isListed && !s.time().Add(time.Minute).Before(v.until) {
+		return
+	}
+	s.removeLock(v.id, func(err error) {
+		if err == nil && !isListed {
+			s.removals++
+		}
+	})
 }
 
 func (s *simulation) write(lock record.Lock) {

@@ -124,7 +124,7 @@ func (m *Machine) checkKeep(now time.Duration, s Statement, next step) quorum.Ou
 			return next(now)
 		}
 		return m.fetch(now, id, s.At, holds, func(now time.Duration, r *record.Record) quorum.Out {
-			return m.match(now, s.ID, contentOf(r), next)
+			return m.match(now, s.ID, contentOf(r), next, next)
 		}, unstored)
 	})
 }

@@ -27,6 +27,9 @@ type Condition struct {
 	// Fence requires that the object has not seen a greater token for the same lock. Fence can be
 	// combined with any other condition.
 	Fence record.Fence
+	// Until, if not zero, requires that the time of the change's version is at most Until. It can be combined with any
+	// other condition. Another client can then decide the change's outcome; see [Change.Settles].
+	Until int64
 }
 
 // holds reports whether the condition is met.
@@ -49,6 +52,9 @@ func (c *Condition) holds(u *union) bool {
 	}
 	return true
 }
+
+// isLate reports whether the change must not be stored under the given ballot.
+func (c *Condition) isLate(ballot foci.Version) bool { return c.Until != 0 && ballot.Time > c.Until }
 
 func (c *Condition) isNone() bool { return *c == Condition{} }
 

@@ -75,7 +75,7 @@ func (p *Proposer) holds() bool {
 	if is := p.change.If.Is; is != nil && mutant.On(mutant.NewestIsState) {
 		return p.union.replicaState.Exists() && p.union.state().Newest == is.Newest
 	}
-	return p.change.If.holds(p.union)
+	return !p.change.If.isLate(p.ballot) && p.change.If.holds(p.union)
 }
 
 // confirm makes the decided result final. It returns the result at once if the whole quorum

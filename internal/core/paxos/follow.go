@@ -95,5 +95,5 @@ func (p *Proposer) follows(u *union) bool {
 		return false // a version ID must carry the time of its own write
 	}
 	return (u.replicaState.BaseOp.IsStrict() || mutant.On(mutant.FollowsPlain)) && p.change.Last.Promises[0].Epoch == p.cfg.Plan.Epoch &&
-		p.cfg.Clock()-p.change.Last.Ballot.Time <= int64(maxAge) && c.Op != record.OpAppend && !c.Manifest
+		p.cfg.Clock()-p.change.Last.Ballot.Time <= int64(maxAge) && c.Op != record.OpAppend && !c.Manifest && p.change.If.Until == 0
 }

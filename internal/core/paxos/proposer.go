@@ -36,6 +36,10 @@ type Change struct {
 	Disputed []wire.QueryReply
 	// PromisesOnly ends a read after its prepare phase. The result is then the ballot; see [Proposer.Promises].
 	PromisesOnly bool
+	// Settles makes a read decide every change with a version up to Edit.Above: each has taken effect or never will.
+	// A promise is not enough, because a later ballot can adopt a record that a replica outside the quorum holds. The
+	// read therefore stores the content again, unless the base is already newer.
+	Settles bool
 }
 
 // Proposer is the state machine that performs one change or read by compare-and-set.
@@ -133,6 +137,9 @@ func (p *Proposer) Result() (foci.Version, error) { return p.version, p.err }
 func (p *Proposer) Found() (s record.State, exists bool) {
 	return *p.union.state(), p.union.replicaState.Exists()
 }
+
+// Ballot returns the last ballot that the proposer has used.
+func (p *Proposer) Ballot() foci.Version { return p.ballot }
 
 // Untouched reports whether no replica has the change, even in its history.
 func (p *Proposer) Untouched() bool { return len(p.sent) == 0 }
@@ -302,6 +309,9 @@ func (p *Proposer) promised(now time.Duration, promises []quorum.Promise) quorum
 		return p.fail(err)
 	}
 	u.agreed = u.agreed && u.supersedesAll(p.change.Disputed)
+	if p.change.Settles && !p.change.Edit.Above.Less(u.replicaState.Base) {
+		u.agreed = false
+	}
 	p.versioning, p.migrating = p.cfg.Plan.Versioning, p.cfg.Plan.Migrating
 	settled := u.settled(promises, p.known)
 	for i := range promises {

@@ -63,6 +63,8 @@ func begin(s *story.Story) func([]string) []string {
 //	anna put|remove x token 5    with the fencing token 5 of the only lock
 //	anna put|remove x guessing 5       in one round trip, under the timestamp 5
 //	anna swap x above 5          if absent, with a ballot above 5
+//	anna swap x until 5          if absent, with a ballot up to 5
+//	anna settle through 5
 //	anna read
 //	anna 1 answers               group 1 takes the oldest question that anna has for it
 //	anna 1 hears                 it takes it, and the answer is lost
@@ -116,14 +118,18 @@ func (p *teller) change(args []string) (c Change) {
 		c.If.Fence = record.Fence{Lock: record.LockIDOf(name.String()), Token: 1}
 		return c
 	}
-	ops := map[string]record.Op{"swap": record.OpPut, "put": record.OpPut, "remove": record.OpRemove, "append": record.OpAppend, "read": 0}
+	ops := map[string]record.Op{"swap": record.OpPut, "put": record.OpPut, "remove": record.OpRemove, "append": record.OpAppend, "read": 0, "settle": 0}
 	c = Change{Record: record.Record{ID: foci.ObjectID(name), Name: name, Entry: record.Entry{Op: ops[args[0]]}}}
-	if len(args) > 1 && args[0] != "remove" {
+	if len(args) > 1 && args[0] != "remove" && args[0] != "settle" {
 		c.Record = rec(c.Record.Op, 0, args[1])
 	}
 	switch i := len(args) - 2; {
 	case i > 0 && args[i] == "above":
 		c.If.Absent, c.Edit.Above = true, at(int64(p.Number(args[i+1])))
+	case args[0] == "settle":
+		c.Settles, c.Edit.Above = true, at(int64(p.Number(args[i+1])))
+	case i > 0 && args[i] == "until":
+		c.If.Absent, c.If.Until = true, at(int64(p.Number(args[i+1]))).Time
 	case i > 0 && args[i] == "tried":
 		c.Tried = at(int64(p.Number(args[i+1])))
 	case i > 0 && args[i] == "if" && args[i+1] == "absent":

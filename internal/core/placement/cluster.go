@@ -39,6 +39,7 @@ type Group struct {
 type Set struct {
 	Groups []int
 	Data   int // Data is the number of data shards, or 1 for replication.
+	Mark   *Mark
 }
 
 // Range is a token range that ends where the next range starts.

@@ -11,6 +11,7 @@ import (
 type level struct {
 	domainOf []int
 	domains  [][]int
+	kinds    []int // kinds lists the kinds of domain that divide the disks in this way, beginning with 0 for zones.
 	scratch  []int // scratch has a counter for each domain, which is zero between calls.
 }
 
@@ -35,7 +36,7 @@ func (r *rule) isUnmet() bool { return r.floors[0] < r.goal }
 // addLevels adds the levels from the largest domains to the smallest. It omits those that no move can affect.
 func (p *round) addLevels() {
 	var all []*level
-	for _, key := range []func(*disk) (id uint64, isKnown bool){
+	for kind, key := range []func(*disk) (id uint64, isKnown bool){
 		func(d *disk) (uint64, bool) { return uint64(d.Zone), true },
 		func(d *disk) (uint64, bool) { return uint64(d.Machine), true },
 		func(d *disk) (uint64, bool) { return uint64(d.Node), true },
@@ -54,9 +55,12 @@ func (p *round) addLevels() {
 			l.domains[numbers[id]-1] = append(l.domains[numbers[id]-1], d)
 		}
 		l.scratch = make([]int, len(l.domains))
-		if !slices.ContainsFunc(all, func(o *level) bool { return slices.Equal(o.domainOf, l.domainOf) }) {
+		if i := slices.IndexFunc(all, func(o *level) bool { return slices.Equal(o.domainOf, l.domainOf) }); i >= 0 {
+			l = all[i]
+		} else {
 			all = append(all, l)
 		}
+		l.kinds = append(l.kinds, kind)
 	}
 	p.levels = slices.DeleteFunc(all, func(l *level) bool {
 		return len(l.domains) == 1 || len(l.domains) == len(p.disks) && !p.sharesDisks()

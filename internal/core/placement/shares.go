@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	maxFull = 0.85 // maxFull is how full a disk may become for the sake of a higher tolerance.
+	MaxFull = 0.85 // MaxFull is how full a disk may become for the sake of a higher tolerance.
 	epsilon = 1e-6 // epsilon covers the rounding errors in a sum of shares.
 )
 
@@ -48,6 +48,9 @@ func (p *round) addLayers(sets []Set) {
 		}
 		l := p.layers[i]
 		l.needs = union(l.needs, max(1, set.Data))
+		if set.Mark != nil {
+			p.marked = append(p.marked, markedSet{set.Mark, l, float64(max(1, set.Data))})
+		}
 		for _, g := range groups {
 			p.rivals[g] = union(p.rivals[g], groups...)
 			if p.layerOf[g] == nil {
@@ -67,38 +70,51 @@ func union(all []int, more ...int) []int {
 }
 
 // setGoals chooses the goals and the shares of a layer. It first keeps the present tolerances, and then raises each
-// tolerance as far as the hardware allows and the data fits. Disks that are down count, so an outage changes nothing.
+// tolerance as far as the hardware and the marks allow, and the data fits.
+// Disks that are down count, so an outage changes nothing.
 func (p *round) setGoals(index int) {
 	l, b := p.layers[index], p.boundsOf(index)
 	var peak, bytes float64
+	var held []*level
+	p.confine(l, &b)
 	l.share, peak = b.shares(l)
 	for _, g := range l.groups {
 		bytes += p.groups[g].Bytes / float64(len(l.groups))
 	}
 	// try sets a goal if that is possible, with the limit that leaves the most space.
-	try := func(r *rule, goal int, maxPeak float64) bool {
-		best, spare, isPossible := *r, len(r.groups)-r.need, false
+	try := func(r *rule, goal int, maxPeak, affordable float64) bool {
+		best, spare, lowest := *r, len(r.groups)-r.need, unlimited
 		for limit := spare / goal; limit > 0 && (goal > 1 || limit == spare); limit-- {
 			r.goal, r.limit, r.extra = goal, limit, spare-goal*limit
 			share, newPeak := b.shares(l)
-			isPossible = isPossible || !math.IsInf(newPeak, 1)
-			if newPeak < maxPeak {
+			lowest = min(lowest, newPeak)
+			if newPeak < min(maxPeak, affordable) {
 				best, l.share, peak, maxPeak = *r, share, newPeak, newPeak*(1-deadBand)
 			}
 		}
 		*r = best
-		p.lacksRoom = p.lacksRoom || isPossible && r.goal != goal
+		if isMissed := lowest < unlimited && r.goal != goal; isMissed && lowest >= affordable {
+			held = append(held, r.level)
+		} else if isMissed {
+			p.lacksRoom = true
+		}
 		return r.goal == goal
 	}
 	isShrinking := slices.ContainsFunc(p.order, func(d int) bool { return p.mayLower(d) && l.load[d] > 0 })
 	for _, r := range l.rules {
 		if r.floors[0] > 0 && !isShrinking {
-			try(r, r.floors[0], math.Inf(1))
+			try(r, r.floors[0], unlimited, unlimited)
+		}
+	}
+	present := peak
+	for _, r := range l.rules {
+		for isRaised := !mutant.On(mutant.PlacementPrefersSpace); isRaised; {
+			isRaised = try(r, r.goal+1, max(MaxFull/bytes, peak*(1+deadBand)), p.affordablePeak(l, r, r.goal+1, present))
 		}
 	}
 	for _, r := range l.rules {
-		for isRaised := !mutant.On(mutant.PlacementPrefersSpace); isRaised; {
-			isRaised = try(r, r.goal+1, max(maxFull/bytes, peak*(1+deadBand)))
+		if r.goal == 0 && slices.Contains(held, r.level) {
+			p.guard(l, &b, r, p.affordablePeak(l, r, 1, present))
 		}
 	}
 	p.findWalls(l, &b)
@@ -272,7 +288,7 @@ func (b *bounds) shares(l *layer) (share []float64, peak float64) {
 		}
 	}
 	if isShort(even) {
-		peak = math.Inf(1)
+		peak = unlimited
 	}
 	even.limit(b.all, slots)
 	for d, share := range even.high {

@@ -24,6 +24,9 @@ type Driver struct {
 	steps Steps
 	sent  []wire.Aimed // sent holds the open requests, by RequestID.
 	wake  time.Duration
+
+	hints  hints
+	hinted foci.ID // hinted is the object that the hints are for.
 }
 
 // NewDriver returns a driver that runs the given steps.
@@ -54,6 +57,12 @@ func (d *Driver) Explain(k foci.Kind, msg, fix string) error { return d.explain(
 // Finish ends the operation. Later calls have no effect.
 func (d *Driver) Finish(err error) { d.finish(err) }
 
+// Hint asks the holders of a record, in order, to keep a hint for a group that has missed the record. Call it only after Finish.
+func (d *Driver) Hint(id foci.ID, v foci.Version, missed foci.Group, holders []foci.Group) {
+	d.hinted = id
+	d.hints.ask(&d.op, id, v, missed, holders)
+}
+
 // Err returns the argument of the first call of Finish.
 func (d *Driver) Err() error { return d.err }
 
@@ -67,7 +76,11 @@ func (d *Driver) Start(now time.Duration) Out {
 
 // Answer implements [Machine].
 func (d *Driver) Answer(now time.Duration, request RequestID, a Answer) Out {
-	if _, current := d.observe(request, &a); current && !d.done && d.awaiting == 0 && !d.stale(&a) {
+	switch _, current := d.observe(request, &a); {
+	case !current:
+	case d.hints.asked[request] != nil:
+		d.hints.answer(&d.op, d.hinted, request, &a)
+	case !d.done && d.awaiting == 0 && !d.stale(&a):
 		q := d.sent[request]
 		d.sent[request] = nil
 		d.steps.Answered(now, q, &a)

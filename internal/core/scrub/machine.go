@@ -53,6 +53,7 @@ type Machine struct {
 	saved     time.Duration // when the state was last saved
 	changed   bool          // changed reports whether the state has changed since it was saved.
 	urgent    bool          // urgent reports whether the state must be saved immediately.
+	maySleep  bool          // maySleep is the argument of the last AllowSleep.
 }
 
 // New resumes a scrub from its saved state. No step runs before firstStep.
@@ -68,6 +69,10 @@ func (m *Machine) State() State { return m.state }
 
 // SetRate changes Config.Rate.
 func (m *Machine) SetRate(rate int64) { m.cfg.Rate = rate }
+
+// AllowSleep sets whether the disk may spin down between passes. A pass on such a disk does not pause, because pauses
+// would keep the disk spinning for most of the period. The pass keeps the lowest priority.
+func (m *Machine) AllowSleep(maySleep bool) { m.maySleep = maySleep }
 
 // Ask requests an immediate pass. It does nothing if a requested pass is already running.
 func (m *Machine) Ask() {
@@ -186,7 +191,7 @@ func (m *Machine) stepped(now time.Duration, o *Outcome) {
 	m.changed = true
 	m.urgent = m.urgent || o.Bad > 0
 	m.nextStep = now
-	if m.state.Phase == Log && m.isScheduled() {
+	if m.state.Phase == Log && m.isScheduled() && !m.maySleep {
 		m.nextStep = max(now, min(m.due(), now+rate.Cost(o.Bytes, minPace)))
 	}
 	if m.cfg.Rate > 0 && !mutant.On(mutant.ScrubsFreely) {

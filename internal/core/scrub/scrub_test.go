@@ -27,3 +27,15 @@ func TestClockSetBack(t *testing.T) {
 		t.Errorf("%+v became %+v", m.state, again)
 	}
 }
+
+func TestPassOnASleepingDiskTakesNoPauses(t *testing.T) {
+	for maySleep, want := range map[bool]Do{false: Wait, true: ReadLog} {
+		m := New(Config{}, State{}, 0)
+		m.AllowSleep(maySleep)
+		m.Begun(1, Place{3, 64}, 1<<40)
+		m.Read(2, Place{2, 128}, Outcome{Bytes: 1 << 20})
+		if s := m.Next(3); s.Do != want || s.Hurry {
+			t.Errorf("with AllowSleep(%t), the next step is %+v, want %d at the lowest priority", maySleep, s, want)
+		}
+	}
+}

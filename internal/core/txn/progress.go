@@ -70,7 +70,7 @@ func (m *Machine) overloaded(p *pending, overload wire.Overload) {
 	w := m.windowOf(p)
 	if p.shrinks == w.shrinks {
 		w.shrinks++
-		w.cut = m.cfg.Window - min(m.cfg.Window-w.cut, w.used)/2
+		w.cut = m.windowSize(p) - min(m.windowSize(p)-w.cut, w.used)/2
 	}
 	if overload == wire.QueueFull { // the peer is storing the bodies of other senders
 		p.moved, w.moved = m.now, m.now

@@ -125,6 +125,10 @@ type Config struct {
 	AskAbove    int           // payload bytes above which a resend starts with Have; 0 = 16 KiB
 	Window      int64         // limit on unacknowledged large-payload bytes per peer and class; 0 = 32 MiB
 	Forward     ForwardConfig
+
+	// ExtraWindow, if not nil, returns the bytes that are added to Window for the node Self, whose requests pass no network and no admission queue.
+	Self        foci.NodeID
+	ExtraWindow func() int64
 }
 
 // The defaults of [Config], and the limits on the delay after a Busy error.

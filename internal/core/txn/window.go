@@ -16,7 +16,7 @@ import (
 type window struct {
 	used    int64         // bytes of the requests that hold window space
 	queue   []*pending    // requests that wait for room, oldest first
-	cut     int64         // bytes by which the window is smaller than Config.Window
+	cut     int64         // bytes by which the window is smaller than its full size
 	shrinks uint8         // how often it has shrunk, modulo 256
 	moved   time.Duration // when a request last made progress
 }
@@ -48,9 +48,17 @@ func (m *Machine) windowOf(p *pending) *window {
 	return &m.peers[p.peer].windows[p.class]
 }
 
+// windowSize returns the size of a request's window while its peer reports no overload.
+func (m *Machine) windowSize(p *pending) int64 {
+	if m.peers[p.peer].id == m.cfg.Self && m.cfg.ExtraWindow != nil {
+		return m.cfg.Window + m.cfg.ExtraWindow()
+	}
+	return m.cfg.Window
+}
+
 // fits reports whether a window has space for a request. An empty window accepts any size.
 func (m *Machine) fits(w *window, p *pending) bool {
-	return w.used == 0 || w.used+p.size <= m.cfg.Window-w.cut
+	return w.used == 0 || w.used+p.size <= m.windowSize(p)-w.cut
 }
 
 // keepsWindowSpace reports whether a request may keep the window space that it holds. A queued request may
@@ -61,7 +69,7 @@ func (m *Machine) keepsWindowSpace(p *pending) bool {
 		return p.state == queued
 	}
 	w := m.windowOf(p)
-	return w.used == p.size || w.used <= m.cfg.Window-w.cut
+	return w.used == p.size || w.used <= m.windowSize(p)-w.cut
 }
 
 // enterWindow reports whether a request may be sent now. If not, the request is queued, and only

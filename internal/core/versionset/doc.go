@@ -10,7 +10,7 @@
 // To store a record, the caller does the following, in order:
 //
 //  1. Call [Admit]. Unless it reports the record as exempt, also apply the usual rules for
-//     watermarks, fences and promises.
+//     watermarks, fences and promises. For an exempt record, call [AdmitLate] instead.
 //  2. Append the record's [record.Record.Facts] that the log lacks, and then the record.
 //  3. Apply each fact with [Row.Keep] or [Row.Erase], or raise the floor and delete the rows up to it.
 //  4. Update the object's digest with [Row.Sum] and [FloorSum].

@@ -117,7 +117,7 @@ func rowOf(id foci.Version, log View) (Row, error) {
 }
 
 // classifyErasure keeps an erasure until the floor covers it. A replica that missed the erasure
-// could otherwise bring the version back, however late it returns.
+// could otherwise bring the version back, however late it returns. Only all groups together may destroy an erasure; see late.go.
 func classifyErasure(r *record.Record, log View) (Need, error) {
 	e, err := record.ErasureOf(r.Meta)
 	switch floor := log.Floor(); {

@@ -45,9 +45,28 @@ type heldSpace struct {
 	catalog fsformat.Catalog
 	result  []Snapshot // result has one element for each snapshot of the catalog.
 
+	trash int64 // trash is the size of the unreachable blocks, whether or not a snapshot needs them.
+
 	blocks garbage[fsformat.BlockID]
 	pages  garbage[fsformat.PageID]
 	files  map[fsformat.PageID]garbage[fsformat.Ino] // files holds the deleted files that may still have rows.
+}
+
+func newHeldSpace(c *client.Client, bucket string) *heldSpace {
+	return &heldSpace{
+		session: session(c), bucket: bucket,
+		blocks: garbage[fsformat.BlockID]{}, pages: garbage[fsformat.PageID]{}, files: map[fsformat.PageID]garbage[fsformat.Ino]{},
+	}
+}
+
+// countGarbage charges everything that has become unreachable.
+func (h *heldSpace) countGarbage(ctx context.Context) error {
+	for _, step := range []func(context.Context) error{h.readGarbage, h.expandFiles, h.countPages, h.countBlocks} {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // charge adds an object's size to each snapshot that is older than the given generation and needs the object.
@@ -187,6 +206,9 @@ func (h *heldSpace) countBlocks(ctx context.Context) error {
 	slices.Sort(keys)
 	return ListSkipping(ctx, h.session, h.bucket, fsformat.BlockPrefix, func(item client.Item) (skipTo string, more bool) {
 		b, _ := fsformat.ParseBlockKey(item.Key)
+		if _, isTrash := h.blocks[b]; isTrash {
+			h.trash += item.Size
+		}
 		h.charge(item.Size, h.blocks[b], func(s *fsformat.Snapshot) bool { return s.Follows(b) })
 		for len(keys) > 0 && keys[0] <= item.Key {
 			keys = keys[1:]

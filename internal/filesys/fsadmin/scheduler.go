@@ -70,7 +70,7 @@ func (s Scheduler) watch(ctx context.Context, bucket string, current func() *lay
 		}
 		cancel()
 		if err != nil && !failed && ctx.Err() == nil { // An outage is logged once.
-			s.Log.Warn("cannot maintain the snapshots of a file system", "bucket", bucket, "err", err)
+			s.Log.Warn("cannot maintain the snapshots or the trash of a file system", "bucket", bucket, "err", err)
 		}
 		failed = err != nil
 	}
@@ -111,12 +111,20 @@ func (s Scheduler) claim(ctx context.Context, bucket string) (bool, error) {
 	return err == nil && catalog.Attempts.Began == now, err
 }
 
-// Sweep frees the space of removed snapshots, and removes the temporary snapshots of dead processes. It opens a
-// session only if it finds such leftovers.
+// Sweep frees the space of removed snapshots, removes the temporary snapshots of dead processes, and empties the trash of an
+// unmounted file system. It opens a session only if it finds such leftovers.
 func (s Scheduler) Sweep(ctx context.Context, bucket string) error {
-	if found, err := s.findLeftovers(ctx, bucket); err != nil || !found {
+	found, err := s.findLeftovers(ctx, bucket)
+	if unlessMissing(err) == nil && !found {
+		found, err = s.hasOrphanedTrash(ctx, bucket)
+	}
+	if err != nil || !found {
 		return unlessMissing(err)
 	}
+	return unlessMissing(s.reclaim(ctx, bucket)) // A restore stores the superblock last.
+}
+
+func (s Scheduler) reclaim(ctx context.Context, bucket string) error {
 	err := withSession(ctx, s.Client, bucket, schedulerPurpose, func(v *volume.Volume) error {
 		return v.Do(ctx, func(c *mount.Call) error { return c.Reclaim(false) })
 	})

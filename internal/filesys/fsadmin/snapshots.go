@@ -8,7 +8,6 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/filesys/volume"
-	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
 const (
@@ -77,17 +76,16 @@ func Snapshots(ctx context.Context, c *client.Client, bucket string) ([]Snapshot
 	if catalog.Snapshots = catalog.Visible(); err != nil || len(catalog.Snapshots) == 0 {
 		return nil, err
 	}
-	h := heldSpace{
-		session: session(c), bucket: bucket, catalog: catalog,
-		blocks: garbage[fsformat.BlockID]{}, pages: garbage[fsformat.PageID]{}, files: map[fsformat.PageID]garbage[fsformat.Ino]{},
-	}
+	h := newHeldSpace(c, bucket)
+	h.catalog = catalog
 	for _, s := range catalog.Snapshots {
 		h.result = append(h.result, Snapshot{Name: s.Name, Created: time.Unix(0, s.Time), Scheduled: s.Scheduled()})
 	}
-	for _, step := range []func(context.Context) error{h.readGarbage, h.expandFiles, h.countPages, h.countBlocks, h.countSavedPages} {
-		if err := step(ctx); err != nil {
-			return nil, err
-		}
+	if err := h.countGarbage(ctx); err != nil {
+		return nil, err
+	}
+	if err := h.countSavedPages(ctx); err != nil {
+		return nil, err
 	}
 	return h.result, nil
 }

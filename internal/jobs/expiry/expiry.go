@@ -1,5 +1,5 @@
 // Package expiry runs the lifecycle rules of all buckets as a job. The job's memo is the progress of the unfinished run, so
-// any node continues a run where it was interrupted. An S3 gateway defines the job; see [job.Store.SetLifecycle].
+// any node continues a run where it was interrupted. Storing a rule defines the job; see [job.Store.SetLifecycle].
 //
 // The package has no locks or goroutines of its own.
 package expiry

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/filesys/fsreplica"
+	"github.com/foci-store/foci/internal/jobs/runner"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
@@ -55,7 +57,7 @@ func (t *fileSystemTarget) Check(ctx context.Context) error {
 func (t *fileSystemTarget) Round(ctx context.Context) (through time.Time, err error) {
 	if began := time.Now(); t.journal != nil && t.isIdle(ctx, began) {
 		if has, err := t.replica.HasSnapshot(ctx); err != nil || has { // A rebuilt destination has none.
-			return began, err
+			return began, cmp.Or(err, runner.ErrSkipped)
 		}
 	}
 	t.journal = nil

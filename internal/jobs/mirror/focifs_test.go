@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci/client/focifs"
 	"github.com/foci-store/foci/internal/filesys/fsreplica"
 	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/jobs/runner"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -35,14 +36,15 @@ func TestFileSystemRounds(t *testing.T) {
 	idle := func() bool {
 		began := time.Now()
 		through, err := target.Round(ctx)
-		if r.must(err); through.Before(began) {
-			t.Errorf("a round that began at %v covers only %v", began, through)
+		isSkipped := errors.Is(err, runner.ErrSkipped)
+		if err != nil && !isSkipped || through.Before(began) {
+			t.Fatalf("a round that began at %v covers only %v: %v", began, through, err)
 		}
 		select {
 		case <-worked:
 			return false
 		default:
-			return true
+			return isSkipped
 		}
 	}
 	for _, text := range []string{"first", "second"} {

@@ -149,6 +149,7 @@ type FileSystemTarget interface {
 	Check(ctx context.Context) error
 	// Round copies one consistent snapshot, unless nothing has changed. The destination then has every change
 	// that was durable before the returned time. An interrupted round leaves the previous snapshot usable.
+	// If nothing has changed, the error is [runner.ErrSkipped].
 	Round(ctx context.Context) (through time.Time, err error)
 	// Verify reports how the destination differs from the last copied snapshot.
 	Verify(ctx context.Context, content bool, report func(Difference)) error

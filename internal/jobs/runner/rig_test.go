@@ -43,14 +43,15 @@ func within(t *testing.T) context.Context {
 // rig is a cluster of one node, with a fake destination for each job.
 type rig struct {
 	job.Store
-	fakes sync.Map // fakes maps a job's name to its *fake.
+	own   *client.Client // own is the node's own client.
+	fakes sync.Map       // fakes maps a job's name to its *fake.
 }
 
 func newRig(t *testing.T) *rig {
 	c := must(testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1}))
 	cl := must(client.Dial(t.Context(), client.Config{Remotes: c.Addrs, Timeout: patience}))
 	t.Cleanup(func() { check(errors.Join(cl.Close(), c.Close())) })
-	return &rig{Store: job.Store{Session: cl.Session(client.SessionOptions{})}}
+	return &rig{Store: job.Store{Session: cl.Session(client.SessionOptions{})}, own: client.Hosted(c.Nodes[0].Peer())}
 }
 
 // start starts a runner, and returns a function that stops it.

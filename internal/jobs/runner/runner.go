@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/wait"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -44,6 +45,16 @@ type Runner struct {
 	// Defined, if it is not nil, receives all definitions after the first read and after each change, before a worker is
 	// opened for them. It must not block or modify the slice.
 	Defined func([]job.Job)
+	// Disks, if it is not nil, lets idle jobs keep their state in memory while the node's disks may sleep.
+	Disks Disks
+}
+
+// Disks describes the data disks of a node. Its methods must not block.
+type Disks interface {
+	// MaySleep reports whether idle jobs must leave the disks alone.
+	MaySleep() bool
+	// IsAsleep reports whether the disks may have spun down.
+	IsAsleep() bool
 }
 
 // host is a running [Runner].
@@ -119,6 +130,7 @@ func (p *poller) assign(ctx context.Context) {
 		switch o, ok := active[id]; {
 		case s.ended.Load():
 			delete(p.slots, id)
+			peer.Of(p.Client).ForgetJobState(id)
 		case !ok || o.rank >= contenders && !s.holding.Load():
 			s.stop()
 		default:

@@ -42,6 +42,7 @@ func TestRunner(t *testing.T) {
 		"costly rounds":                   costlyRounds,
 		"a late request after a takeover": lateRequest,
 		"a clean handover":                cleanHandover,
+		"an idle mirror":                  idleMirror,
 		"a restore":                       restore,
 	} {
 		stories.Go(func() { t.Run(name, func(t *testing.T) { story(t, shared) }) })

@@ -9,6 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/wait"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/remote/job"
 )
 
@@ -17,6 +18,9 @@ const (
 	// An idle job must save too, because readers compute the lag from the saved times.
 	saveInterval     = 2 * time.Second
 	idleSaveInterval = 5 * time.Second
+	// awakeSaveInterval is how often an idle job on a single server writes its state while the disks are awake anyway.
+	// Without these writes, a feed would resume from a very old cursor after a crash, and could report a gap.
+	awakeSaveInterval = time.Hour
 	// maxText limits a reason or an activity in the status, in bytes.
 	maxText = 300
 	// maxMemo limits a worker's memo, in bytes.
@@ -65,6 +69,7 @@ func (r *run) save(ctx context.Context) error {
 	}
 	r.problems.summarize(r, now)
 	state := r.state
+	state.InMemory = !state.Stopped && r.Disks != nil && r.Disks.MaySleep()
 	if state.Through.After(r.confirmedAt) { // Later deliveries may have gone to a former address.
 		state.Through = r.confirmedAt
 	}
@@ -80,12 +85,31 @@ func (r *run) save(ctx context.Context) error {
 		r.mu.Unlock()
 	}
 	if err == nil {
-		err = r.store.SaveState(ctx, r.job.ID, r.fence, &state)
+		err = r.saveState(ctx, &state)
 	}
 	if errors.As(err, new(foci.Fenced)) {
 		r.end(errLost)
 	}
 	return err
+}
+
+// saveState writes the state, or only keeps it in memory if the write would needlessly keep the disks awake. The caller
+// holds r.saving.
+func (r *run) saveState(ctx context.Context, state *job.State) error {
+	// Readers use the state in memory only if its wall-clock time is later than that of the stored state. After the clock
+	// was set back, the state must therefore be written.
+	age := state.Saved.Round(0).Sub(r.stored.Saved.Round(0))
+	isIdle := state.InMemory && age > 0 && r.stored.DiffersOnlyInTime(*state)
+	if !isIdle || age >= awakeSaveInterval && !r.Disks.IsAsleep() {
+		if err := r.store.SaveState(ctx, r.job.ID, r.fence, state); err != nil {
+			return err
+		}
+		r.stored = *state
+	}
+	if state.InMemory {
+		peer.Of(r.Client).KeepJobState(r.job.ID, state)
+	}
+	return nil
 }
 
 // step names a part of a run that can fail. The status shows the problem of the first step that has one.

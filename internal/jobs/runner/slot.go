@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/lock"
 	"github.com/foci-store/foci/internal/base/wait"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/remote/job"
 )
@@ -114,7 +115,7 @@ func (l *leases) current(ctx context.Context) (_ *lock.Session, err error) {
 	defer l.mu.Unlock()
 	if l.lease == nil || l.lease.Err() != nil {
 		l.close(ctx)
-		l.lease, err = lock.NewSession(ctx, l.session, job.Bucket, lockTTL)
+		l.lease, err = lock.NewSession(peer.AmongNodes(ctx), l.session, job.Bucket, lockTTL)
 	}
 	return l.lease, err
 }

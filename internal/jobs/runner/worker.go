@@ -127,8 +127,8 @@ type Periodic interface {
 	Sync(ctx context.Context) (through time.Time, err error)
 }
 
-// ErrSkipped is the result of a call that had nothing to deliver and did not contact the destination. The work is
-// done, but the runner does not conclude that the destination is up.
+// ErrSkipped is the result of a call that had nothing to deliver. The work is done, but the runner does not count a
+// delivery, and does not conclude that the destination is up.
 var ErrSkipped = errors.New("nothing to deliver")
 
 // Refused marks an error that concerns only one key, such as a name that the destination cannot store. The key gets

@@ -95,18 +95,21 @@ func New(cfg Config) *Repairer {
 	}
 }
 
-// Ask requests an immediate round, and clears the errors of earlier rounds.
-func (c *Repairer) Ask() {
+// Ask requests an immediate round, and clears the errors of earlier rounds. It returns the result of [Repairer.Status] from
+// before that round, so that a caller can tell which comparisons the round has made.
+func (c *Repairer) Ask() []report.ComparisonReport {
 	c.mu.Lock()
 	for _, r := range c.reports {
 		r.Error = ""
 	}
 	c.mu.Unlock()
 	c.pending.Add(1)
+	before := c.Status()
 	select {
 	case c.asked <- struct{}{}:
 	default:
 	}
+	return before
 }
 
 // Status describes the comparisons under the current layout.

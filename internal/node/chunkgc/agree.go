@@ -42,6 +42,7 @@ func agreed[T item](ctx context.Context, c *Collector, l *layout.Snapshot, all [
 			err = foci.Errorf(foci.Protocol, "the response has %d results for %d queries", len(yes), len(items))
 		}
 		if err != nil {
+			c.failures.Add(1)
 			c.cfg.Log.Debug("cannot determine which chunks may be freed", "group", t.Group, "backend", t.Backend.Short(), "err", err)
 		}
 		for k, i := range slices.Backward(at) {

@@ -2,7 +2,6 @@ package chunkgc
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 
@@ -143,46 +142,35 @@ func (c *Collector) mayBeSwept(m *record.Manifest) bool {
 }
 
 // claim admits one upload.
-func (c *Collector) claim(ctx context.Context, b *store.Backend, s *wire.Store, m *record.Manifest) error {
+func (c *Collector) claim(ctx context.Context, b *store.Backend, s *wire.Store, m *record.Manifest) (err error) {
 	r, uploads := &s.Record, c.cfg.Host.Uploads(foci.Reg)
-	u := claims.Upload{Bucket: r.Name.Bucket, ID: m.Upload}
-	a := claims.Admission{Object: r.ID, Shared: s.Shared, Repair: s.Repair}
-	if !s.Repair && c.isOld(r, m) {
+	u, age := claims.Upload{Bucket: r.Name.Bucket, ID: m.Upload}, c.cfg.Host.AgeOf(m.Version.Time)
+	a := claims.Admission{Object: r.ID, Shared: s.Shared, Repair: s.Repair, Chunks: m.Version, Age: age}
+	switch {
+	case s.Repair: // A restore makes the first reference to old chunks, so only the first chunk can be its proof.
+		a.Age = -1
+	case c.isOld(r, m):
 		a.Unproven = s.Shared || c.checkReferences(b, r.ID, record.Head{*m}) != nil
 	}
-	if !s.Repair && !s.Shared && !a.Unproven && c.mayBeSwept(m) {
-		referenced, err := b.Garbage().ReferencesUpload(r.ID, m.Upload)
-		if err != nil {
-			return err
+	if !s.Repair && !s.Shared && c.mayBeSwept(m) {
+		a.Unproven = true
+	}
+	// The search for a local reference may read the log, so it precedes only an admission that is likely to need a proof.
+	for isLast := a.Unproven; ; isLast = true {
+		if isLast {
+			if a.Used, err = b.Garbage().UsesUpload(r.ID, m.Upload); err != nil && foci.KindOf(err) != foci.Corrupt {
+				return err
+			}
 		}
-		a.Unproven = !referenced
-	}
-	admitted, err := uploads.Admit(ctx, u, a)
-	if admitted || err != nil {
-		return err
-	}
-	// Collection by age leaves no reference record. It has not freed the upload if the origin still
-	// references the upload.
-	origin := r.Name
-	if s.Shared {
-		switch origin, err = uploads.Origin(ctx, u); {
-		case errors.Is(err, foci.NotFound):
+		switch admitted, err := uploads.Admit(ctx, u, a); {
+		case admitted || err != nil:
+			return err
+		case isLast && !s.Shared && a.Unproven:
+			return lateError(age)
+		case isLast:
 			return claims.ErrDead
-		case err != nil:
-			return err
 		}
 	}
-	alive, askErr := uploads.Referenced(ctx, u, foci.ObjectID(origin))
-	a.Unproven = !alive
-	switch admitted, err = uploads.Admit(ctx, u, a); {
-	case admitted || err != nil:
-		return err
-	case !s.Shared:
-		return lateError(c.cfg.Host.AgeOf(m.Version.Time))
-	case askErr != nil && origin != r.Name: // for the head's own key, an error is expected while the head is in flight
-		return askErr
-	}
-	return claims.ErrDead
 }
 
 // Referenced responds to a collector that wants to remove a claim, under layout l.

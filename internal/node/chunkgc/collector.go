@@ -60,6 +60,10 @@ type Host interface {
 	Uploads(foci.Class) peer.Uploads
 	// Settle lets the replicas of a versioned object decide which of its records are versions.
 	Settle(ctx context.Context, n foci.Name, timeout time.Duration) error
+	// ReadAll reads an object from all groups, so that every replica gets the newest base.
+	ReadAll(ctx context.Context, n foci.Name, timeout time.Duration) error
+	// RemoveLock runs [objectlock.NewRemove].
+	RemoveLock(n foci.Name, base foci.Version) error
 }
 
 // Config configures a [Collector].
@@ -78,6 +82,7 @@ type Collector struct {
 	cfg              Config
 	commits          commits
 	freed, destroyed atomic.Uint64 // number of chunks freed and of tombstones destroyed
+	failures         atomic.Uint64 // failures counts the requests of [agreed] that have failed.
 
 	// unreferenced holds the uploads that were unreferenced in the last round. They are freed one round
 	// later, so that a client can finish reading a replaced object. Only Run uses the map, and only
@@ -104,7 +109,7 @@ func New(cfg Config) *Collector {
 // Freed returns the number of chunks freed since the node started.
 func (c *Collector) Freed() uint64 { return c.freed.Load() }
 
-// Destroyed returns the number of tombstones destroyed since the node started.
+// Destroyed returns the number of tombstones, emptied chunks and erasures destroyed since the node started.
 func (c *Collector) Destroyed() uint64 { return c.destroyed.Load() }
 
 // Run collects garbage periodically until ctx ends.
@@ -161,6 +166,9 @@ func (c *Collector) round(ctx context.Context) {
 		err := c.sweepChunks(ctx, lb, b, task, now-int64(c.cfg.Age+grace), lastRound)
 		if err == nil {
 			err = c.sweepTombstones(ctx, lb, b, task, now-int64(grace))
+		}
+		if err == nil {
+			err = c.sweepLeftovers(ctx, lb, b, task)
 		}
 		if err != nil {
 			c.cfg.Log.Debug("cannot read the stored objects", "backend", lb.ID.Short(), "err", err)

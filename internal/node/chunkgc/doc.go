@@ -1,5 +1,6 @@
 // Package chunkgc frees the chunks of large objects that nothing references: those of abandoned
-// uploads, and those of replaced or deleted content. It also destroys old tombstones.
+// uploads, and those of replaced or deleted content. It also destroys old tombstones, and the other records that deleted data leaves;
+// see leftovers.go.
 //
 // A large object's head record references an upload, whose chunks are stored elsewhere on the ring.
 // Package claims defines when those chunks may be freed. The [Collector] runs that protocol:

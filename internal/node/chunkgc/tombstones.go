@@ -7,15 +7,19 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// tombstone is a deleted object of which only the tombstone remains on this replica.
+// tombstone is an item of a [wire.Removed] request, such as a deleted object of which only the tombstone remains on this replica.
 type tombstone struct {
 	wire.Tombstone
 	name foci.Name
+
+	upload foci.UploadID // upload is set for an emptied chunk, whose name is that of the upload's origin.
+	base   foci.Version  // base is set for a lock record, whose own name is in the field name.
 }
 
 func (t *tombstone) object() foci.ID { return t.Object }
@@ -32,21 +36,25 @@ func (c *Collector) destroy(ctx context.Context, own foci.Group, heads []record.
 	var all []*tombstone
 	for i := range heads {
 		if r := &heads[i]; r.Op.IsTombstone() && isLeadGroup(l, own, r.Name.Bucket) && !l.IsMoving(r.ID.Prefix()) && l.RegroupOf(r.Name.Bucket) == nil {
-			all = append(all, &tombstone{wire.Tombstone{Object: r.ID, Version: r.Version}, r.Name})
+			all = append(all, &tombstone{Tombstone: wire.Tombstone{Object: r.ID, Version: r.Version}, name: r.Name})
 		}
 	}
 	for some := range slices.Chunk(all, wire.MaxRemoved) {
-		for _, destroy := range []bool{false, true} {
-			some = agreed(ctx, c, l, some, func(t wire.Target, items []*tombstone) codec.Message {
-				q := &wire.Removed{Target: t, Destroy: destroy}
-				for _, o := range items {
-					q.Objects = append(q.Objects, o.Tombstone)
-				}
-				return q
-			})
-		}
-		c.destroyed.Add(uint64(len(some)))
+		some = c.confirmed(ctx, l, some, wire.Removed{})
+		c.destroyed.Add(uint64(len(c.confirmed(ctx, l, some, wire.Removed{Destroy: true}))))
 	}
+}
+
+// confirmed sends a request like q to the owners of the items, and returns the items that all owners confirm.
+func (c *Collector) confirmed(ctx context.Context, l *layout.Snapshot, all []*tombstone, q wire.Removed) []*tombstone {
+	return agreed(ctx, c, l, slices.Clone(all), func(t wire.Target, items []*tombstone) codec.Message {
+		q := q
+		q.Target = t
+		for _, o := range items {
+			q.Objects = append(q.Objects, o.Tombstone)
+		}
+		return &q
+	})
 }
 
 // Removed reports which objects have only a tombstone left on b, and destroys those tombstones if
@@ -55,34 +63,64 @@ func (c *Collector) destroy(ctx context.Context, own foci.Group, heads []record.
 // pulls from the old owners one at a time, so the tombstone must stay until the move ends. The same
 // applies to a bucket whose groups are changing.
 //
-// It fails with the errors of [store.Garbage.Destroy].
+// The other kinds of items follow the same rules; see [wire.Leftover]. They raise the watermark to a version that the request
+// names, so this node's clock must agree that the version is old.
+//
+// Removed fails with the errors of [store.Garbage.Destroy].
 func (c *Collector) Removed(l *layout.Snapshot, b *store.Backend, m *wire.Removed) (*wire.Verdicts, error) {
+	if m.Of != wire.Tombstones && !l.Allows(feature.Capacity) {
+		return nil, feature.Capacity.Refuse("destroying leftover records")
+	}
 	reply := &wire.Verdicts{Epoch: m.Epoch, Yes: make([]bool, len(m.Objects))}
-	var ids []foci.ID
-	var versions []foci.Version
+	var items []wire.Tombstone
 	var at []int
-	for i := range m.Objects {
-		o := &m.Objects[i]
-		if m.Epoch != l.Epoch || l.IsMoving(o.Object.Prefix()) || mayBeRegrouping(l, b, m.Group, o.Object) {
-			continue
-		}
-		only, err := b.Garbage().OnlyTombstone(o.Object, o.Version)
-		if err != nil {
-			return nil, err
-		}
-		if reply.Yes[i] = only; only {
-			ids, versions, at = append(ids, o.Object), append(versions, o.Version), append(at, i)
+	for i, o := range m.Objects {
+		isRecent := m.Of != wire.Tombstones && o.Version.Time > c.cfg.Now()-int64(max(c.cfg.Age, 0)/margin)
+		if m.Epoch == l.Epoch && !isRecent && !l.IsMoving(o.Object.Prefix()) && !mayBeRegrouping(l, b, m.Group, o.Object) {
+			items, at = append(items, o), append(at, i)
 		}
 	}
-	if !m.Destroy || len(ids) == 0 {
-		return reply, nil
-	}
-	gone, err := b.Garbage().Destroy(ids, versions)
+	yes, err := answerRemoved(b.Garbage(), m, items)
 	if err != nil {
 		return nil, err
 	}
 	for k, i := range at {
-		reply.Yes[i] = gone[k]
+		reply.Yes[i] = yes[k]
 	}
 	return reply, nil
+}
+
+func answerRemoved(g *store.Garbage, m *wire.Removed, items []wire.Tombstone) ([]bool, error) {
+	switch {
+	case m.Of == wire.LockedVersions:
+		return g.LacksVersions(items, m.Destroy)
+	case m.Of == wire.Erasures && m.Destroy:
+		return g.DestroyErasures(items)
+	case m.Of == wire.Erasures:
+		return g.SpentErasures(items)
+	}
+	yes := make([]bool, len(items))
+	var ids []foci.ID
+	var versions []foci.Version
+	var at []int
+	for i, o := range items {
+		only, err := g.OnlyTombstone(o.Object, o.Version)
+		if err != nil {
+			return nil, err
+		}
+		if yes[i] = only; only {
+			ids, versions, at = append(ids, o.Object), append(versions, o.Version), append(at, i)
+		}
+	}
+	if !m.Destroy {
+		return yes, nil
+	}
+	gone, err := g.Destroy(ids, versions)
+	if err != nil {
+		return nil, err
+	}
+	for k, i := range at {
+		yes[i] = gone[k]
+	}
+	return yes, nil
 }

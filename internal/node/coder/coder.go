@@ -40,6 +40,8 @@ type Coder struct {
 
 	shrunk, expanded, rebuilt, decoded, codedWrites, fallbackWrites atomic.Uint64
 
+	spreading atomic.Int64 // spreading counts the running calls of Spread.
+
 	mu      sync.Mutex
 	workers map[foci.BackendID]*worker // guarded by mu
 	stalls  map[foci.BackendID]*stalls // guarded by mu

@@ -143,7 +143,7 @@ func (v *converter) decide(ctx context.Context, t *task) (o outcome, acts bool) 
 	} else if t.merging { // A merging backend does not respond, not even to itself.
 		t.subject.Down = append(t.subject.Down, lb.Group)
 	}
-	if held.Shard.IsFull() && len(t.subject.Down) > 0 { // Shrinking needs a report from every group.
+	if held.Shard.IsFull() && !t.replica.MayShrinkWithout(l.SchemeOf(t.Bucket), t.subject.Down) {
 		return waiting, false
 	}
 	if t.census, err = v.c.survey(ctx, t.Bucket, t.subject, held.Shard.IsFull()); err != nil {

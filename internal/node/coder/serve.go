@@ -1,10 +1,12 @@
 package coder
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/coded"
 	"github.com/foci-store/foci/internal/core/erasure"
@@ -28,12 +30,17 @@ func (c *Coder) Spread(ctx context.Context, class foci.Class, m *wire.Store) err
 	var shards []record.Record
 	memory := new(peer.Bodies)
 	memory.Hold()
-	if s := cfg.Plan.Erasure; s.IsCoding() && r.IsCodable() && len(p.Down(r.Name.Bucket, r.ID)) == 0 {
+	situation := coded.Situation{
+		Down: p.Down(r.Name.Bucket, r.ID), Earlier: int(c.spreading.Add(1) - 1),
+		MachineOf: func(g foci.Group) string { return machineOf(c.host.Layout(), g, r.ID) },
+	}
+	defer c.spreading.Add(-1)
+	if s := cfg.Plan.Erasure; situation.NeedsShards(s) && r.IsCodable() {
 		shards = erasure.Encode(r, s.Code, memory.Alloc)
 	}
 	payload := peer.NewPayload(memory.Release)
 	defer payload.Release()
-	w := coded.NewWrite(cfg, *r, shards)
+	w := coded.NewWrite(cfg, *r, shards, situation)
 	p.RunAndWait(ctx, w, peer.Op{ID: r.ID, Bucket: r.Name.Bucket, Class: class, Deadline: cfg.Deadline, Trace: m.Trace, Payload: payload})
 	isCoded, err := w.Result()
 	if err == nil && isCoded {
@@ -42,6 +49,12 @@ func (c *Coder) Spread(ctx context.Context, class foci.Class, m *wire.Store) err
 		c.fallbackWrites.Add(1)
 	}
 	return err
+}
+
+// machineOf names the machine of an object's owner in a group. A node whose machine is unknown counts as a machine.
+func machineOf(l *layout.Snapshot, g foci.Group, id foci.ID) string {
+	backend, node, _ := l.Owner(g, id)
+	return cmp.Or(l.Ring.SiteOf(backend).Machine, string(node[:]))
 }
 
 // Decode fills dst with the payload of a record from the given offset on. It reads the payload from the record's replicas.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,6 +27,16 @@ type Config struct {
 	Log       *slog.Logger
 	// OnError, if not nil, is called when the device has failed a call on a file. It must not block.
 	OnError func(file string)
+	// Sleep, if not nil, can let the disk spin down.
+	Sleep *Sleep
+}
+
+// Sleep joins the disks of a machine, which sleep and wake together.
+type Sleep struct {
+	// IsAllowed reports whether unused disks may sleep at present. It must not block.
+	IsAllowed func() bool
+
+	wakes atomic.Uint64 // wakes rises while a call waits for one of the disks to spin up.
 }
 
 // Disk is the disk of one directory. All methods may be called concurrently.
@@ -61,12 +72,13 @@ type monitor struct {
 	machine diskhealth.Machine // guarded by mu
 	service diskhealth.Service // guarded by mu
 	rolled  time.Duration      // rolled is when the service's period began. It is guarded by mu.
+	wakes   uint64             // wakes is the last seen value of [Sleep.wakes]. It is guarded by mu.
 	origin  time.Time          // origin is the zero of the monitor's clock.
 	reads   atomic.Uint64
 }
 
 func (m *monitor) Begin(c diskhealth.Call) diskhealth.Ticket {
-	c.Began = time.Since(m.origin)
+	c.Began, c.IsProbe = time.Since(m.origin), strings.HasSuffix(c.Path, ProbeFile)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.machine.Begin(c)
@@ -179,11 +191,39 @@ func (d *Disk) ServiceTime() (present, best time.Duration) {
 // Reads returns how many reads of content or metadata have returned.
 func (d *Disk) Reads() uint64 { return d.monitor.reads.Load() }
 
+// IsAsleep reports whether the disk may have spun down.
+func (d *Disk) IsAsleep() bool {
+	d.monitor.mu.Lock()
+	defer d.monitor.mu.Unlock()
+	return d.monitor.machine.Sleeps()
+}
+
 // Hangs returns how often the disk has been declared hung.
 func (d *Disk) Hangs() uint64 { return d.hangs.Load() }
 
+// followSleep passes the state of the machine's other disks to the monitor.
+func (d *Disk) followSleep(s *Sleep) {
+	tick, wakes := time.Duration(0), s.wakes.Load()
+	if s.IsAllowed() {
+		tick = d.interval
+	}
+	d.monitor.mu.Lock()
+	defer d.monitor.mu.Unlock()
+	d.monitor.machine.AllowSleep(tick)
+	if wakes != d.monitor.wakes {
+		d.monitor.wakes = wakes
+		d.monitor.machine.Wake()
+	}
+}
+
 func (d *Disk) tick(shed func(error)) {
+	if d.cfg.Sleep != nil {
+		d.followSleep(d.cfg.Sleep)
+	}
 	v := d.monitor.tick()
+	if v.Wakes {
+		d.cfg.Sleep.wakes.Add(1)
+	}
 	if v.Probe {
 		select {
 		case d.probeNow <- struct{}{}:

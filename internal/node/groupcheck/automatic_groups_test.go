@@ -48,3 +48,10 @@ func TestRepeatedChangeSkipsADiskWithSeveralGroups(t *testing.T) {
 	setReplicas(3)
 	c.want(c.advance(""), "")
 }
+
+func TestBestToleranceDoesNotConfirmFewerReplicas(t *testing.T) {
+	c := newCluster(t, "0 0 0", "")
+	q, _, err := groupcheck.Resolve(c.l, status.GroupsRequest{Replicas: 2, BestTolerance: true})
+	c.want(err, "")
+	c.request(*q, "lowers the redundancy")
+}

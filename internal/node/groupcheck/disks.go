@@ -9,9 +9,6 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 )
 
-// contentShare is the part of a disk that is expected to hold content. The free space that a client reports uses the same value.
-const contentShare = 0.97
-
 // disks predicts the free space of the disks in a survey.
 type disks struct {
 	survey status.Survey
@@ -54,7 +51,7 @@ func (d disks) room(r *ring.Ring, p layout.Placement) int64 {
 	}
 	room := float64(math.MaxInt64 / 2)
 	for id, bytes := range free {
-		room = min(room, contentShare*bytes/perByte[id])
+		room = min(room, layout.ContentShare*bytes/perByte[id])
 	}
 	return int64(room)
 }

@@ -17,6 +17,11 @@ func Resolve(l *layout.Snapshot, q status.GroupsRequest) (_ *status.GroupsReques
 	if err := cmp.Or(validate(l, &q), err, l.CheckReplicas(q.Replicas, q.Target, code)); err != nil || len(q.Target) > 0 {
 		return &q, chosen, err
 	}
+	// Keep the present groups. Healing adds missing replicas later, unless that lowers a tolerance. Fewer replicas need the usual checks.
+	if q.BestTolerance && q.Replicas >= l.Automatic.Replicas {
+		q.Target = l.TargetOf("").Groups
+		return &q, chosen, nil
+	}
 	if code != nil {
 		chosen.Code = *code
 	} else if q.Replicas != 0 && l.SchemeOf(q.Bucket) != nil {

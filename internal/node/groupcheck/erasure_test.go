@@ -1,9 +1,11 @@
 package groupcheck_test
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/node/groupcheck"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -35,7 +37,6 @@ func TestBadConversion(t *testing.T) {
 	c := newCluster(t, "1 2 3 4 5 6", "123")
 	c.convert("4+0", "1234", "one parity shard")
 	c.convert("9+9", "123456", "limit of groups")
-	c.convert("5+1", "123456", "majority")
 	c.convert("four", "123456", "not an erasure code")
 	c.convert("3+2", "", "needs 5 different groups, not 3")
 	c.request(status.GroupsRequest{Erasure: "4+2", Target: groups("123456")}, "set per bucket")
@@ -44,6 +45,19 @@ func TestBadConversion(t *testing.T) {
 	c.stop("6")
 	c.convert("4+2", "123456", "node n6: down")
 	c.convert("4+2", "", "node n6: down") // The code needs all groups, so the request need not list them.
+}
+
+func TestWideCodeMustNotLowerTheToleranceOfZonesUnasked(t *testing.T) {
+	c := newCluster(t, "1 2 3 4 5 6 7", "123")
+	for i, b := range c.l.Backends {
+		s := c.survey[b.ID]
+		s.Node, s.Place = b.Node, layout.Place{Machine: fmt.Sprint("machine ", i), Zone: fmt.Sprint("zone ", i%3)}
+		c.survey[b.ID] = s
+	}
+	c.request(conversion("5+2", "1234567"), "lowers the redundancy")
+	if p := c.convert("5+2", "1234567", ""); p.ObjectsAfter.DataZones != 0 || p.ObjectsAfter.DataMachines != 2 {
+		t.Errorf("the tolerance is %+v, want two machines and no zone", p.ObjectsAfter)
+	}
 }
 
 func TestConversionPlan(t *testing.T) {
@@ -56,6 +70,8 @@ func TestConversionPlan(t *testing.T) {
 		{"1 2 3 4 5 6", "4+2", "123456", [4]int{2, 2, 2, 2}, false},
 		{"1 2 3 4 5 6 7", "4+3", "1234567", [4]int{3, 3, 3, 3}, false},
 		{"14 25 36", "4+2", "123456", [4]int{1, 2, 1, 2}, true}, // Three replicas keep the data through two lost nodes.
+		{"1 2 3 4 5 6 7", "5+2", "1234567", [4]int{2, 2, 2, 2}, false},
+		{"1 2 3 4 5 6", "5+1", "123456", [4]int{1, 1, 1, 1}, true},
 		{"1 2 3", "2+1", "123", [4]int{1, 1, 1, 1}, true},
 	} {
 		c := newCluster(t, test.nodes, "123")

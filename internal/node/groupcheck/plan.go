@@ -31,6 +31,11 @@ func Plan(ctx context.Context, c Cluster, l *layout.Snapshot, q *status.GroupsRe
 			return nil, nil, err
 		}
 	}
+	if q.BestTolerance {
+		if next, err = l.EditGroups().AcceptBestTolerance(next, healthOf(c.Survey(ctx, l, "")).Disks); err != nil {
+			return nil, nil, err
+		}
+	}
 	result := cmp.Or(next, l.Layout)
 	p.Epoch, p.Automatic = result.Epoch, !result.IsPinned(p.Bucket)
 	return next, p, nil
@@ -113,6 +118,8 @@ func checkRedundancy(ctx context.Context, c Cluster, l *layout.Snapshot, next *l
 	}
 	if !p.Running {
 		p.LowersRedundancy = actual.lowers() || nominal.lowers() || len(p.Target) < replicas && l.SchemeOf(p.Bucket) == nil || layout.RiskOf(want.Code) != ""
+		// Only a wide code needs a confirmation for machines and zones, because released programs request other placements without one.
+		p.LowersRedundancy = p.LowersRedundancy || want.Code.IsWide() && isLower(actual.after, actual.before)
 	}
 	harm, fix := harmOf(actual, nominal), keepRedundancy
 	switch {
@@ -169,6 +176,8 @@ func validate(l *layout.Snapshot, q *status.GroupsRequest) error {
 		return foci.Errorf(foci.NotReady, "the request is for the layout of epoch %d, but this node has only epoch %d", q.MinEpoch, l.Epoch)
 	case q.Cancel && (q.Bucket != "" || len(q.Target) > 0 || q.Replicas != 0 || q.Erasure != ""):
 		return foci.Errorf(foci.Invalid, "a request to cancel a change of groups cannot name a bucket, groups or an erasure code")
+	case q.BestTolerance && (q.Bucket != "" || q.Replicas == 0):
+		return foci.Errorf(foci.Invalid, "only a request for the default replicas can ask for the best tolerance")
 	case q.Erasure != "" && q.Bucket == "":
 		return &foci.Error{Kind: foci.Invalid, Msg: "erasure coding is set per bucket", Fix: "name a bucket, or set the default for new buckets with foci layout erasure"}
 	case q.Bucket != "":

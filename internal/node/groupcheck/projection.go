@@ -35,6 +35,9 @@ func newProjection(l *layout.Snapshot, seen *healplan.Observation, defaults []fo
 	if p.Model, err = healplan.ModelOf(l, seen, p.defaults); err != nil {
 		return nil, err
 	}
+	if err := p.AdmitDefaults(l.Layout, p.defaults); err != nil {
+		return nil, err
+	}
 	p.received, p.initial = make([]float64, len(p.Disks)), p.stored()
 	replica := math.Inf(1)
 	for _, id := range l.GroupsOf("") {
@@ -130,7 +133,7 @@ func project(l *layout.Snapshot, seen *healplan.Observation) (*projection, error
 			p = resized
 			break
 		}
-		if err != nil {
+		if err != nil && !errors.Is(err, layout.ErrCostsSpace) {
 			obstacle = fmt.Errorf("the default buckets cannot get %d replicas: %w", len(target), err)
 		}
 		if wanted = len(target) - 1; wanted <= len(present.Groups) {
@@ -195,7 +198,7 @@ func (p *projection) freeSpace() (pools []int, free []float64) {
 
 // space returns the usable space and the room of the buckets with the given target placement; see [report.PlacementImpact].
 func (p *projection) space(target layout.Placement) (usable, room int64) {
-	set := slices.IndexFunc(p.Placements, p.final(target).Equal)
+	set := p.SetOf(p.final(target))
 	pools, free := p.freeSpace()
 	perByte := map[int]float64{}
 	for _, g := range p.Sets[set].Groups {
@@ -205,13 +208,13 @@ func (p *projection) space(target layout.Placement) (usable, room int64) {
 			}
 		}
 	}
-	bytes := contentShare * p.Space(set).Usable
+	bytes := layout.ContentShare * p.Space(set).Usable
 	usable = int64(bytes)
 	if len(perByte) == 0 {
 		return usable, -1
 	}
 	for pool, share := range perByte {
-		bytes = min(bytes, contentShare*max(0, free[pool])/share)
+		bytes = min(bytes, layout.ContentShare*max(0, free[pool])/share)
 	}
 	return usable, int64(bytes)
 }

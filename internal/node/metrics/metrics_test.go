@@ -237,6 +237,14 @@ is not yours, listen on loopback behind a proxy with TLS.
 The same address serves probes, which need no token. ` + "`/healthz`" + ` returns 200 while the process runs. ` + "`/readyz`" + ` returns 200 while the node is
 [ready](../operations/monitoring.md#readiness), and otherwise 503 with a short reason. ` + "`foci node ls`" + ` shows the full reason.
 
+The label ` + "`disk`" + ` is the ID that ` + "`foci backend ls`" + ` shows for a backend's disk. Automatic placement puts several backends on one disk,
+and each backend has its own series. A manually placed backend counts as a disk. Every backend repeats the free space and the log size
+of its disk in ` + "`foci_backend_disk_free_bytes`" + ` and ` + "`foci_backend_disk_log_bytes`" + `, so aggregate these two metrics with ` + "`max`" + `, not with ` + "`sum`" + `:
+
+` + "```" + `
+max by (instance, disk) (foci_backend_disk_free_bytes)
+` + "```" + `
+
 A peer's label is its name in the layout, or its id. Series of channels are of those that this node has opened; incoming channels
 are summed by class, table and role, because transport clients come and go by the thousand. At most 4,096 channels have series of
 their own. Counters of a channel begin at 0 again with the next channel in its place.

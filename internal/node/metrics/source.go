@@ -57,8 +57,10 @@ func (c collector) Describe(out chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (c collector) Collect(out chan<- prometheus.Metric) {
-	c.node(out)
-	c.comparisons(out)
+	status := c.source.Status()
+	emitNode(out, &status)
+	emitBackends(out, &status)
+	c.comparisons(out, status.Backends)
 	c.mesh(out)
 	c.txns(out)
 	c.audit(out)
@@ -87,6 +89,10 @@ type S3Call struct {
 
 var s3Calls = histogram("s3_seconds", "Latency of S3 requests until the response is written, by S3 operation name and HTTP status code.", "operation", "status")
 
+// backendLabels are the labels of a backend's series. Automatic placement puts several backends on one disk, and
+// operators know only the disk, so alerts and graphs aggregate by the label disk.
+var backendLabels = []string{"backend", "group", "disk"}
+
 var (
 	nodeInfo         = gauge("node_info", "Always 1. The labels identify the node.", "id", "name", "role")
 	nodeEpoch        = gauge("layout_epoch", "Epoch of the node's layout, or 0 if the node has no layout.")
@@ -99,56 +105,55 @@ var (
 	nodeClock        = gauge("node_clock_off_seconds", "Offset of the node's clock from most other nodes' clocks: positive if it is ahead, 0 while the clocks agree.")
 
 	chunksFreed   = counter("chunks_freed_total", "Unreferenced chunks that this node's garbage collection has freed in all groups.")
-	tombstoneGone = counter("tombstones_destroyed_total", "Tombstones of deleted objects that this node has purged from all groups.")
+	tombstoneGone = counter("tombstones_destroyed_total", "Tombstones, emptied chunks and erasures that this node has purged from all groups.")
 
-	backendRecords  = gauge("backend_records", "Object and chunk transactions stored in a backend.", "backend", "group")
-	backendObjects  = gauge("backend_objects", "Objects and chunks in a backend.", "backend", "group")
-	backendBytes    = gauge("backend_bytes", "Bytes of payload in a backend.", "backend", "group")
-	backendSegments = gauge("backend_segments", "Segment files of a backend.", "backend", "group")
-	backendQueued   = gauge("backend_queued", "Records of a backend that are waiting for fsync.", "backend", "group")
-	backendSyncs    = histogram("backend_fsync_seconds", "Time that a backend's disk takes to fsync a batch of records. Every write waits for one fsync.", "backend", "group")
-	backendHints    = gauge("backend_hints", "Hints stored in a backend. A hint marks an object whose replica in another group may be out of date.", "backend", "group")
-	backendDamaged  = gauge("backend_damaged_records", "Records of a backend that are known to be damaged. Reading such a record returns a Corrupt error.", "backend", "group")
-	backendScrubbed = gauge("backend_scrubbed_seconds", "Time when the last full scrub of a backend finished, as a Unix timestamp, or 0 if no scrub has finished.", "backend", "group")
-	backendScrub    = gauge("backend_scrub_progress", "Fraction of the log that the running scrub has read, from 0 to 1. 0 if no scrub is running.", "backend", "group")
-	backendScrubLag = gauge("backend_scrub_late", "1 if the running scrub has exceeded the scrub period, or its rate limit is too low to finish within the period.", "backend", "group")
-	backendIndex    = gauge("backend_index_wrong", "1 if a scrub found that the index does not match the log. The next start rebuilds the index.", "backend", "group")
-	backendSums     = gauge("backend_digest_complete", "1 if the digest sums of a backend are complete, or 0 while they are being computed from the index.", "backend", "group")
-	backendLog      = gauge("backend_log_bytes", "Bytes of all segments of a backend.", "backend", "group")
-	backendLive     = gauge("backend_live_bytes", "Bytes of live object content in the segments. The rest of the segments is history and garbage.", "backend", "group")
-	backendCurrent  = gauge("backend_current_objects", "Current objects in a backend, without chunks and tombstones.", "backend", "group")
-	backendContent  = gauge("backend_object_bytes", "Content size of the current objects in a backend, including content that is stored in chunks.", "backend", "group")
-	backendVersions = gauge("backend_versions", "Noncurrent versions and delete markers in a backend.", "backend", "group")
-	backendOld      = gauge("backend_version_bytes", "Content size of the noncurrent versions in a backend, including content that is stored in chunks.", "backend", "group")
-	backendChunks   = gauge("backend_chunk_bytes", "Bytes of the chunks in a backend that have not been freed.", "backend", "group")
-	backendHeads    = gauge("backend_head_bytes", "Content size of the records in a backend that list chunks. Summed over a group, the chunk bytes above this value are unfinished uploads.", "backend", "group")
-	backendStored   = gauge("backend_stored_bytes", "Size of the objects, versions and chunks in a backend after compression, and before erasure coding. A large object is counted in the backends that store its chunks.", "backend", "group")
-	backendSaved    = gauge("backend_compression_saved_bytes", "Bytes that compression saves in a backend. Add foci_backend_stored_bytes to get the uncompressed size.", "backend", "group")
-	backendGarbage  = gauge("backend_garbage_bytes", "Bytes of replaced and deleted records in the segments. Compaction frees them once their retention has ended.", "backend", "group")
-	backendCompacts = gauge("backend_compacting", "1 while a backend is compacting a segment.", "backend", "group")
-	backendSlow     = gauge("backend_compaction_paused", "1 while compaction is yielding to foreground work.", "backend", "group")
-	backendCopied   = counter("backend_compaction_copied_bytes_total", "Bytes that compaction has rewritten.", "backend", "group")
-	backendFree     = gauge("backend_disk_free_bytes", "Bytes that are free on the disk of the backend.", "backend", "group")
-	backendDiskLog  = gauge("backend_disk_log_bytes", "Bytes of all segments of a backend, and of the backends that automatic placement has put on the same disk.", "backend", "group")
-	backendFreed    = counter("backend_compaction_freed_bytes_total", "Bytes of segments that compaction has removed.", "backend", "group")
-	backendDropped  = counter("backend_compaction_dropped_total", "History records that compaction has dropped.", "backend", "group")
-	backendLeft     = gauge("backend_compaction_left", "Segments that cannot be compacted because they are partly unreadable.", "backend", "group")
-	backendReadOnly = gauge("backend_read_only", "1 if a backend rejects writes, for example because its disk is full.", "backend", "group")
-	backendNotReady = gauge("backend_not_ready", "1 if a backend is not ready to serve requests.", "backend", "group")
-	backendHung     = gauge("backend_disk_hung", "1 while a backend is out of quorum because its disk does not respond.", "backend", "group")
-	backendService  = gauge("backend_disk_service_seconds", "Median time that a backend's disk needs for one operation, without queueing, in the fastest of the last five minutes. It is 0 for five minutes after a start.", "backend", "group")
-	backendMoving   = gauge("backend_moving", "Rebalance state of a backend: 0 idle, 1 copying a token range that it will take over, 2 owning the range but still out of quorum for it.", "backend", "group")
-	backendMoved    = gauge("backend_moved_objects", "Objects that the backend has copied in the current range transfer. The count resets when the node restarts.", "backend", "group")
+	backendRecords  = gauge("backend_records", "Object and chunk transactions stored in a backend.", backendLabels...)
+	backendObjects  = gauge("backend_objects", "Objects and chunks in a backend.", backendLabels...)
+	backendBytes    = gauge("backend_bytes", "Bytes of payload in a backend.", backendLabels...)
+	backendSegments = gauge("backend_segments", "Segment files of a backend.", backendLabels...)
+	backendQueued   = gauge("backend_queued", "Records of a backend that are waiting for fsync.", backendLabels...)
+	backendSyncs    = histogram("backend_fsync_seconds", "Time that a backend's disk takes to fsync a batch of records. Every write waits for one fsync.", backendLabels...)
+	backendHints    = gauge("backend_hints", "Hints stored in a backend. A hint marks an object whose replica in another group may be out of date.", backendLabels...)
+	backendDamaged  = gauge("backend_damaged_records", "Records of a backend that are known to be damaged. Reading such a record returns a Corrupt error.", backendLabels...)
+	backendScrubbed = gauge("backend_scrubbed_seconds", "Time when the last full scrub of a backend finished, as a Unix timestamp, or 0 if no scrub has finished.", backendLabels...)
+	backendScrub    = gauge("backend_scrub_progress", "Fraction of the log that the running scrub has read, from 0 to 1. 0 if no scrub is running.", backendLabels...)
+	backendScrubLag = gauge("backend_scrub_late", "1 if the running scrub has exceeded the scrub period, or its rate limit is too low to finish within the period.", backendLabels...)
+	backendIndex    = gauge("backend_index_wrong", "1 if a scrub found that the index does not match the log. The next start rebuilds the index.", backendLabels...)
+	backendSums     = gauge("backend_digest_complete", "1 if the digest sums of a backend are complete, or 0 while they are being computed from the index.", backendLabels...)
+	backendLog      = gauge("backend_log_bytes", "Bytes of all segments of a backend.", backendLabels...)
+	backendLive     = gauge("backend_live_bytes", "Bytes of live object content in the segments. The rest of the segments is history and garbage.", backendLabels...)
+	backendCurrent  = gauge("backend_current_objects", "Current objects in a backend, without chunks and tombstones.", backendLabels...)
+	backendContent  = gauge("backend_object_bytes", "Content size of the current objects in a backend, including content that is stored in chunks.", backendLabels...)
+	backendVersions = gauge("backend_versions", "Noncurrent versions and delete markers in a backend.", backendLabels...)
+	backendOld      = gauge("backend_version_bytes", "Content size of the noncurrent versions in a backend, including content that is stored in chunks.", backendLabels...)
+	backendChunks   = gauge("backend_chunk_bytes", "Bytes of the chunks in a backend that have not been freed.", backendLabels...)
+	backendHeads    = gauge("backend_head_bytes", "Content size of the records in a backend that list chunks. Summed over a group, the chunk bytes above this value are unfinished uploads.", backendLabels...)
+	backendStored   = gauge("backend_stored_bytes", "Size of the objects, versions and chunks in a backend after compression, and before erasure coding. A large object is counted in the backends that store its chunks.", backendLabels...)
+	backendSaved    = gauge("backend_compression_saved_bytes", "Bytes that compression saves in a backend. Add foci_backend_stored_bytes to get the uncompressed size.", backendLabels...)
+	backendGarbage  = gauge("backend_garbage_bytes", "Bytes of replaced and deleted records in the segments. Compaction frees them once their retention has ended.", backendLabels...)
+	backendCompacts = gauge("backend_compacting", "1 while a backend is compacting a segment.", backendLabels...)
+	backendSlow     = gauge("backend_compaction_paused", "1 while compaction is yielding to foreground work.", backendLabels...)
+	backendCopied   = counter("backend_compaction_copied_bytes_total", "Bytes that compaction has rewritten.", backendLabels...)
+	backendFree     = gauge("backend_disk_free_bytes", "Bytes that are free on the disk of the backend.", backendLabels...)
+	backendDiskLog  = gauge("backend_disk_log_bytes", "Bytes of all segments of a backend, and of the backends that automatic placement has put on the same disk.", backendLabels...)
+	backendFreed    = counter("backend_compaction_freed_bytes_total", "Bytes of segments that compaction has removed.", backendLabels...)
+	backendDropped  = counter("backend_compaction_dropped_total", "History records that compaction has dropped.", backendLabels...)
+	backendLeft     = gauge("backend_compaction_left", "Segments that cannot be compacted because they are partly unreadable.", backendLabels...)
+	backendReadOnly = gauge("backend_read_only", "1 if a backend rejects writes, for example because its disk is full.", backendLabels...)
+	backendNotReady = gauge("backend_not_ready", "1 if a backend is not ready to serve requests.", backendLabels...)
+	backendHung     = gauge("backend_disk_hung", "1 while a backend is out of quorum because its disk does not respond.", backendLabels...)
+	backendService  = gauge("backend_disk_service_seconds", "Median time that a backend's disk needs for one operation, without queueing, in the fastest of the last five minutes. It is 0 for five minutes after a start.", backendLabels...)
+	backendMoving   = gauge("backend_moving", "Rebalance state of a backend: 0 idle, 1 copying a token range that it will take over, 2 owning the range but still out of quorum for it.", backendLabels...)
+	backendMoved    = gauge("backend_moved_objects", "Objects that the backend has copied in the current range transfer. The count resets when the node restarts.", backendLabels...)
 
-	groupWorking  = gauge("backend_group_change_active", "1 if the backend takes part in the current stage of a change of groups. Otherwise the backend's other group change metrics are 0 too.", "backend", "group")
-	groupProgress = gauge("backend_group_change_progress", "Fraction of the current stage of a change of groups that the backend has completed, from 0 to 1.", "backend", "group")
-	groupObjects  = gauge("backend_group_change_objects", "Objects that the backend has copied in the running change of groups. The count resets when the node restarts.", "backend", "group")
-	groupBytes    = gauge("backend_group_change_bytes", "Bytes that the backend has copied in the running change of groups. The count resets when the node restarts.", "backend", "group")
-	groupStuck    = gauge("backend_group_change_stuck", "1 if the backend cannot finish the current stage of a change of groups with the sources that respond.", "backend", "group")
+	groupWorking  = gauge("backend_group_change_active", "1 if the backend takes part in the current stage of a change of groups. Otherwise the backend's other group change metrics are 0 too.", backendLabels...)
+	groupProgress = gauge("backend_group_change_progress", "Fraction of the current stage of a change of groups that the backend has completed, from 0 to 1.", backendLabels...)
+	groupObjects  = gauge("backend_group_change_objects", "Objects that the backend has copied in the running change of groups. The count resets when the node restarts.", backendLabels...)
+	groupBytes    = gauge("backend_group_change_bytes", "Bytes that the backend has copied in the running change of groups. The count resets when the node restarts.", backendLabels...)
+	groupStuck    = gauge("backend_group_change_stuck", "1 if the backend cannot finish the current stage of a change of groups with the sources that respond.", backendLabels...)
 )
 
-func (c collector) node(out chan<- prometheus.Metric) {
-	s := c.source.Status()
+func emitNode(out chan<- prometheus.Metric, s *report.NodeReport) {
 	nodeInfo.emit(out, 1, s.ID.String(), s.Name, s.Role.String())
 	nodeBuild.emit(out, 1, s.Build, s.Protocols.String())
 	if !s.Certificate.IsZero() {
@@ -163,14 +168,20 @@ func (c collector) node(out chan<- prometheus.Metric) {
 	chunksFreed.emit(out, float64(s.Freed))
 	tombstoneGone.emit(out, float64(s.Destroyed))
 	emitCoding(out, &s.Coding)
+}
+
+// diskOf returns the ID under which foci backend ls lists the disk of b. A manually placed backend counts as a disk.
+func diskOf(b *report.BackendReport) foci.BackendID { return cmp.Or(b.DiskID, b.ID) }
+
+func emitBackends(out chan<- prometheus.Metric, s *report.NodeReport) {
 	logs := map[foci.BackendID]uint64{}
 	for i := range s.Backends {
 		b := &s.Backends[i]
-		logs[cmp.Or(b.DiskID, b.ID)] += b.LogBytes
+		logs[diskOf(b)] += b.LogBytes
 	}
 	for i := range s.Backends {
 		b := &s.Backends[i]
-		labels := []string{b.ID.String(), strconv.FormatUint(uint64(b.Group), 10)}
+		labels := []string{b.ID.String(), strconv.FormatUint(uint64(b.Group), 10), diskOf(b).Short()}
 		backendRecords.emit(out, float64(b.Records), labels...)
 		backendObjects.emit(out, float64(b.Objects), labels...)
 		backendBytes.emit(out, float64(b.Bytes), labels...)
@@ -192,7 +203,7 @@ func (c collector) node(out chan<- prometheus.Metric) {
 		backendSlow.emit(out, number(b.Paused != ""), labels...)
 		backendCopied.emit(out, float64(b.Copied), labels...)
 		backendFree.emit(out, float64(b.Free), labels...)
-		backendDiskLog.emit(out, float64(logs[cmp.Or(b.DiskID, b.ID)]), labels...)
+		backendDiskLog.emit(out, float64(logs[diskOf(b)]), labels...)
 		backendFreed.emit(out, float64(b.Freed), labels...)
 		backendDropped.emit(out, float64(b.Dropped), labels...)
 		backendLeft.emit(out, float64(b.Left), labels...)
@@ -242,14 +253,19 @@ func moveOf(moves []report.MoveReport, to foci.BackendID) (state, objects float6
 }
 
 var (
-	replicasEqual    = gauge("replicas_equal_seconds", "Time when a backend was last in sync with a backend in another group, as a Unix timestamp, or 0 if they have not been in sync since the node started.", "backend", "with")
-	replicasDiffer   = gauge("replicas_differ", "Objects that differed between the two backends at the last comparison.", "backend", "with")
-	replicasRepaired = counter("replicas_repaired_total", "Objects that were repaired because their replicas differed.", "backend", "with")
+	replicasEqual    = gauge("replicas_equal_seconds", "Time when a backend was last in sync with a backend in another group, as a Unix timestamp, or 0 if they have not been in sync since the node started.", "backend", "with", "disk")
+	replicasDiffer   = gauge("replicas_differ", "Objects that differed between the two backends at the last comparison.", "backend", "with", "disk")
+	replicasRepaired = counter("replicas_repaired_total", "Objects that were repaired because their replicas differed.", "backend", "with", "disk")
 )
 
-func (c collector) comparisons(out chan<- prometheus.Metric) {
+func (c collector) comparisons(out chan<- prometheus.Metric, backends []report.BackendReport) {
+	disks := map[foci.BackendID]string{}
+	for i := range backends {
+		b := &backends[i]
+		disks[b.ID] = diskOf(b).Short()
+	}
 	for _, r := range c.source.Comparisons() {
-		labels := []string{r.Backend.String(), r.With.String()}
+		labels := []string{r.Backend.String(), r.With.String(), disks[r.Backend]}
 		equal := 0.0
 		if !r.Equal.IsZero() {
 			equal = float64(r.Equal.UnixMilli()) / 1000

@@ -7,11 +7,11 @@ import (
 )
 
 var (
-	backendShards     = gauge("backend_shards", "Shards of buckets with erasure coding that a backend stores.", "backend", "group")
-	backendShardBytes = gauge("backend_shard_bytes", "Bytes of the shards that a backend stores.", "backend", "group")
-	backendMissing    = gauge("backend_missing_shards", "Shards that a backend has to rebuild from the other groups.", "backend", "group")
-	backendLost       = gauge("backend_lost_records", "Records that a backend needs and cannot decode, because too few of their shards are reachable.", "backend", "group")
-	backendWaiting    = gauge("backend_conversion_waiting_bytes", "Size, after compression, of the records that a backend has yet to convert to shards or back to full copies.", "backend", "group")
+	backendShards     = gauge("backend_shards", "Shards of buckets with erasure coding that a backend stores.", backendLabels...)
+	backendShardBytes = gauge("backend_shard_bytes", "Bytes of the shards that a backend stores.", backendLabels...)
+	backendMissing    = gauge("backend_missing_shards", "Shards that a backend has to rebuild from the other groups.", backendLabels...)
+	backendLost       = gauge("backend_lost_records", "Records that a backend needs and cannot decode, because too few of their shards are reachable.", backendLabels...)
+	backendWaiting    = gauge("backend_conversion_waiting_bytes", "Size, after compression, of the records that a backend has yet to convert to shards or back to full copies.", backendLabels...)
 
 	codingShrunk   = counter("erasure_shrunk_total", "Full copies that this node has replaced by shards.")
 	codingExpanded = counter("erasure_expanded_total", "Shards that this node has replaced by full copies.")

@@ -5,15 +5,16 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/rangetransfer"
 	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/core/versionset"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // Some versions of an object can be ghosts while others are not. Suppose that all versions were deleted,
 // the tombstone was destroyed, and the key was written again. A backend with an old copy of the range
-// then has the deleted versions below the new versions. Each version is therefore checked separately.
+// then has the deleted versions below the new versions. The same happens between two remaining versions, once the
+// erasures are destroyed. Each version is therefore checked separately.
 
 // versionedSuspect returns the suspect for a versioned object. ok is false if the object has no
 // record as old as the watermark.
@@ -29,8 +30,7 @@ func (p *puller) versionedSuspect(id foci.ID, state *record.ReplicaState) (s sus
 }
 
 // eraseGhostVersions erases the versions that are not newer than the watermark and that no old owner
-// knows. The caller has checked that no old owner has a record that old. It returns the number of
-// erased versions.
+// knows. It returns the number of erased versions.
 func (p *puller) eraseGhostVersions(ctx context.Context, owners []ring.Member, s *suspect) (erased int, err error) {
 	base, header, err := p.baseOf(s.id)
 	if err != nil {
@@ -41,12 +41,14 @@ func (p *puller) eraseGhostVersions(ctx context.Context, owners []ring.Member, s
 		if err != nil {
 			return erased, err
 		}
+		theirs := p.rowsOfAnOwner(ctx, owners, s, q.Before)
 		for i := range page.Rows {
 			row := &page.Rows[i]
-			if q.Before = row.ID; row.Erased || row.ID == header.ID || s.watermark.Less(row.At) {
+			q.Before = row.ID
+			if row.Erased || row.ID == header.ID || s.watermark.Less(row.ID) || !theirs[row.ID].At.IsZero() {
 				continue
 			}
-			ghost, err := p.eraseIfUnknown(ctx, owners, s, row.ID)
+			ghost, err := p.eraseIfUnknown(ctx, owners, s, row.ID, row.At)
 			if err != nil {
 				return erased, err
 			}
@@ -58,15 +60,57 @@ func (p *puller) eraseGhostVersions(ctx context.Context, owners []ring.Member, s
 			break
 		}
 	}
-	if header.ID.IsZero() || s.watermark.Less(base.Version) {
+	if !s.isGhost || header.ID.IsZero() || s.watermark.Less(base.Version) {
 		return erased, nil
 	}
-	if ghost, err := p.eraseIfUnknown(ctx, owners, s, header.ID); !ghost {
+	if ghost, err := p.eraseIfUnknown(ctx, owners, s, header.ID, base.Version); !ghost {
 		return erased, err
 	}
 	empty := record.VersionHeader{Prev: base.Version}
 	tombstone := record.Record{Entry: record.Entry{Op: record.OpEmpty, Version: base.Version.Next()}, Meta: empty.Append(new(record.Lineage).Append(nil))}
 	return erased + 1, p.storeLocally(ctx, s, tombstone)
+}
+
+// rowsOfAnOwner returns one page of an old owner's version set, so that most versions need no request of their own.
+// The result is empty after an error.
+func (p *puller) rowsOfAnOwner(ctx context.Context, owners []ring.Member, s *suspect, before foci.Version) map[foci.Version]versionset.Row {
+	rows := map[foci.Version]versionset.Row{}
+	ordered, _ := linkedFirst(p.cfg.Host, owners)
+	i := slices.IndexFunc(ordered, func(o ring.Member) bool { return slices.Contains(s.groups, o.Group) })
+	if i < 0 {
+		return rows
+	}
+	q := wire.VersionSet{Target: p.targetOf(ordered[i]), ID: s.id, Before: before, Limit: wire.MaxVersionRows, Scope: wire.ObjectScope(s.name)}
+	if reply, _, err := ask[wire.VersionSetReply](ctx, p, &q); err == nil {
+		for i := range reply.Rows {
+			rows[reply.Rows[i].ID] = versionset.Row{At: reply.Rows[i].At, Erased: reply.Rows[i].Erased}
+		}
+	}
+	return rows
+}
+
+func (p *puller) targetOf(o ring.Member) wire.Target {
+	return wire.Target{Epoch: p.epoch, Group: o.Group, Backend: o.Backend}
+}
+
+// keeps reports whether an old owner keeps a version, which the local backend holds in the record at. The owner's version set does
+// not list its current version, so keeps looks for that record first. A successor that arrives in between adds the row.
+func (p *puller) keeps(ctx context.Context, o ring.Member, s *suspect, id, at foci.Version) (bool, error) {
+	f := wire.Fetch{Target: p.targetOf(o), ID: s.id, From: at, To: at, Limit: 1, Mode: wire.FetchStored, Scope: wire.ObjectScope(s.name)}
+	log, _, err := ask[wire.FetchReply](ctx, p, &f)
+	isUnreadable := err != nil && foci.KindOf(err) == foci.Corrupt
+	if err != nil && !isUnreadable {
+		return false, err
+	}
+	hasRecord := isUnreadable || len(log.Entries) > 0
+	set, err := p.versionOf(ctx, o, s, id)
+	if err != nil {
+		return false, err
+	}
+	if len(set.Rows) > 0 {
+		return !set.Rows[0].Erased, nil
+	}
+	return hasRecord, nil
 }
 
 // baseOf returns the base of a versioned object on the local backend.
@@ -85,26 +129,10 @@ func (p *puller) baseOf(id foci.ID) (e record.Entry, h record.VersionHeader, err
 
 // eraseIfUnknown erases a version unless an old owner still keeps it. An owner may keep the version
 // in a newer record than the one that was pulled.
-func (p *puller) eraseIfUnknown(ctx context.Context, owners []ring.Member, s *suspect, id foci.Version) (ghost bool, err error) {
-	unknown := 0
-	ordered, linked := linkedFirst(p.cfg.Host, owners)
-	for i, o := range ordered {
-		if !slices.Contains(s.groups, o.Group) || i >= linked && unknown >= rangetransfer.Needed(len(s.groups)) {
-			continue
-		}
-		q := wire.VersionSet{Target: wire.Target{Epoch: p.epoch, Group: o.Group, Backend: o.Backend}, ID: s.id, Only: id, Limit: 1, Scope: wire.ObjectScope(s.name)}
-		reply, _, failed := ask[wire.VersionSetReply](ctx, p, &q)
-		switch {
-		case failed != nil:
-			err = failed
-		case len(reply.Rows) > 0 && !reply.Rows[0].Erased:
-			return false, nil
-		default:
-			unknown++
-		}
-	}
-	if unknown < rangetransfer.Needed(len(s.groups)) {
-		return false, foci.Errorf(foci.NoQuorum, "too few replicas responded to determine whether version %v of %v was deleted: %w", id, s.name, err)
+func (p *puller) eraseIfUnknown(ctx context.Context, owners []ring.Member, s *suspect, id, at foci.Version) (ghost bool, err error) {
+	isKept, err := p.anyOwner(owners, s, func(o ring.Member) (bool, error) { return p.keeps(ctx, o, s, id, at) })
+	if isKept || err != nil {
+		return false, err
 	}
 	err = p.storeLocally(ctx, s, record.Erasure{ID: id}.Record(s.id, s.name))
 	return err == nil, err

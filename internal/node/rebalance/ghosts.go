@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/core/digest"
 	"github.com/foci-store/foci/internal/core/rangetransfer"
 	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/version"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -75,6 +76,7 @@ type suspect struct {
 	groups    []foci.Group   // groups of the object's bucket
 	others    []foci.Version // oldest transaction on each old owner that responded
 	versioned bool           // the object is versioned, and content is its oldest record
+	isGhost   bool           // no old owner has a record as old as the watermark
 }
 
 func (s suspect) hasTooFewResponses() bool {
@@ -105,7 +107,15 @@ func (p *puller) deleteGhostsAmong(ctx context.Context, l *layout.Snapshot, owne
 		if few {
 			return foci.Errorf(foci.NoQuorum, "too few replicas responded to determine whether %v was removed: %w", s.name, failed)
 		}
-		if !rangetransfer.IsGhost(s.content, s.others, s.watermark) {
+		s.isGhost = rangetransfer.IsGhost(s.content, s.others, s.watermark)
+		// From feature level 6 on, single erasures are destroyed too, and the former owner reports its versions.
+		isVersionwise := s.versioned && l.Allows(feature.Capacity)
+		if isVersionwise {
+			if err := p.forgetGhostErasures(ctx, owners, s); err != nil {
+				return err
+			}
+		}
+		if !s.isGhost && !isVersionwise {
 			continue
 		}
 		if err := p.deleteGhost(ctx, owners, s); err != nil {

@@ -83,9 +83,14 @@ func (f *Filler) pullStep(ctx context.Context, w *filling, l *layout.Snapshot, a
 
 // newPuller returns a puller that a task still has to configure.
 func (f *Filler) newPuller(w *filling, l *layout.Snapshot, from ring.Member, ranges []ring.TokenRange) *puller {
+	m := l.MoveTo(w.to.ID())
+	wait := f.pullTimeout(m, from, time.Since(w.stageBegan))
+	if isDispensable(l, m, from, ranges) {
+		wait = givenUpTimeout
+	}
 	return &puller{
 		cfg: &f.cfg, to: w.to, group: l.Backend(w.to.ID()).Group, from: from, epoch: l.Epoch, ranges: ranges,
-		count: &w.moved, wait: f.pullTimeout(l.MoveTo(w.to.ID()), from, time.Since(w.stageBegan)),
+		count: &w.moved, wait: wait,
 		pace: w.to.Device().NewTask(pace.Restore, nil), // A stage that copies much uses another task.
 	}
 }
@@ -156,6 +161,12 @@ func (f *Filler) pullTimeout(m *layout.Move, o ring.Member, stageAge time.Durati
 	return f.timeoutFor(o)
 }
 
+// isDispensable reports whether an old owner is itself merging the ranges, and the move can finish without it. Such an owner
+// is busy until its merge ends. Backends that are refilled together would otherwise spend all their time waiting for each other.
+func isDispensable(l *layout.Snapshot, m *layout.Move, o ring.Member, ranges []ring.TokenRange) bool {
+	return m != nil && !m.Accepted && !l.InSync(o.Backend, ranges) && l.HasEnoughSources(m, l.InSync)
+}
+
 // linked reports whether the link to an old owner's node is up.
 func (f *Filler) linked(o ring.Member) bool { return isLinked(f.cfg.Host, o) }
 
@@ -165,11 +176,11 @@ func isLinked(h Host, o ring.Member) bool {
 }
 
 // linkedFirst reorders old owners, and returns how many of them have a link. A request to any later owner may last until its
-// timeout, so callers ask those owners only if the others do not suffice.
+// timeout, so callers ask those owners only if the others do not suffice. An owner that is being refilled counts as a later owner.
 func linkedFirst(h Host, owners []ring.Member) (ordered []ring.Member, linked int) {
 	var others []ring.Member
 	for _, o := range owners {
-		if isLinked(h, o) {
+		if m := h.Layout().MoveTo(o.Backend); isLinked(h, o) && (m == nil || m.Birth.IsZero()) {
 			ordered = append(ordered, o)
 		} else {
 			others = append(others, o)

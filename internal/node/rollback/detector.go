@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -46,8 +47,7 @@ type Config struct {
 	HasLate bool
 }
 
-// Detector detects rollbacks of one node's backends, and remembers the state of the other nodes'
-// backends.
+// Detector detects rollbacks of one node's backends, and remembers the state of all backends.
 type Detector struct {
 	cfg             Config
 	local           atomic.Pointer[map[foci.BackendID]*localBackend] // replaced under mu
@@ -69,7 +69,8 @@ type Detector struct {
 type localBackend struct {
 	*store.Backend
 	dir          string
-	atOpen       wire.Generation // state when the backend was opened
+	atOpen       wire.Generation  // state when the backend was opened
+	opening      foci.Incarnation // opening is random, and distinguishes this opening of the directory from earlier ones.
 	verdict      atomic.Pointer[verdict]
 	isIncomplete bool // isIncomplete reports that the log had lost records when the backend was opened.
 	reported     bool // whether the loss was reported; used by the goroutine of Run
@@ -113,6 +114,7 @@ func New(cfg Config) *Detector {
 		}
 	}
 	r.memory = r.load()
+	r.observeOwn()
 	return r
 }
 
@@ -124,6 +126,7 @@ func newLocalBackend(b *store.Backend, dir string) *localBackend {
 		return nil
 	}
 	o := &localBackend{Backend: b, dir: dir, atOpen: wire.Generation{Backend: b.ID(), Birth: b.Directory().Birth(), New: b.Directory().IsNew()}}
+	o.opening = foci.Incarnation(rand.Uint64())
 	o.isIncomplete = b.Directory().IsIncomplete()
 	o.atOpen.Began.Segment, o.atOpen.Began.Offset = b.Directory().LogEndAtOpen()
 	return o
@@ -156,6 +159,7 @@ func (r *Detector) add(b *store.Backend, dir string, lost, isReinitialized bool)
 	}
 	clear(r.responded)
 	r.local.Store(&all)
+	r.observeOwn()
 	r.reportToAll()
 	signal(r.verdictsChanged)
 }
@@ -256,7 +260,7 @@ func (r *Detector) Refusal(id foci.BackendID) error {
 		e.Kind, e.Msg = foci.NotReady, "a part of the backend's log is unreadable, so some records may be missing"
 		e.Fix = "wait until the other replicas have refilled the backend; if a bucket has no other replica, run foci backend refill --accept-loss, which keeps the readable records"
 	case v == diskgen.RolledBack:
-		e.Kind, e.Msg = foci.NotReady, "the backend's directory was restored from an older copy: other nodes know of later records"
+		e.Kind, e.Msg = foci.NotReady, "the backend's directory was restored from an older copy: it has held later records"
 		e.Fix = "restore the latest content if it still exists; otherwise the backend is refilled from the other replicas"
 	default:
 		e.Kind, e.Msg = foci.NotReady, "the backend's directory was emptied or replaced, so its earlier data is missing"
@@ -280,19 +284,24 @@ func (r *Detector) handleReply(from foci.NodeID, reply *wire.GenerationsReply, c
 	}
 	r.repliedUnder = l // under a new layout, Run may have more nodes to report to
 	r.validator.RecordResponse(from, reply)
-	for i := range reply.Known {
-		lb := l.Backend(reply.Known[i].Backend)
+	r.rollBackDisks(l, reply.Known)
+	if !r.responded[from] {
+		r.validator.AwaitResponse(from)
+	}
+	r.forgetVerdicts()
+	signal(r.verdictsChanged)
+}
+
+// rollBackDisks extends the verdicts on rolled-back backends to the other backends of their disks. The caller holds mu.
+func (r *Detector) rollBackDisks(l *layout.Snapshot, known []wire.Generation) {
+	for i := range known {
+		lb := l.Backend(known[i].Backend)
 		if lb != nil && r.validator.Verdict(lb.ID, layoutInfoOf(l, lb.ID, r.cfg.Self)) == diskgen.RolledBack {
 			for _, sibling := range l.BackendsOn(lb.DiskID()) {
 				r.validator.RollBack(sibling.ID)
 			}
 		}
 	}
-	if !r.responded[from] {
-		r.validator.AwaitResponse(from)
-	}
-	r.forgetVerdicts()
-	signal(r.verdictsChanged)
 }
 
 // AllResponded reports whether the verdicts reflect a response from every other storage node. It also returns true if

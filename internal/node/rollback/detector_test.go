@@ -135,7 +135,7 @@ func TestLossIsReportedOnce(t *testing.T) {
 func TestMemoryIsKept(t *testing.T) {
 	disk := vfs.NewCrashable()
 	var full atomic.Bool
-	cfg, _ := node(t, vfs.WithErrors(disk, func(op vfs.Op) error {
+	cfg, own := node(t, vfs.WithErrors(disk, func(op vfs.Op) error {
 		if full.Load() && op.Path == "/lives.json.tmp" {
 			return syscall.ENOSPC
 		}
@@ -149,7 +149,7 @@ func TestMemoryIsKept(t *testing.T) {
 	if !r.save() {
 		t.Error("not saved")
 	}
-	if got := New(cfg).memory; len(got) != 1 || got[other] != want {
+	if got := New(cfg).memory; len(got) != 2 || got[other] != want {
 		t.Errorf("loaded %+v, want %+v", got, want)
 	}
 	full.Store(true)
@@ -159,7 +159,7 @@ func TestMemoryIsKept(t *testing.T) {
 	if err := vfs.WriteFile(disk, "/lives.json", []byte("{")); err != nil {
 		t.Fatal(err)
 	}
-	if got := New(cfg).memory; got == nil || len(got) > 0 {
+	if got := New(cfg).memory; len(got) != 1 || got[own].Birth.IsZero() {
 		t.Errorf("loaded %+v of a damaged file", got)
 	}
 }

@@ -49,6 +49,38 @@ func (r *Detector) Serve(in *mesh.Incoming, m *wire.Generations) {
 	in.Reply(reply.Append(nil), nil)
 }
 
+// observeOwn compares the local backends with their remembered state, and remembers their present state. A single
+// machine has no other way to notice an older copy of a disk. The caller holds mu.
+func (r *Detector) observeOwn() {
+	var conflicts []wire.Generation
+	for _, o := range *r.local.Load() {
+		gen := o.generation()
+		known, changed := r.memory.ObserveOwn(o.opening, &gen)
+		if known != nil {
+			conflicts = append(conflicts, *known)
+		}
+		if changed {
+			signal(r.memoryChanged)
+		}
+	}
+	if len(conflicts) == 0 {
+		return
+	}
+	r.validator.RecordConflicts(conflicts)
+	if l := r.cfg.Host.Layout(); l != nil {
+		r.rollBackDisks(l, conflicts)
+	}
+	r.forgetVerdicts()
+	signal(r.verdictsChanged)
+}
+
+// rememberOwn calls observeOwn for a caller that does not hold mu.
+func (r *Detector) rememberOwn() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.observeOwn()
+}
+
 // saveLoop saves the remembered reports after each change, at most once per saveEvery, until ctx ends.
 func (r *Detector) saveLoop(ctx context.Context) {
 	for ctx.Err() == nil {
@@ -66,6 +98,7 @@ func (r *Detector) saveLoop(ctx context.Context) {
 			}
 		}
 	}
+	r.rememberOwn()
 	select {
 	case <-r.memoryChanged:
 		r.save()
@@ -84,10 +117,10 @@ func (r *Detector) save() bool {
 	}
 	b, err := json.Marshal(memory)
 	if err == nil {
-		err = vfs.WriteFile(r.cfg.FS, r.path(), append(b, '\n'))
+		err = vfs.WriteFile(r.cfg.FS, r.Path(), append(b, '\n'))
 	}
 	if err != nil {
-		r.cfg.Log.Warn("cannot save the state of other nodes' backends for rollback detection", "path", r.path(), "err", err)
+		r.cfg.Log.Warn("cannot save the state of the backends for rollback detection", "path", r.Path(), "err", err)
 	}
 	return err == nil
 }
@@ -95,7 +128,7 @@ func (r *Detector) save() bool {
 // load reads the persisted reports. If the file is unreadable, the node starts with none.
 func (r *Detector) load() diskgen.Memory {
 	m := diskgen.Memory{}
-	b, err := vfs.ReadFile(r.cfg.FS, r.path(), maxFile)
+	b, err := vfs.ReadFile(r.cfg.FS, r.Path(), maxFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return m
 	}
@@ -103,10 +136,11 @@ func (r *Detector) load() diskgen.Memory {
 		err = json.Unmarshal(b, &m)
 	}
 	if err != nil || m == nil {
-		r.cfg.Log.Warn("the saved state of other nodes' backends is discarded: the file cannot be read", "path", r.path(), "err", err)
+		r.cfg.Log.Warn("the saved state of the backends is discarded: the file cannot be read", "path", r.Path(), "err", err)
 		return diskgen.Memory{}
 	}
 	return m
 }
 
-func (r *Detector) path() string { return filepath.Join(r.cfg.Dir, file) }
+// Path returns the path of the file with the remembered states.
+func (r *Detector) Path() string { return filepath.Join(r.cfg.Dir, file) }

@@ -45,6 +45,7 @@ func (r *Detector) Run(ctx context.Context) {
 		case <-ctx.Done(): // loop once more to persist the current verdicts
 		case <-r.verdictsChanged:
 		case <-ticker.C: // the layout may have changed, or a full disk may have space again
+			r.rememberOwn()
 		}
 	}
 }
@@ -107,6 +108,7 @@ func (r *Detector) watch(ctx context.Context) {
 		if now := r.segmentSum(); now != reported {
 			reported = now
 			r.mu.Lock()
+			r.observeOwn()
 			r.reportToAll()
 			r.mu.Unlock()
 		}
@@ -134,12 +136,16 @@ func (r *Detector) segmentSum() (sum uint64) {
 func (r *Detector) generations() []wire.Generation {
 	all := make([]wire.Generation, 0, len(*r.local.Load()))
 	for _, o := range *r.local.Load() {
-		l := o.atOpen
-		l.Birth, l.New = o.Directory().Birth(), o.Directory().IsNew()
-		l.End.Segment, l.End.Offset = o.Directory().LogEnd()
-		all = append(all, l)
+		all = append(all, o.generation())
 	}
 	return all
+}
+
+func (o *localBackend) generation() wire.Generation {
+	gen := o.atOpen
+	gen.Birth, gen.New = o.Directory().Birth(), o.Directory().IsNew()
+	gen.End.Segment, gen.End.Offset = o.Directory().LogEnd()
+	return gen
 }
 
 // report reports the local backends to a node and processes its responses.

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -52,6 +53,8 @@ type watch struct {
 	id string
 	// failing reports that the stand-in has logged a failed delivery. Only the goroutine of standBy uses it.
 	failing bool
+	// sent counts the messages that the webhook has accepted.
+	sent atomic.Uint64
 
 	turn      sync.Mutex // turn serializes the rounds, and guards the fields below.
 	machine   alerting.Machine
@@ -233,6 +236,7 @@ func (w *watch) send(ctx context.Context, cluster string, d *destination.Opened,
 		switch {
 		case err == nil:
 			w.machine.Delivered(m.ID)
+			w.sent.Add(1)
 		case runner.IsRefused(err):
 			w.refused[m.ID], refusal = true, err
 		default:
@@ -250,11 +254,14 @@ type worker struct {
 
 // Sync implements [runner.Periodic].
 func (w *worker) Sync(ctx context.Context) (time.Time, error) {
-	began := time.Now()
+	began, sent := time.Now(), w.sent.Load()
 	if err := w.round(ctx); err != nil {
 		return began, err
 	}
-	return began, w.reach(ctx)
+	if err := w.reach(ctx); err != nil || w.sent.Load() > sent {
+		return began, err
+	}
+	return began, runner.ErrSkipped
 }
 
 // reach tests the connection to the webhook if a test is due. A healthy cluster sends nothing for months, so a dead webhook

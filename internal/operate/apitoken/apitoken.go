@@ -141,6 +141,7 @@ func (s Store) Load(ctx context.Context) (*Set, error) {
 
 // Add creates a token, and returns it with its secret. It fails with PreconditionFailed if the name is taken.
 func (s Store) Add(ctx context.Context, name string, readOnly bool, expires time.Time) (t Token, secret string, err error) {
+	ctx = peer.Ordinary(ctx)
 	if err := CheckName(name); err != nil {
 		return Token{}, "", err
 	}

@@ -75,20 +75,20 @@ func versionID(v *versioning.Version) client.VersionID {
 
 func (o *object) result(id client.VersionID, latest bool, size uint64, spare int) Result {
 	res := Result{Key: o.name.Key, Version: id, Latest: latest, Size: size, Lacking: o.lacking}
-	res.State, res.Spare = classify(spare, o.responded, len(o.groups))
+	res.State, res.Spare = classify(spare, o.responded, len(o.groups), o.peer.Layout().CodeOf(o.bucket))
 	return res
 }
 
 // classify returns the state and the spare of a version, given the spare of its content and the number of groups that
-// respond about its key. A valid code can decode from any quorum.
-func classify(content, responded, groups int) (State, int) {
+// respond about its key. The code is zero for a replicated bucket.
+func classify(content, responded, groups int, code record.Code) (State, int) {
 	quorum := foci.Quorum.Need(groups)
 	switch spare := min(content, responded-quorum); {
 	case content < 0:
 		return Unreadable, spare
 	case spare < 0:
 		return NoQuorum, spare
-	case spare < groups-quorum:
+	case spare < groups-code.Needed(groups):
 		return Reduced, spare
 	default:
 		return Healthy, spare

@@ -21,7 +21,9 @@ type Figures struct {
 	Survey status.Survey
 	// Space is the capacity of the default groups, or nil.
 	Space *client.Space
-	Rates Rates
+	// Buckets has the sizes of the buckets of an automatic cluster. It is nil if they are unknown.
+	Buckets map[string]client.Redundancy
+	Rates   Rates
 }
 
 // ReadFigures reads the sizes of the disks. It measures the space through the given bucket, which must use the default
@@ -34,6 +36,9 @@ func ReadFigures(ctx context.Context, cl *client.Client, bucket string) (f Figur
 		}
 	})
 	p := peer.Of(cl)
+	if p.Layout().IsAutomatic() {
+		asking.Go(func() { f.Buckets, _ = cl.Session(client.SessionOptions{}).Redundancies(ctx) }) // The findings report the failures.
+	}
 	f.Survey = p.Survey(ctx, p.Layout(), nil)
 	asking.Wait()
 	return f

@@ -2,6 +2,7 @@ package checkup
 
 import (
 	"crypto/rand"
+	"encoding/binary"
 	"fmt"
 	"slices"
 	"strings"
@@ -44,7 +45,7 @@ func automatic(t testing.TB, disks int, sizes ...int) *Observation {
 		for _, b := range o.Snapshot.BackendsOf(n.ID) {
 			report.Backends = append(report.Backends, client.BackendReport{
 				ID: b.ID, DiskID: b.Disk, Group: b.Group, Dir: "/" + b.ID.Short(),
-				Growth: client.GrowthReport{Device: 1, Limited: true, Total: size, Free: size, Known: true, PerDay: 1 << 30},
+				Growth: client.GrowthReport{Device: binary.BigEndian.Uint64(b.Disk[:]), Limited: true, Total: size, Free: size, Known: true, PerDay: 1 << 30},
 			})
 		}
 		o.Nodes = append(o.Nodes, client.NodeStatus{ID: n.ID, Name: n.Name, Up: true, Node: report})
@@ -63,15 +64,14 @@ func (o *Observation) wantText(t *testing.T, want string) {
 }
 
 func TestLimitAndAdvice(t *testing.T) {
-	automatic(t, 1, 4).wantText(t, "add next 2 disks, for 3 replicas")
+	automatic(t, 1, 4).wantText(t, "add next 2 disks of 4TiB, for 3 replicas")
 	automatic(t, 4, 4).wantText(t, "m0 0% of 16TiB|2 more machines")
-	automatic(t, 1, 4, 4, 4).wantText(t, "fill evenly|another machine, or a disk for each machine")
-	automatic(t, 2, 1, 1, 4).wantText(t, "6TiB of machine m2 is unusable|add next 12TiB on other machines")
-	automatic(t, 1, 1, 1, 2, 2).wantText(t, "fill evenly|one of the smaller machines")
+	automatic(t, 1, 4, 4, 4).wantText(t, "fill evenly|1 disk of 4TiB on each of the machines m0, m1, m2, for 7.8TiB usable")
+	automatic(t, 2, 1, 1, 4).wantText(t, "6TiB of machine m2 is unusable|add next 1 disk of 4TiB on each of the machines m0, m1, for 5.8TiB")
 	o := automatic(t, 1, 4, 4, 4, 4, 4, 4, 4)
-	o.wantText(t, "ok: |7 of 7 up, 0% to 0% full|fill evenly|a disk on any machine")
+	o.wantText(t, "ok: |7 of 7 up, 0% to 0% full|fill evenly|1 disk of 4TiB on machine m0|run foci redundancy 4+2 to get")
 	o.disk(5).Growth.Free /= 4
-	o.wantText(t, "0% to 75% full; m5 75% of 4TiB|on n5 fills up first|raise the limit")
+	o.wantText(t, "0% to 75% full; m5 75% of 4TiB|other files take 3TiB of disk|on n5, so it fills up first|foci backend limit")
 	o.Records.healing.Placement = &client.PlacementProgress{BytesLeft: 3 << 30}
 	o.wantText(t, "ok: |about 3GiB left to move")
 }

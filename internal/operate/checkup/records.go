@@ -157,7 +157,7 @@ func (r *reader) checkHealing(ctx context.Context) (_ []doctor.Finding, err erro
 		err = errPending
 	}
 	healingByDisk(r.healing, r.layout)
-	isFinal := r.healing.Placement != nil && r.healing.Placement.Final
+	isFinal := r.healing.Placement != nil && r.healing.Placement.Final && r.healing.Placement.Epoch >= r.layout.Epoch
 	return slices.Concat(doctor.Healing(r.healing, r.nodes), doctor.Planned(r.layout, r.nodes, isFinal), doctor.Rebuilds(r.healing)), err
 }
 

@@ -14,7 +14,7 @@ import (
 
 // Repair is unfinished work that copies or restores data.
 type Repair struct {
-	// Kind is "move", "groups", "shards", "damage" or "hints".
+	// Kind is "move", "groups", "conversion", "shards", "damage" or "hints".
 	Kind string `json:"kind"`
 	What string `json:"what"`
 	// Fraction is the finished part, and Remaining is an estimate. Each is zero if it is unknown.
@@ -43,6 +43,9 @@ func (o *Observation) repairs() []Repair {
 		}
 		all = append(all, change)
 	}
+	if o.Layout != nil && len(o.Layout.Conversions) > 0 {
+		all = append(all, conversion(o.Layout.Conversions))
+	}
 	if n := topology.MissingShards(o.Nodes); n > 0 {
 		all = append(all, Repair{Kind: "shards", What: "rebuilding " + display.Plural(int(n), "shard"), Remaining: timeFor(float64(n), o.Figures.Rates.Shards)})
 	}
@@ -57,6 +60,20 @@ func (o *Observation) repairs() []Repair {
 		all = append(all, Repair{Kind: "hints", What: display.Plural(hints, "missed write") + " to deliver"})
 	}
 	return all
+}
+
+// conversion describes the buckets whose copies become shards, or whose shards become copies.
+func conversion(changes []client.GroupChange) Repair {
+	first := &changes[0]
+	r := Repair{Kind: "conversion", What: "converting bucket " + first.Bucket + " to " + layout.DescribeRedundancy(first.Erasure, len(first.Target))}
+	if len(changes) > 1 {
+		r.What = "converting " + display.Plural(len(changes), "bucket")
+	}
+	for i := range changes {
+		r.Fraction += topology.StageFraction(&changes[i]) / float64(len(changes))
+		r.Stuck = r.Stuck || slices.ContainsFunc(changes[i].Backends, func(w client.GroupWork) bool { return w.Stuck })
+	}
+	return r
 }
 
 // maxEstimate is the longest remaining time that is worth stating.

@@ -83,7 +83,7 @@ func (s *Summary) repairsText() string {
 			text += ", stuck"
 		case r.Remaining > 0:
 			text += ", about " + roughly(r.Remaining) + " left"
-		case r.Kind != "damage" && r.Kind != "hints":
+		case r.Kind != "conversion" && r.Kind != "damage" && r.Kind != "hints":
 			text += ", no estimate yet"
 		}
 		parts = append(parts, text)

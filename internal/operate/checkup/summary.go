@@ -109,7 +109,7 @@ func (o *Observation) Summarize(d *Diagnosis) *Summary {
 	}
 	s.Capacity.UserData, s.Capacity.Room = o.content(), o.room(s.Disks)
 	s.Growth, s.Machines = o.firstForecast(), o.machines()
-	s.Placement = o.placement(s.Machines)
+	s.Placement = o.placement(s.Disks)
 	if o.Records.errOf(jobsCheck) == nil {
 		s.Backups = append([]backupplan.Report{}, backupplan.Reports(o.Records.jobs, o.Time)...)
 	}

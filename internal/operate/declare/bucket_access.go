@@ -84,12 +84,11 @@ func (b *bucketChange) planPolicy(context.Context) error {
 	if old != meet && !b.old.degradedPolicy {
 		meet = meetOfDocuments(old, next, "", meet)
 	}
-	changeAccess(b.p, b.entry, "bucket policy", old, meet, next, func(ctx context.Context, from, to document) error {
-		r := accessRecord{b, catalog.Policy, func(now *bucket) bool { return sameDocument(now.Policy, from) }}
+	changeAccess(b.p, b.entry, "bucket policy", old, meet, next, func(ctx context.Context, _, to document) error {
 		if to == "" {
-			return r.remove(ctx)
+			return b.p.catalog().Remove(ctx, b.name, catalog.Policy)
 		}
-		return r.store(ctx, iam.TrimPolicy([]byte(to)))
+		return b.p.catalog().Store(ctx, b.name, catalog.Policy, iam.TrimPolicy([]byte(to)))
 	})
 	return nil
 }
@@ -123,26 +122,23 @@ func (b *bucketChange) planACL(context.Context) error {
 	if block != y {
 		b.risk("a flag of the public access block is removed")
 	}
-	changeAccess(b.p, b.entry, "public access block", x, block, y, func(ctx context.Context, from, to publicBlock) error {
-		r := accessRecord{b, catalog.PublicAccessBlock, func(now *bucket) bool { return now.PublicAccessBlock == from }}
-		return r.storeXML(ctx, &s3xml.PublicAccessBlock{PublicAccessBlock: iam.PublicAccessBlock(to)})
+	changeAccess(b.p, b.entry, "public access block", x, block, y, func(ctx context.Context, _, to publicBlock) error {
+		return b.p.catalog().StoreXML(ctx, b.name, catalog.PublicAccessBlock, &s3xml.PublicAccessBlock{PublicAccessBlock: iam.PublicAccessBlock(to)})
 	})
-	changeAccess(b.p, b.entry, "ACL", old.ACL, common(old.ACL, next.ACL), next.ACL, func(ctx context.Context, from, to []grant) error {
-		r := accessRecord{b, catalog.ACL, func(now *bucket) bool { return equal(now.ACL, from) }}
-		return r.storeXML(ctx, catalog.ACLSetting(aclOf(to)))
+	changeAccess(b.p, b.entry, "ACL", old.ACL, common(old.ACL, next.ACL), next.ACL, func(ctx context.Context, _, to []grant) error {
+		return b.p.catalog().StoreXML(ctx, b.name, catalog.ACL, catalog.ACLSetting(aclOf(to)))
 	})
 	ownership := old.Ownership
 	if next.Ownership == s3xml.Enforced {
 		ownership = s3xml.Enforced
 	}
-	changeAccess(b.p, b.entry, "ownership", old.Ownership, ownership, next.Ownership, func(ctx context.Context, from, to string) error {
-		r := accessRecord{b, catalog.Ownership, func(now *bucket) bool { return now.Ownership == from }}
+	changeAccess(b.p, b.entry, "ownership", old.Ownership, ownership, next.Ownership, func(ctx context.Context, _, to string) error {
 		if to == none {
-			return r.store(ctx, nil)
+			return b.p.catalog().Store(ctx, b.name, catalog.Ownership, nil)
 		}
 		setting := new(s3xml.Ownership)
 		setting.Rule.ObjectOwnership = to
-		return r.storeXML(ctx, setting)
+		return b.p.catalog().StoreXML(ctx, b.name, catalog.Ownership, setting)
 	})
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/bucketadmin"
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/s3xml"
@@ -85,15 +86,29 @@ func (b *bucketChange) planCreation(ctx context.Context, groups []foci.Group) er
 		if !plain {
 			return bucketadmin.Create(ctx, cl, b.name, c)
 		}
-		_, err := provision.CreateBucket(ctx, b.p.session, b.name, b.p.why)
+		created, err := provision.CreateBucket(ctx, b.p.session, b.name, b.p.why)
+		if err == nil && !created && b.p.partial {
+			return errExists(b.id)
+		}
 		return err
 	})
-	if plain {
-		return nil
+	if err := b.p.warnAboutGrants(ctx, b.entry); err != nil || plain {
+		return err
 	}
 	trial := *c
 	trial.DryRun = true
 	return b.fail("", bucketadmin.Create(ctx, cl, b.name, &trial))
+}
+
+// warnAboutGrants warns if the name of a new or removed bucket has grants.
+func (p *Plan) warnAboutGrants(ctx context.Context, e *entry) (err error) {
+	if p.grants == nil {
+		p.grants, err = account.ReadGrants(ctx, p.session)
+	}
+	if warning := p.grants.Warning(e.name); warning != "" {
+		e.warn("%s", warning)
+	}
+	return err
 }
 
 func (b *bucketChange) checkHistory() error {

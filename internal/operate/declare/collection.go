@@ -39,6 +39,8 @@ type Resource struct {
 	Version string
 	// Settings holds the settings as [Export] prints them, but without the references to secrets.
 	Settings map[string]any
+
+	secrets string // secrets lists the times at which the secrets were stored.
 }
 
 // secretHolder is a resource that can have secrets.
@@ -65,14 +67,14 @@ func (k Collection) read(ctx context.Context, cl *client.Client, which selection
 }
 
 func resourceOf(name string, v reflect.Value) (*Resource, error) {
-	printed, sum := encode(v), sha256.New()
-	fmt.Fprintf(sum, "%q %s", name, oneLine(printed))
+	printed, r := encode(v), &Resource{Name: name}
 	if holder, ok := v.Interface().(secretHolder); ok {
 		for _, made := range holder.secretTimes() {
-			fmt.Fprintf(sum, " %s", made.UTC().Format(time.RFC3339Nano))
+			r.secrets += " " + made.UTC().Format(time.RFC3339Nano)
 		}
 	}
-	r := &Resource{Name: name, Version: fmt.Sprintf("%.12x", sum.Sum(nil))}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %s%s", name, oneLine(printed), r.secrets))
+	r.Version = fmt.Sprintf("%.12x", sum[:])
 	return r, printed.Decode(&r.Settings)
 }
 

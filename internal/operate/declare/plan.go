@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/s3/account"
 )
 
 // Options configures a plan.
@@ -70,10 +71,11 @@ type Plan struct {
 	byID        map[id]*entry
 	protected   map[id]bool // protected has the resources that are never pruned.
 	probes      []action    // probes run before the first step, and change nothing.
-	condition   action      // condition is [Request.Condition].
+	found       *Resource   // found is the resource that a watched request has read.
 	steps       []step
 	mixed       []mixedChange
 	digests     digests
+	grants      account.Grants    // grants is nil until a bucket is created or removed.
 	move        *client.GroupPlan // move is the latest change of groups that the plan has started.
 
 	destinationSecrets map[string]destination.Secret // destinationSecrets has the secrets that the plan stores.
@@ -259,12 +261,11 @@ func (p *Plan) Apply(ctx context.Context) error {
 			return fmt.Errorf("nothing was changed: %w", err)
 		}
 	}
-	if p.isConditional() {
-		if err := p.condition(ctx); err != nil {
-			return err
-		}
-	}
 	for _, s := range p.steps {
+		ctx := ctx
+		if s.phase == widening && !strings.HasPrefix(s.subject, aDestination) { // A destination's step can also replace its secret.
+			ctx = peer.Ordinary(ctx)
+		}
 		if err := s.run(ctx); err != nil {
 			return fmt.Errorf("%s: %w; earlier changes stay in effect, so remove the cause and %s again", s.subject, err, p.wording("apply the declaration", "try"))
 		}

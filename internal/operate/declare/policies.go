@@ -118,8 +118,9 @@ func (policies) plan(_ context.Context, p *Plan, e *entry, old, next policy) err
 	if old.Document != "" && old.Document != denyEverything {
 		meet = meetOfDocuments(old.Document, next.Document, allowNothing, denyEverything)
 	}
-	changeAccess(p, e, e.id.String(), old.Document, meet, next.Document, func(ctx context.Context, from, to document) error {
-		return p.replacePolicy(ctx, e.name, from, to)
+	changeAccess(p, e, e.id.String(), old.Document, meet, next.Document, func(ctx context.Context, _, to document) error {
+		_, err := store.Set(ctx, e.name, []byte(to))
+		return err
 	})
 	return nil
 }

@@ -1,9 +1,11 @@
 package declare
 
 import (
+	"cmp"
 	"context"
 	"encoding"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"reflect"
@@ -41,9 +43,6 @@ func (e *FieldError) Unwrap() error { return e.Err }
 type Request struct {
 	// GeneratedSecret is the secret that was generated for a new user. It is empty if the request supplies a secret.
 	GeneratedSecret string
-	// Condition, if not nil, makes the request conditional; see condition.go. [Plan.Apply] calls Condition just before the
-	// first write, and changes nothing if the call fails.
-	Condition func(context.Context) error
 
 	in           Collection
 	action, name string
@@ -170,12 +169,8 @@ func scalarNode(path string, v any, t reflect.Type) (*yaml.Node, error) {
 	return n, nil
 }
 
-// Plan is like [NewPlan] for a request. why is the reason in the layout's history. Plan ignores [Options.Prune] and
-// [Options.Getenv].
-//
-// Plan fails with NotFound if the resource is missing, and with a [FieldError] if a setting is refused. It fails with
-// PreconditionFailed if a new resource already exists, or if the resource to remove is in use or is not empty.
-func (r *Request) Plan(ctx context.Context, cl *client.Client, why string, o Options) (*Plan, error) {
+// plan is like [NewPlan] for a request.
+func (r *Request) plan(ctx context.Context, cl *client.Client, why string, o Options) (*Plan, error) {
 	o.Prune, o.Getenv = false, nil
 	c, err := r.readState(ctx, cl)
 	if err != nil {
@@ -189,7 +184,7 @@ func (r *Request) Plan(ctx context.Context, cl *client.Client, why string, o Opt
 	if err != nil {
 		return nil, err
 	}
-	p.why, p.condition = why, r.Condition
+	p.why = why
 	p.readSecret = func(s secretSlot, _ *secretRef) (string, error) { return r.secrets[s.setting], nil }
 	if r.action == Remove {
 		if err := r.addRemoval(ctx, p, f); err != nil {
@@ -219,7 +214,7 @@ func (r *Request) readState(ctx context.Context, cl *client.Client) (*cluster, e
 	}
 	switch exists := c.has(r.target()); {
 	case exists && r.action == Create:
-		return nil, foci.Errorf(foci.PreconditionFailed, "%v already exists: change it, or choose another name", r.target())
+		return nil, errExists(r.target())
 	case !exists && r.action != Create:
 		return nil, r.in.errMissing(r.name)
 	case r.action == Remove:
@@ -235,7 +230,7 @@ func (r *Request) addRemoval(ctx context.Context, p *Plan, f *file) error {
 	s.resources(&p.next).SetMapIndex(reflect.ValueOf(r.name), reflect.Value{})
 	if target.noun == aBucket {
 		p.addRemoval(target, f, r.in.Section, emptyBuckets{})
-		return emptyBuckets{}.run(ctx, p, r.name, true)
+		return cmp.Or(emptyBuckets{}.run(ctx, p, r.name, true), p.warnAboutGrants(ctx, p.byID[target]))
 	}
 	p.addRemoval(target, f, r.in.Section, s.remover())
 	e := p.byID[target]
@@ -263,8 +258,18 @@ func (emptyBuckets) run(ctx context.Context, p *Plan, name string, dryRun bool) 
 	ctx, cancel := context.WithTimeout(ctx, p.options.Timeout)
 	defer cancel()
 	err := bucketadmin.Remove(ctx, p.cl, name, client.BucketOptions{DryRun: dryRun, Why: p.why})
-	if foci.KindOf(err) == foci.Invalid { // The bucket's state prevents the removal, and the request itself is valid.
+	if foci.KindOf(err) == foci.Invalid && !IsTemporary(err) { // The bucket's state prevents the removal, and the request itself is valid.
 		return foci.Errorf(foci.PreconditionFailed, "%w", err)
 	}
 	return err
+}
+
+// IsTemporary reports whether a refusal asks the caller to try again later.
+func IsTemporary(err error) bool {
+	for ; err != nil; err = errors.Unwrap(err) {
+		if e, ok := err.(*foci.Error); ok && e.RetryAfter > 0 {
+			return true
+		}
+	}
+	return false
 }

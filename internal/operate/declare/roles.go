@@ -111,9 +111,6 @@ func (k roles) plan(_ context.Context, p *Plan, e *entry, old, next role) error 
 			return err
 		}
 		return store.Update(ctx, e.name, func(r *account.Role) error {
-			if err := expect(p, roleOf(r), from); err != nil {
-				return err
-			}
 			withChanges(roleOf(r), from, to).copyTo(r)
 			return nil
 		})

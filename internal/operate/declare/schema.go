@@ -44,16 +44,14 @@ func (c Components) properties(t reflect.Type, withSecrets bool) Schema {
 
 // formats describes the settings whose strings have a syntax.
 var formats = map[reflect.Type]string{
-	reflect.TypeFor[size]():        `A number of bytes with an optional unit, such as "10GiB".`,
-	reflect.TypeFor[duration]():    `A duration, such as "90m" or "30d".`,
-	reflect.TypeFor[document]():    "The text of a policy or of certificates.",
-	reflect.TypeFor[compression](): `"on", "off" or "all".`,
+	reflect.TypeFor[size]():     `A number of bytes with an optional unit, such as "10GiB".`,
+	reflect.TypeFor[duration](): `A duration, such as "90m" or "30d".`,
 }
 
 func (c Components) setting(t reflect.Type) Schema {
 	switch {
 	case t == reflect.TypeFor[*secretRef]():
-		return Schema{"type": "string", "description": `The secret itself, or "none" to remove an optional secret.`}
+		return Schema{"type": "string"}
 	case t.Kind() == reflect.Pointer && t.Elem().Kind() == reflect.Struct:
 		return Schema{"oneOf": []Schema{c.setting(t.Elem()), c.Ref("Absent", Schema{"type": "string", "enum": []string{none}})}}
 	case t.Kind() == reflect.Pointer:

@@ -181,22 +181,20 @@ func (k users) change(p *Plan, e *entry, old, next user, secret *string) {
 		Rights: meetOfRights(old.Rights, next.Rights), Policies: p.meetOfAttachments(old.Policies, next.Policies),
 		Disabled: old.Disabled || next.Disabled,
 	}
-	changeAccess(p, e, aUser, old.access(), meet, next.access(), func(ctx context.Context, from, to user) error {
+	set := func(ctx context.Context, from, to user) error {
 		if err := p.prepareBarrier(ctx, to.Policies); err != nil {
 			return err
 		}
-		planned := from
-		planned.Rights = normalRights(from.Rights)
-		var conflict error
-		err := store.Change(ctx, e.name, func(a *account.Access) {
+		return store.Change(ctx, e.name, func(a *account.Access) {
 			present := user{Rights: a.Rights.String(), Policies: a.Policies, Disabled: a.Disabled}
-			conflict = expect(p, present, planned)
-			if conflict == nil {
-				*a = withChanges(present, from, to).stored()
-			}
+			*a = withChanges(present, from, to).stored()
 		})
-		return cmp.Or(conflict, err)
-	})
+	}
+	changeAccess(p, e, aUser, old.access(), meet, next.access(), set)
+	if p.partial && e.has("disabled") && next.Disabled && equal(old.access(), next.access()) {
+		// The write stops a running request that is about to enable the user.
+		p.add(narrowing, e, func(ctx context.Context) error { return set(ctx, user{}, user{Disabled: true}) })
+	}
 	if secret == nil {
 		return
 	}

@@ -37,7 +37,7 @@ func backupFindings(s *job.Status, now time.Time) (found []Finding) {
 		found = append(found, Finding{
 			Kind: Backup, Thing: "schedule " + s.Name + " (" + string(state) + ")",
 			Why:    display.Text(reason),
-			Remedy: remedy,
+			Remedy: remedy, MayNameObjects: state != backupplan.Late,
 		})
 	}
 	return found

@@ -27,6 +27,8 @@ type Finding struct {
 	ID string `json:"id,omitempty"`
 	// Accepted reports that the finding is a note because an operator has accepted it.
 	Accepted bool `json:"accepted,omitempty"`
+	// MayNameObjects reports that Why quotes an error that can contain the key of an object.
+	MayNameObjects bool `json:"-"`
 }
 
 // Line returns the finding without its remedy.

@@ -40,7 +40,7 @@ func Jobs(all []job.Status) (found []Finding) {
 		found = append(found, Finding{
 			Kind: StuckJob, Thing: string(s.Kind) + " " + s.Name,
 			Why:    display.Text(s.Reason) + "; the lag is " + s.Lag.Round(time.Second).String(),
-			Remedy: remedy,
+			Remedy: remedy, MayNameObjects: !s.Job.Restored,
 		})
 	}
 	return found

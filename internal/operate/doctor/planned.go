@@ -8,12 +8,16 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/cluster/capacity"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 // OldClient is the kind of finding for connected clients that count complete groups instead of token ranges.
 const OldClient Kind = "old client"
+
+// OpenChoice is the kind of finding for a higher tolerance that healing leaves to the operator, because it costs space.
+const OpenChoice Kind = "open choice"
 
 const awaitMoves = "wait until the data has moved: see foci layout placement"
 
@@ -33,6 +37,7 @@ func addFlags(g foci.Group) string {
 // hardware describes the disks on which the planner can place data.
 type hardware struct {
 	*layout.Snapshot
+	capacity *capacity.Cluster
 	places   layout.Places
 	disks    int
 	machines map[layout.Domain]bool
@@ -54,6 +59,11 @@ func Planned(l *layout.Snapshot, nodes []client.NodeStatus, isFinal bool) (found
 			h.zones[h.places.ZoneOf(b.Node)] = true
 		}
 	}
+	h.capacity = topology.Capacity(l, nodes, nil)
+	var choice *Finding
+	if isFinal = isFinal && len(l.Moves) == 0; isFinal {
+		choice = openChoice(h.capacity.Trade())
+	}
 	all := topology.UsedPlacements(l)
 	hasSaferBucket := slices.ContainsFunc(all, func(p topology.UsedPlacement) bool { return len(p.Groups) >= safeGroups })
 	for _, p := range all {
@@ -68,8 +78,8 @@ func Planned(l *layout.Snapshot, nodes []client.NodeStatus, isFinal bool) (found
 		case len(h.machines) >= safeGroups, p.Bucket == "" && hasSaferBucket:
 			few = h.fewReplicas(p)
 		}
-		for _, f := range []*Finding{few, h.crowding(p, isFinal && len(l.Moves) == 0)} {
-			if f == nil {
+		for _, f := range []*Finding{few, h.crowding(p, isFinal)} {
+			if f == nil || choice.absorbs(f, l, p.Placement) {
 				continue
 			}
 			f.Thing = topology.Subject(true, p.Bucket)
@@ -79,7 +89,40 @@ func Planned(l *layout.Snapshot, nodes []client.NodeStatus, isFinal bool) (found
 			found = append(found, *f)
 		}
 	}
+	if choice != nil {
+		found = append(found, *choice)
+	}
 	return found
+}
+
+// absorbs merges a finding about the default redundancy into the open choice f, and reports whether it did. The other
+// finding's remedy does not apply while the choice is open. f may be nil.
+func (f *Finding) absorbs(other *Finding, l *layout.Snapshot, p layout.Placement) bool {
+	isDefault := p.Equal(l.TargetOf(""))
+	if f == nil || !isDefault && (l.DefaultErasure == nil || !p.Equal(*l.DefaultErasure)) {
+		return false
+	}
+	if !isDefault || l.DefaultErasure == nil {
+		f.Why += "; " + other.Why
+	}
+	f.Risks = append(f.Risks, other.Risks...)
+	return true
+}
+
+// openChoice returns nil if there is no trade.
+func openChoice(t *capacity.Trade) *Finding {
+	if t == nil {
+		return nil
+	}
+	f := &Finding{
+		Kind: OpenChoice, Thing: "cluster", Risks: []string{"does not " + t.Benefit},
+		Why:    fmt.Sprintf("the cluster does not %s, because the usable space would fall from %v to %v", t.Benefit, display.Size(t.Before), display.Size(t.After)),
+		Remedy: "to give up that space, run foci redundancy --spread; with more disks, the tolerance rises by itself",
+	}
+	if !t.Fits {
+		f.Remedy = "the data does not fit in that space, so add disks: see foci status"
+	}
+	return f
 }
 
 // missingReplicas describes default replicas that the operator has asked for, and that do not exist.
@@ -143,11 +186,11 @@ func (h *hardware) crowding(p topology.UsedPlacement, isFinal bool) *Finding {
 	f.Risks = failureRisks(redundancy, losesData)
 	f.Remedy = "no safe move between the present " + place + "s can correct this: start a node for another " + place + ", and add it with foci node add ADDRESS --wait; " +
 		"if the names are wrong, correct the setting " + place
-	if suited, benefit := topology.RedundancyAdvice(h.Layout); benefit != "" && f.Kind == CrowdedMachine {
-		f.Remedy = fmt.Sprintf("to %s, convert all data with foci redundancy %v; otherwise %s", benefit, suited, f.Remedy)
-	}
 	if !isFinal {
 		f.Remedy = awaitMoves
+	} else if a := h.capacity.Safer(); a != nil && a.Lacks == 0 && f.Kind == CrowdedMachine {
+		f.Remedy = fmt.Sprintf("to %s, convert all data with foci redundancy %v, which leaves %v usable instead of %v; otherwise %s",
+			a.Benefit, a.Redundancy, display.Size(a.Usable), display.Size(a.Before), f.Remedy)
 	}
 	return f
 }

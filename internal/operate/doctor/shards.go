@@ -49,7 +49,7 @@ func (p *placement) crowdedNodes() (found []Finding) {
 		}
 		for i := range p.Nodes {
 			held := slices.DeleteFunc(slices.Clone(s.Groups), func(g foci.Group) bool { return !slices.Contains(p.nodesOf[g], p.Nodes[i].ID) })
-			if tolerated := len(s.Groups) - foci.Quorum.Need(len(s.Groups)); len(held) > tolerated {
+			if tolerated := len(s.Groups) - s.Code.Needed(len(s.Groups)); len(held) > tolerated {
 				found = append(found, p.crowded(p.Nodes[i].Name, names, s, held, tolerated))
 			}
 		}

@@ -11,7 +11,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/erasure"
-	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/bucketadmin"
@@ -116,7 +115,8 @@ func (a applier) changeBucket(ctx context.Context, b *Bucket, last Bucket) error
 		return foci.Errorf(foci.Invalid, "erasureMinSize applies only to a bucket with an erasure code: run foci bucket set %s --erasure CODE, or remove the value", b.Name)
 	}
 	// An administrator has already accepted the risk of the bucket's code.
-	o := client.GroupOptions{ErasureMinSize: cmp.Or(int64(b.ErasureMinSize), record.MinCoded), AcceptLowerRedundancy: true, Why: why}
+	size := cmp.Or(int64(b.ErasureMinSize), int64(erasure.DefaultMinSize(target.Code, false)))
+	o := client.GroupOptions{ErasureMinSize: size, AcceptLowerRedundancy: true, Why: why}
 	_, err := cl.SetErasure(ctx, b.Name, target.Erasure(), target.Groups, o)
 	return err
 }
@@ -146,7 +146,11 @@ func CreateBucket(ctx context.Context, s *client.Session, name, reason string) (
 	case err != nil:
 		return false, err
 	}
+	inherits := bucketadmin.InheritsPlacement(peer.Of(s.Client()).Layout(), name)
 	_, err = bucketadmin.ApplyDefaults(ctx, s.Client(), name, reason)
+	if err != nil && inherits { // The bucket could be less safe than the default replicas.
+		return false, bucketadmin.UndoCreation(ctx, s.Client(), name, reason, err)
+	}
 	return true, err
 }
 

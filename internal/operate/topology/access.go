@@ -53,7 +53,7 @@ func (c *stopCheck) access(bucket string) Access {
 		return c.Layout.BucketTolerance(bucket, c.without(fault|unavailable|merging), nil).Nodes < 0
 	}
 	switch {
-	case fails(unavailable), isPaused(c.Layout, groups):
+	case fails(unavailable), isPaused(c.Layout, groups, c.Layout.CodeOf(bucket).Needed(len(groups))):
 		return Unavailable
 	case fails(keyless):
 		return Keyless
@@ -65,9 +65,9 @@ func (c *stopCheck) access(bucket string) Access {
 	return Available
 }
 
-// isPaused reports whether merges alone leave some token range without a quorum, as when several groups take over from
+// isPaused reports whether merges alone leave some token range without the needed groups, as when several groups take over from
 // lost nodes. A planned move merges in only one group at a time, and so briefly that requests wait instead of failing.
-func isPaused(l *layout.Snapshot, groups []foci.Group) bool {
+func isPaused(l *layout.Snapshot, groups []foci.Group, needed int) bool {
 	if len(l.Moves) < 2 {
 		return false
 	}
@@ -78,7 +78,7 @@ func isPaused(l *layout.Snapshot, groups []foci.Group) bool {
 				serving++
 			}
 		}
-		if serving < min(foci.Quorum.Need(len(groups)), len(groups)-1) {
+		if serving < min(needed, len(groups)-1) {
 			return true
 		}
 	}

@@ -77,6 +77,9 @@ func addBackend(d, b *client.BackendReport) {
 	d.LogBytes += b.LogBytes
 	d.LiveBytes += b.LiveBytes
 	d.GarbageBytes += b.GarbageBytes
+	d.HistoryBytes += b.HistoryBytes
+	d.LeftoverBytes += b.LeftoverBytes
+	d.IndexBytes += b.IndexBytes
 	d.Hints += b.Hints
 	d.Damaged += b.Damaged
 	d.Irreparable += b.Irreparable

@@ -136,7 +136,7 @@ func GrowthWarning(before, after int) string {
 }
 
 // PlacesWarning returns the warning about a change of groups that lowers the tolerance for machines or zones, or "".
-// Such a change needs no confirmation.
+// Such a change needs a confirmation only if it leads to a wide code.
 func PlacesWarning(p *client.GroupPlan) string {
 	if p.Running || !layout.Tolerance(p.After).BelowInPlaces(layout.Tolerance(p.Before)) {
 		return ""

@@ -98,3 +98,11 @@ func MissingShards(nodes []client.NodeStatus) (missing int64) {
 	}
 	return missing
 }
+
+// StageFraction returns the finished part of the current stage of a change.
+func StageFraction(c *client.GroupChange) (fraction float64) {
+	for _, w := range c.Backends {
+		fraction += w.Fraction / float64(len(c.Backends))
+	}
+	return fraction
+}

@@ -2,9 +2,12 @@ package topology
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
@@ -23,11 +26,55 @@ func SpaceAdvice(b *client.Bucket, r *client.Redundancy) (why, remedy string) {
 	if r.SavedBytes > 0 { // Compare with the compressed size, because three replicas would be compressed too.
 		perByte, unit = float64(r.DiskBytes)/float64(max(1, r.ContentBytes-r.SavedBytes)), "compressed byte"
 	}
-	if r.Scanning || r.WaitingBytes > 0 || r.UnavailableBackends > 0 || perByte <= defaultReplicas {
+	if !isSteady(r) || perByte <= defaultReplicas {
 		return "", ""
 	}
 	why = fmt.Sprintf("bucket %s takes %.2f bytes on disk per %s, which is more than three replicas, because objects of up to %v have a copy in all %d groups",
 		b.Name, perByte, unit, display.Size(e.MinSize), len(b.Groups))
 	remedy = fmt.Sprintf("preview a lower limit with foci bucket set %s --erasure-min-size %v --dry-run", b.Name, display.Size(record.MinCodable))
 	return why, remedy
+}
+
+// SmallObjects says what the full copies of small objects cost, if that is a tenth of the size of all buckets on disk.
+// It counts only the buckets whose minimum size can be lowered, and names the command for the bucket that wastes the most.
+func SmallObjects(l *layout.Snapshot, buckets map[string]client.Redundancy) string {
+	var used, wasted, most float64
+	var worst string
+	for _, name := range slices.Sorted(maps.Keys(buckets)) {
+		r, s := buckets[name], l.SchemeOf(name)
+		used += float64(r.DiskBytes)
+		if s == nil || s.State != erasure.Coding || s.Threshold() <= record.MinCodable || l.Buckets[name].FileSystem || !isSteady(&r) {
+			continue
+		}
+		waste := contentOf(&r).Small * float64(s.Code.Shards()) * (1 - 1/float64(s.Code.Data))
+		if wasted += waste; waste > most {
+			most, worst = waste, name
+		}
+	}
+	if wasted < max(used/10, record.MinCoded) {
+		return ""
+	}
+	s := l.SchemeOf(worst)
+	return fmt.Sprintf("waste %v (%.0f%%); to split those over %[4]v, at %[5]d seeks per read, run foci bucket set %[3]s --erasure-min-size %[4]v",
+		display.Size(wasted), 100*wasted/used, worst, display.Size(record.MinCodable), s.Code.Data)
+}
+
+// ManyReplicas names a bucket that has the default replicas of a wide default code. A Go program's first write creates such
+// a bucket. The result is empty if there is none.
+func ManyReplicas(l *layout.Snapshot, buckets map[string]client.Redundancy) string {
+	p, replicas := l.DefaultErasure, len(l.GroupsOf(""))
+	if p == nil || !p.Code.IsWide() || replicas <= defaultReplicas {
+		return ""
+	}
+	for _, name := range slices.Sorted(maps.Keys(buckets)) {
+		if buckets[name].DiskBytes > 0 && l.MovesWith(name, "") {
+			return fmt.Sprintf("bucket %[1]s has %[2]d replicas, like the users and settings; run foci bucket set %[1]s --erasure %[3]v", name, replicas, p.Code)
+		}
+	}
+	return ""
+}
+
+// isSteady reports whether a bucket's figures are complete, and no conversion is changing them.
+func isSteady(r *client.Redundancy) bool {
+	return !r.Scanning && r.WaitingBytes == 0 && r.UnavailableBackends == 0
 }

@@ -290,7 +290,7 @@ func (c *stopCheck) checkPlacement(buckets []string) {
 
 // isAlwaysNeeded reports whether a placement needs the stopping nodes even in a healthy cluster.
 func (c *stopCheck) isAlwaysNeeded(p layout.Placement) bool {
-	l, spare := c.Layout, len(p.Groups)-max(foci.Quorum.Need(len(p.Groups)), int(p.Code.Data))
+	l, spare := c.Layout, len(p.Groups)-p.Needed()
 	if len(l.Moves) > 0 && l.IsPlannedGroup(p.Groups[0]) { // Further rounds of moves may spread the ranges over the nodes.
 		holders := map[foci.NodeID]bool{}
 		for i := range l.Backends {

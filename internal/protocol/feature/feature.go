@@ -31,9 +31,10 @@ const (
 	Recovery
 	Autonomy
 	Assurance
+	Capacity
 
 	// Newest is the level of a new cluster, and of a cluster whose upgrade is finalized.
-	Newest = Assurance
+	Newest = Capacity
 	// MaxAutomatic is the highest level that the use of a feature may set. Only an operator sets higher levels.
 	MaxAutomatic = Protection
 )
@@ -90,6 +91,12 @@ var table = [Newest + 1]Info{
 	// The log and backups may hold compressed records, and the layout may hold settings for compression.
 	// The reserved bucket may hold the tokens of the HTTP API.
 	Assurance: {"0.7.0", 9, "compression of content, API tokens, further condition keys and empty lists in policies, witnesses of users and settings, part uploads without a listing, compression of a full layout, cleanup of removed buckets, accepted risks, records of backups, log gaps and growth, stricter checks of outdated disks, and stricter ownership of notification rules"},
+
+	// The record of a multipart upload may announce a completion. The layout may have marks.
+	// Emptied chunks, reference records, lock records and erasures may have been destroyed.
+	// The stored state of a job may be older than the state in its node's memory.
+	// The layout may have wide codes, and the log may hold their shards.
+	Capacity: {"0.8.0", 10, "wide erasure codes, cleanup of the records of deleted data, exclusion between the completion and the abort of a multipart upload, disks that sleep beside idle jobs, and keeping the usable space when hardware is added"},
 }
 
 // Info describes the level, which must not be above [Newest].

@@ -27,7 +27,7 @@ func ParseCode(text string) (Code, error) {
 	return c, c.Check()
 }
 
-// Check validates the code. A quorum of the groups must be able to decode, so Data is at most Parity+2.
+// Check validates the code.
 func (c Code) Check() error {
 	var problem string
 	switch {
@@ -35,16 +35,21 @@ func (c Code) Check() error {
 		problem = "needs at least two data shards and one parity shard"
 	case c.Shards() > foci.MaxGroups:
 		problem = "has more than " + strconv.Itoa(foci.MaxGroups) + " shards, which is the limit of groups"
-	case int(c.Data) > foci.Quorum.Need(c.Shards()):
-		problem = "has more data shards than a majority of its groups, so a majority could not read the data"
 	default:
 		return nil
 	}
-	return &foci.Error{Kind: foci.Invalid, Msg: "erasure code " + c.String() + " " + problem, Fix: "use a code such as 3+2, 4+2 or 4+3"}
+	return &foci.Error{Kind: foci.Invalid, Msg: "erasure code " + c.String() + " " + problem, Fix: "use a code such as 3+2, 4+2 or 8+4"}
 }
 
 // Shards returns the number of data and parity shards.
 func (c Code) Shards() int { return int(c.Data) + int(c.Parity) }
+
+// IsWide reports whether a quorum of the code's groups has too few shards to decode. It is false for the zero code.
+func (c Code) IsWide() bool { return int(c.Data) > int(c.Parity)+2 }
+
+// Needed returns how many of a bucket's groups must serve for every read and write to succeed. The zero code stands for
+// replication.
+func (c Code) Needed(groups int) int { return max(foci.Quorum.Need(groups), int(c.Data)) }
 
 // ShardLen returns the length of each shard of a payload of the given size. The last data shards are padded with zeros.
 func (c Code) ShardLen(size uint64) uint32 {
@@ -111,6 +116,9 @@ const (
 
 // IsFull reports whether the record is a full copy.
 func (s Shard) IsFull() bool { return s.Form == FormFull }
+
+// IsWide reports whether the record is a shard or stub of a wide code.
+func (s Shard) IsWide() bool { return !s.Form.IsPlaceholder() && s.Code.IsWide() }
 
 // Valid reports whether the description is well formed.
 func (s Shard) Valid() bool {

@@ -22,14 +22,24 @@ func sampleShard() Record {
 }
 
 func TestParseCode(t *testing.T) {
-	for text, want := range map[string]Code{"4+2": fourPlusTwo, " 3 + 2 ": {3, 2}, "2+1": {2, 1}} {
+	for text, want := range map[string]Code{"4+2": fourPlusTwo, " 3 + 2 ": {3, 2}, "2+1": {2, 1}, "13+2": {13, 2}} {
 		if got, err := ParseCode(text); got != want || err != nil {
 			t.Errorf("%q is %v (%v), want %v", text, got, err, want)
 		}
 	}
-	for _, text := range []string{"", "4", "4+", "+2", "4+2+1", "4-2", "-4+2", "1+2", "2+0", "5+2", "260+2", "128+128"} {
+	for _, text := range []string{"", "4", "4+", "+2", "4+2+1", "4-2", "-4+2", "1+2", "2+0", "14+2", "260+2", "128+128"} {
 		if got, err := ParseCode(text); foci.KindOf(err) != foci.Invalid {
 			t.Errorf("%q is %v (%v), want an Invalid error", text, got, err)
+		}
+	}
+}
+
+func TestWideCodesNeedMoreThanAQuorum(t *testing.T) {
+	for n := 3; n <= foci.MaxGroups; n++ {
+		for k := 2; k < n; k++ {
+			if c := (Code{uint8(k), uint8(n - k)}); c.IsWide() != (c.Needed(n) > foci.Quorum.Need(n)) {
+				t.Errorf("code %v needs %d groups, and IsWide is %t", c, c.Needed(n), c.IsWide())
+			}
 		}
 	}
 }
@@ -107,7 +117,7 @@ func TestShardEncoding(t *testing.T) {
 	if s := sampleShard().Shard; !bytes.Equal(s.Append(nil), []byte{1, 4, 2, 1}) {
 		t.Errorf("%v is encoded as %v", s, s.Append(nil))
 	}
-	for _, b := range [][]byte{{0, 4, 2, 0}, {1, 0, 0, 0}, {1, 4, 2, 6}, {1, 5, 2, 0}, {2, 4, 2, 1}, {4, 1, 0, 64}, {6, 4, 2, 0}, {1, 4, 2}} {
+	for _, b := range [][]byte{{0, 4, 2, 0}, {1, 0, 0, 0}, {1, 4, 2, 6}, {1, 14, 2, 0}, {2, 4, 2, 1}, {4, 1, 0, 64}, {6, 4, 2, 0}, {1, 4, 2}} {
 		if codec.Unmarshal(b, new(Shard)) == nil {
 			t.Errorf("%v is accepted", b)
 		}

@@ -154,6 +154,13 @@ type BackendReport struct {
 	HeadBytes      int64  `json:"head_bytes"`      // content size of all records that list chunks; in a group's sum, the rest of ChunkBytes is unfinished uploads
 	GarbageBytes   uint64 `json:"garbage_bytes"`   // LogBytes minus LiveBytes
 
+	// HistoryBytes is the part of GarbageBytes that the retention keeps, as far as compaction has examined the log. LeftoverBytes is
+	// the part of LiveBytes that marks deleted data, as of the last daily count. IndexBytes is the size of the index.
+	// Releases before 0.8.0 omit these fields.
+	HistoryBytes  uint64 `json:"history_bytes,omitempty"`
+	LeftoverBytes uint64 `json:"leftover_bytes,omitempty"`
+	IndexBytes    uint64 `json:"index_bytes,omitempty"`
+
 	// StoredBytes is the size of the backend's objects, versions and chunks after compression, and before erasure coding.
 	// A large object is counted in the backends that store its chunks.
 	// SavedBytes is the space that compression saves in those records.

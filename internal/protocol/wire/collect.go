@@ -52,12 +52,27 @@ func (u *Uploads) Decode(r *codec.Reader) {
 func (u *Uploads) About() foci.ID { return foci.ID{} }
 
 // Removed asks a replica whether, for each object, it holds nothing or only the
-// given tombstone.
+// given tombstone. An emptied chunk counts as a tombstone.
 type Removed struct {
 	Target
 	Destroy bool // also destroy these tombstones
 	Objects []Tombstone
+	Of      Leftover // Of selects another kind of request. It needs feature level 6.
 }
+
+// Leftover is the kind of the items of a [Removed] request.
+type Leftover uint8
+
+// The kinds of items.
+const (
+	// Tombstones are removed objects and emptied chunks.
+	Tombstones Leftover = iota
+	// Erasures are erased version IDs. The replica confirms an erasure that it has, and that none of its records needs.
+	Erasures
+	// LockedVersions are the version IDs of lock records. The second half of each object's ID is zero. The replica confirms that it
+	// does not have the version. With Destroy, it first raises the watermark, so that the version cannot arrive later.
+	LockedVersions
+)
 
 // MaxRemoved is the maximum number of objects in one request.
 const MaxRemoved = 1024
@@ -74,6 +89,9 @@ func (m *Removed) Append(b []byte) []byte {
 	for i := range m.Objects {
 		b = codec.AppendVersion(append(b, m.Objects[i].Object[:]...), m.Objects[i].Version)
 	}
+	if m.Of != Tombstones {
+		b = append(b, byte(m.Of))
+	}
 	return b
 }
 
@@ -85,6 +103,13 @@ func (m *Removed) Decode(r *codec.Reader) {
 	for i := range m.Objects {
 		r.Fixed(m.Objects[i].Object[:])
 		m.Objects[i].Version = r.Version()
+	}
+	m.Of = Tombstones
+	if r.More() {
+		m.Of = Leftover(r.U8())
+	}
+	if m.Of > LockedVersions {
+		r.Fail()
 	}
 }
 

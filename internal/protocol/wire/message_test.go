@@ -63,7 +63,7 @@ func samples() []codec.Message {
 		&Pulled{Epoch: 3, Logs: []FetchReply{{Name: name, Entries: []FetchedEntry{{Entry: entry, Bytes: 5, Meta: []byte("m")}}, More: true}}},
 		&Uploads{Target: target, Refuse: true, Uploads: []Upload{{Object: foci.ID{1}, Upload: foci.UploadID{2}, Version: foci.Version{Time: 3, Nonce: 4}}}},
 		&Renumber{Target: target, IDs: []foci.ID{{1}}},
-		&Removed{Target: target, Destroy: true, Objects: []Tombstone{{Object: foci.ID{1}, Version: v}}},
+		&Removed{Target: target, Destroy: true, Objects: []Tombstone{{Object: foci.ID{1}, Version: v}}, Of: Erasures},
 		&ObjectLock{Target: target, Name: foci.Name{Bucket: "b", Key: "k"}, Version: v, Action: SetRetention, Lock: record.Lock{Mode: record.Governance, Until: 5}, Bypass: true, Revision: 2},
 		&ObjectLockReply{Epoch: 3, Lock: record.Lock{Hold: record.HoldOn}, Revision: 1},
 		&Referenced{Target: target, Object: foci.ID{1}, Upload: foci.UploadID{2}}, &ReferencedReply{Epoch: 3, Base: v, Referenced: true},
@@ -206,7 +206,7 @@ func appended(m codec.Message) []int {
 		}
 	case *UsageReply:
 		return []int{3 * 8}
-	case *Pull:
+	case *Pull, *Removed:
 		return []int{1}
 	case *Sums:
 		return []int{4}

@@ -9,7 +9,7 @@ import (
 // build. See docs/operations/upgrade.md.
 const (
 	MinProtocol = 1
-	MaxProtocol = 9
+	MaxProtocol = 10
 )
 
 // ProtocolObjectModel is the first protocol version with versioned records, shared chunks and the

@@ -42,6 +42,10 @@ const AskExpiries = "expiries"
 // The request needs protocol 9, and may be as long as AskMeasure.
 const AskRequests = "requests "
 
+// AskJobState, followed by a job's ID, asks a node for the state that it keeps in memory for that job. The response is
+// null if the node has no such state. The request needs protocol 10.
+const AskJobState = "job state "
+
 // MaxAsk is the maximum length of Ask.What. Releases before protocol 5 accept 64 bytes.
 const MaxAsk = 128
 
@@ -77,6 +81,8 @@ func (a *Ask) needs() Need {
 		return Need{Op: rights.Admin, Verb: "start tasks on nodes"}
 	case strings.HasPrefix(a.What, AskRequests):
 		return Need{Op: rights.Admin, Verb: "watch S3 requests"}
+	case strings.HasPrefix(a.What, AskJobState):
+		return Need{Op: rights.Admin, Verb: "read the state of jobs"}
 	case a.What == AskExpiries:
 		return Need{Op: rights.Admin, Verb: "check the stored secrets"}
 	case strings.HasPrefix(a.What, AskNewDisk), strings.HasPrefix(a.What, AskMeasure):

@@ -31,7 +31,7 @@ type Store struct {
 	OldSender bool
 	// Access marks a write by a file system, and gives its priority. It is omitted from the
 	// encoding when zero. A replica ignores it unless the bucket holds a file system, or the
-	// value is [AccessCopy].
+	// value is [AccessCopy] or [AccessRevocation].
 	Access Access
 	// Guessed marks a put or remove whose version was chosen without a version query. The replica refuses the record
 	// unless it becomes the object's newest record. The field needs feature level 3, and is omitted when false.
@@ -124,7 +124,7 @@ func (s *Store) Decode(r *codec.Reader) {
 	s.OldSender = !r.More()
 	s.Shared = r.More() && r.Bool()
 	if s.Access = AccessObject; r.More() {
-		if a := Access(r.U8()); a <= AccessCopy { // an unknown value grants nothing
+		if a := Access(r.U8()); a <= AccessRevocation { // an unknown value grants nothing
 			s.Access = a
 		}
 	}
@@ -160,6 +160,10 @@ const (
 // AccessCopy marks a copy of stored data that a read or a delete depends on. It is valid in every bucket,
 // but only for a repair or a chunk.
 const AccessCopy Access = 4
+
+// AccessRevocation marks a write that may take access away or lower a limit. It is valid only for the records that
+// reserved.MayRevoke lists. A replica of a release before 0.8.0 ignores it.
+const AccessRevocation Access = 5
 
 // StoreReply acknowledges that the record is fsynced and visible, in a form that satisfies the form that was
 // sent; see [record.Shard.Satisfies].

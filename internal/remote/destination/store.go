@@ -104,6 +104,7 @@ func (s *Store) Open(ctx context.Context, name string, kinds ...Kind) (*Opened, 
 
 // Add creates a destination. It fails with PreconditionFailed if the name is taken.
 func (s *Store) Add(ctx context.Context, d Destination, secret Secret) error {
+	ctx = peer.Ordinary(ctx)
 	d.Created, d.Version = time.Now().UTC(), foci.Version{}
 	err := s.write(ctx, d, &secret)
 	if foci.KindOf(err) == foci.PreconditionFailed {

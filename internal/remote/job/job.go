@@ -25,15 +25,16 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/destination"
 )
 
 // Bucket holds the objects of all jobs. Only nodes and administrators can read or write it.
-const Bucket = rights.Reserved + "jobs"
+const Bucket = reserved.JobBucket
 
 // Definitions is the object that holds all definitions.
-var Definitions = foci.Name{Bucket: Bucket, Key: "definitions"}
+var Definitions = reserved.JobDefinitions
 
 // Limits of the definitions.
 const (

@@ -9,9 +9,12 @@ import (
 // lifecycleName is the name of the [Lifecycle] job, unless another job has that name.
 const lifecycleName = "lifecycle"
 
+// LifecycleInterval is the time between two runs of the lifecycle rules.
+const LifecycleInterval = 23 * time.Hour
+
 // SetLifecycle defines the cluster's [Lifecycle] job if a bucket has rules, and removes the job otherwise. A paused job stays,
 // so that later rules do not end the pause. SetLifecycle writes nothing if the definitions are already right.
-func (s Store) SetLifecycle(ctx context.Context, hasRules bool, interval time.Duration) error {
+func (s Store) SetLifecycle(ctx context.Context, hasRules bool) error {
 	all, err := s.List(ctx)
 	if err != nil {
 		return err
@@ -24,7 +27,7 @@ func (s Store) SetLifecycle(ctx context.Context, hasRules bool, interval time.Du
 	case !hasRules || slices.ContainsFunc(all, isLifecycle):
 		return nil
 	}
-	j := Job{Name: lifecycleName, Kind: Lifecycle, Interval: interval}
+	j := Job{Name: lifecycleName, Kind: Lifecycle, Interval: LifecycleInterval}
 	if err := s.prepare(ctx, &j); err != nil {
 		return err
 	}

@@ -4,10 +4,13 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"reflect"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // The key prefixes of a job's records. The job's ID follows the prefix.
@@ -27,6 +30,9 @@ type State struct {
 	Node    string    `json:"node"`
 	Stopped bool      `json:"stopped,omitempty"`
 	Saved   time.Time `json:"saved"`
+	// InMemory reports that the node may hold a later state in memory, which differs only in its times and its cursor.
+	// It needs feature level 6.
+	InMemory bool `json:"in_memory,omitempty"`
 	// Settled reports that the node stopped with no request to the destination in flight.
 	Settled bool `json:"settled,omitempty"`
 
@@ -163,9 +169,43 @@ func (s Store) save(ctx context.Context, n foci.Name, fence client.Fence, v any)
 	return err
 }
 
-// State returns the saved state of the job with the given ID. The state is zero if the job has never run.
+// State returns the latest state of the job with the given ID. The state is zero if the job has never run.
 func (s Store) State(ctx context.Context, id string) (State, error) {
-	return load[State](ctx, s, record(StatePrefix, id))
+	state, err := load[State](ctx, s, record(StatePrefix, id))
+	if err != nil {
+		return state, err
+	}
+	return s.latest(ctx, id, state)
+}
+
+// latest returns the state in the memory of the job's node if that state is newer than the saved state.
+func (s Store) latest(ctx context.Context, id string, saved State) (State, error) {
+	if !saved.InMemory {
+		return saved, nil
+	}
+	p := peer.Of(s.Session.Client())
+	l := p.Layout()
+	n := l.NodeNamed(saved.Node)
+	if n == nil {
+		return saved, nil
+	}
+	var kept State
+	err := p.Ask(ctx, n.ID, wire.AskJobState+id, &kept)
+	switch {
+	case err == nil && kept.Saved.After(saved.Saved):
+		return kept, nil
+	case len(l.Nodes) > 1: // With several nodes, a job writes every state, so an old state means that its node is down.
+		return saved, nil
+	}
+	// Return the error, because the old saved state alone would make a running job look stopped.
+	return saved, err
+}
+
+// DiffersOnlyInTime reports whether a job has done nothing between two of its states.
+func (s State) DiffersOnlyInTime(later State) bool {
+	s.Saved, s.Through, s.Progressed = later.Saved, later.Through, later.Progressed
+	s.Cursor, s.CursorTime = later.Cursor, later.CursorTime
+	return reflect.DeepEqual(s, later)
 }
 
 // ClaimState returns a job's state, and makes sure that no earlier holder of the lock can change the state any more.

@@ -157,10 +157,13 @@ func (s Store) statusOf(ctx context.Context, j Job) (Status, error) {
 	if err != nil {
 		return Status{}, err
 	}
-	state, err := parse[State](record(StatePrefix, j.ID), text)
+	state, damage := parse[State](record(StatePrefix, j.ID), text)
+	if state, err = s.latest(ctx, j.ID, state); err != nil {
+		return Status{}, err
+	}
 	status := StatusOf(j, state, time.Now())
-	if err != nil {
-		status.Health, status.Reason = Stuck, err.Error()
+	if damage != nil {
+		status.Health, status.Reason = Stuck, damage.Error()
 	}
 	return status, nil
 }

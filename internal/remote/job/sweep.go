@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
 const (
@@ -32,6 +33,10 @@ func (s Store) Sweep(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	maxLeaseAge := deadLease
+	if p := peer.Of(s.Session.Client()); p.IsAlone() { // A single node writes no renewals, so its live lease may be as old as its process.
+		maxLeaseAge += p.Now()
+	}
 	for _, item := range items {
 		folder, id, _ := strings.Cut(item.Key, "/")
 		unused := false
@@ -39,7 +44,7 @@ func (s Store) Sweep(ctx context.Context) error {
 		case StatePrefix, RetryPrefix, LockPrefix, AlertsPrefix:
 			unused = !slices.ContainsFunc(jobs, func(j Job) bool { return j.ID == id })
 		case leasePrefix:
-			unused = time.Since(item.Modified) > deadLease
+			unused = time.Since(item.Modified) > maxLeaseAge
 		}
 		if !unused {
 			continue

@@ -11,6 +11,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/sealing"
@@ -115,6 +116,7 @@ func (u Users) AddOwnKey(ctx context.Context, c *Client, k KeySpec, secret strin
 }
 
 func (u Users) addKey(ctx context.Context, creator Identity, spec KeySpec, secret string) (Pair, error) {
+	ctx = peer.Ordinary(ctx)
 	now, owner := time.Now().UTC(), creator.Owner()
 	if err := spec.Check(now); err != nil {
 		return Pair{}, err

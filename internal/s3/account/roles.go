@@ -11,6 +11,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/table"
@@ -124,6 +125,7 @@ func (s Roles) All(ctx context.Context) ([]*Role, error) {
 // Add creates a role. It fails with PreconditionFailed if the name is taken, and with NotFound if one of the role's
 // users does not exist.
 func (s Roles) Add(ctx context.Context, r Role) error {
+	ctx = peer.Ordinary(ctx)
 	if err := CheckRoleName(r.Name); err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/job"
@@ -83,6 +84,7 @@ func (u Users) Add(ctx context.Context, name string, r rights.Rights, secret str
 
 // Create is like [Users.Add], but can also give the user policies. It fails with NotFound if a policy does not exist.
 func (u Users) Create(ctx context.Context, name string, a Access, secret string) error {
+	ctx = peer.Ordinary(ctx)
 	if err := CheckName(name); err != nil {
 		return err
 	}

@@ -10,43 +10,87 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/protocol/feature"
-	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// A removed bucket can be created again on other groups only if no tombstones remain under its name. A default code
-// usually has other groups, so that rule would keep users from recreating a bucket. Such a bucket is therefore created
-// as a replicated bucket, and then converted.
+// A removed bucket keeps its groups and its code while tombstones remain under its name, and a new bucket of that name
+// starts with them. Such a bucket is converted before its creation returns, so that it has the redundancy that was asked for.
 
-// createOrConvert calls [client.Client.CreateBucket], and falls back on a conversion to the default code.
+// createOrConvert calls [client.Client.CreateBucket], and converts a bucket that cannot be created with its placement.
 func createOrConvert(ctx context.Context, cl *client.Client, name string, o client.BucketOptions) error {
+	l := peer.Of(cl).Layout()
+	if InheritsPlacement(l, name) || o.Erasure == client.ErasureOff && l.Buckets[name].Removed {
+		useDefaultPlacement(l, &o)
+	}
 	err := cl.CreateBucket(ctx, name, o)
-	d := cl.DefaultErasure()
-	if foci.KindOf(err) != foci.Invalid || d == nil || o.Erasure != "" || len(o.Groups) > 0 || o.Replicas != 0 || o.DryRun || o.NoWait || cl.Bucket(name).Erasure != nil {
+	isPinned := len(o.Groups) > 0 && !l.Buckets[name].Removed // A bucket that still exists changes its groups with foci bucket set.
+	if foci.KindOf(err) != foci.Invalid || o.DryRun || o.NoWait || o.FileSystem || isPinned {
 		return err
 	}
-	minSize := o.ErasureMinSize
-	if minSize != 0 && !peer.Of(cl).Layout().Allows(feature.Autonomy) {
+	trial := o
+	trial.DryRun = true
+	if cl.CreateBucket(ctx, name, trial) != nil { // The request is invalid, regardless of tombstones.
 		return err
 	}
-	o.Erasure, o.ErasureMinSize = client.ErasureOff, 0
-	if cl.CreateBucket(ctx, name, o) != nil {
+	plain := o
+	plain.Erasure, plain.ErasureMinSize, plain.Groups, plain.Replicas = client.ErasureOff, 0, nil, 0
+	if l.SchemeOf(name).IsCoding() {
+		plain.Erasure = ""
+	}
+	if cl.CreateBucket(ctx, name, plain) != nil {
 		return err
 	}
-	if err := convert(ctx, cl, name, d, minSize, o.Why); err != nil {
-		_ = cl.RemoveBucket(ctx, name, client.BucketOptions{Why: o.Why}) // If this fails, the bucket stays replicated.
-		return fmt.Errorf("bucket %s cannot get the default erasure code; try again, or use --erasure off: %w", name, err)
+	if err := convert(ctx, cl, name, o); err != nil {
+		return UndoCreation(ctx, cl, name, o.Why, err)
 	}
 	return nil
 }
 
-// ApplyDefaults gives the cluster's default code and default compression to a bucket that
+// undoTimeout limits the removal of a bucket whose creation has failed.
+const undoTimeout = 30 * time.Second
+
+// UndoCreation removes a new bucket that could not get its redundancy, and returns the error of the creation.
+func UndoCreation(ctx context.Context, cl *client.Client, name, why string, cause error) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
+	defer cancel()
+	if cl.RemoveBucket(ctx, name, client.BucketOptions{Why: why}) != nil {
+		return fmt.Errorf("bucket %s exists, but lacks its redundancy and its settings; remove it, and try again: %w", name, cause)
+	}
+	return fmt.Errorf("bucket %s cannot get its redundancy; try again, or use another name: %w", name, cause)
+}
+
+// InheritsPlacement reports whether a removed bucket has left other groups or another code than a new bucket should get.
+func InheritsPlacement(l *layout.Snapshot, name string) bool {
+	want, left := l.TargetOf(""), l.TargetOf(name)
+	if l.DefaultErasure != nil {
+		want = *l.DefaultErasure
+	}
+	isSame := left.Code == want.Code && slices.Equal(slices.Sorted(slices.Values(left.Groups)), slices.Sorted(slices.Values(want.Groups)))
+	return l.Buckets[name].Removed && !isSame && l.Allows(feature.Recovery)
+}
+
+// useDefaultPlacement makes the options name the cluster's default redundancy, unless they name another.
+func useDefaultPlacement(l *layout.Snapshot, o *client.BucketOptions) {
+	switch d := l.DefaultErasure; {
+	case len(o.Groups) > 0, o.Replicas != 0, o.Erasure != "" && o.Erasure != client.ErasureOff:
+	case d != nil && o.Erasure == "":
+		o.Erasure, o.Groups = d.Code.String(), d.Groups
+	case l.IsAutomatic():
+		o.Replicas = client.DefaultReplicas
+	default:
+		o.Erasure, o.Groups = client.ErasureOff, l.TargetOf("").Groups
+	}
+}
+
+// ApplyDefaults gives the cluster's default redundancy and default compression to a bucket that
 // [client.Session.RegisterBucket] has just created. It reports whether it tried to change the layout. S3 clients create
 // many buckets at once, so ApplyDefaults retries while the layout is busy, until ctx ends.
 func ApplyDefaults(ctx context.Context, cl *client.Client, name, why string) (tried bool, err error) {
-	tried, err = applyDefaultCode(ctx, cl, name, why)
+	tried, err = applyDefaultPlacement(ctx, cl, name, why)
 	compression := cl.DefaultCompression()
 	if err != nil || compression == client.CompressionOff || cl.Bucket(name).Compression == compression {
 		return tried, err
@@ -54,33 +98,61 @@ func ApplyDefaults(ctx context.Context, cl *client.Client, name, why string) (tr
 	return true, cl.SetBucket(ctx, name, client.BucketSettings{Compression: compression, Why: why})
 }
 
-// applyDefaultCode is the first step of [ApplyDefaults]. A bucket that once had its own code returns to that code.
-func applyDefaultCode(ctx context.Context, cl *client.Client, name, why string) (tried bool, err error) {
-	d, l := cl.DefaultErasure(), peer.Of(cl).Layout()
-	// The bucket's marker prevents later drops, but a running drop may have missed the marker.
-	if d == nil || l.TargetOf(name).IsCoded() && !slices.Contains(l.Dropping, name) {
+// applyDefaultPlacement is the first step of [ApplyDefaults].
+func applyDefaultPlacement(ctx context.Context, cl *client.Client, name, why string) (tried bool, err error) {
+	l, o := peer.Of(cl).Layout(), client.BucketOptions{Why: why, AcceptLowerRedundancy: true}
+	switch {
+	case InheritsPlacement(l, name):
+		useDefaultPlacement(l, &o)
+	case l.DefaultErasure == nil:
+		return false, nil
+	case l.TargetOf(name).IsCoded() && !slices.Contains(l.Dropping, name): // The marker prevents later drops, but a running drop may have missed it.
 		return false, nil
 	}
 	for {
-		if err = cl.CreateBucket(ctx, name, client.BucketOptions{Why: why}); foci.KindOf(err) == foci.Invalid {
-			err = convert(ctx, cl, name, d, 0, why)
+		if err = cl.CreateBucket(ctx, name, o); foci.KindOf(err) == foci.Invalid {
+			err = convert(ctx, cl, name, o)
 		}
 		if foci.KindOf(err) != foci.Busy {
 			return true, err
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, busyPause+rand.N(busyPause)) {
 			return true, err
-		case <-time.After(busyPause + rand.N(busyPause)):
 		}
 	}
 }
 
 const busyPause = 100 * time.Millisecond
 
-func convert(ctx context.Context, cl *client.Client, name string, d *client.DefaultErasure, minSize int64, why string) error {
-	_, err := cl.SetErasure(ctx, name, d.Code, d.Groups, client.GroupOptions{AcceptLowerRedundancy: true, ErasureMinSize: minSize, Why: why})
-	return err
+// convert gives an empty bucket the placement in o, or the default placement if o has none.
+func convert(ctx context.Context, cl *client.Client, name string, o client.BucketOptions) error {
+	l := peer.Of(cl).Layout()
+	useDefaultPlacement(l, &o)
+	options := client.GroupOptions{AcceptLowerRedundancy: true, Why: o.Why}
+	left := l.TargetOf(name)
+	isSafe := !left.IsCoded() && slices.Equal(left.Groups, l.TargetOf("").Groups) // The default replicas may serve in the meantime.
+	await := func(plan *client.GroupPlan, err error) error {
+		if err != nil || isSafe {
+			return err
+		}
+		return cl.WaitForGroups(ctx, plan, nil)
+	}
+	if left.IsCoded() && o.Replicas == 0 { // A code can change only through replicas.
+		if err := await(cl.SetErasure(ctx, name, client.ErasureOff, nil, options)); err != nil {
+			return err
+		}
+	}
+	switch {
+	case o.Replicas != 0:
+		return await(cl.SetReplicas(ctx, name, o.Replicas, options))
+	case o.Erasure != "" && o.Erasure != client.ErasureOff:
+		options.ErasureMinSize = o.ErasureMinSize
+		return await(cl.SetErasure(ctx, name, o.Erasure, o.Groups, options))
+	case len(o.Groups) > 0:
+		isSafe = false // The caller has chosen the disks.
+		return await(cl.ChangeGroups(ctx, name, o.Groups, options))
+	}
+	return nil
 }
 
 // Preview describes a bucket with the groups, the erasure code and the compression that a creation would give it.
@@ -94,7 +166,8 @@ func Preview(cl *client.Client, name string, o *client.BucketOptions) client.Buc
 		b.Groups, b.FixedReplicas, b.Automatic = p.Groups, o.Replicas > 0, l.IsAutomatic() && len(o.Groups) == 0
 	}
 	if b.Erasure = nil; p.IsCoded() {
-		b.Erasure = &client.BucketErasure{Code: p.Code.String(), State: "coding", MinSize: cmp.Or(o.ErasureMinSize, record.MinCoded)}
+		size := cmp.Or(o.ErasureMinSize, int64(erasure.DefaultMinSize(p.Code, o.FileSystem)))
+		b.Erasure = &client.BucketErasure{Code: p.Code.String(), State: "coding", MinSize: size}
 	}
 	return b
 }

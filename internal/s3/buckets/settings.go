@@ -74,7 +74,7 @@ func (h Settings) getSetting(d *catalog.Document) error {
 	}
 	media := d.MediaType
 	if media == "" {
-		media = "application/xml"
+		media, text = "application/xml", request.NameEntities(text)
 	}
 	h.Req.W.Header().Set("Content-Type", media)
 	_, _ = h.Req.W.Write(text) // This fails only if the client has disconnected.

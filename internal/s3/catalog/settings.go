@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/s3/s3xml"
@@ -98,6 +99,9 @@ func (c *Catalog) store(ctx context.Context, bucket string, d *Document, text []
 	}
 	_, err := c.session.Put(ctx, d.record(bucket), bytes.NewReader(text), int64(len(text)), o)
 	c.settings.Forget(d.Prefix + bucket)
+	if jobs := (job.Store{Session: c.session}); err == nil && d == Lifecycle && jobs.Allows(job.Lifecycle) {
+		_ = jobs.SetLifecycle(ctx, true) // The rules are stored. Each gateway repeats this call hourly, and logs a failure.
+	}
 	return err
 }
 

@@ -192,6 +192,11 @@ func (p *Policy) Grants(user string) bool {
 	return slices.ContainsFunc(p.statements, func(s statement) bool { return !s.deny && slices.Contains(s.principals, user) })
 }
 
+// HasDeny reports whether the policy has a Deny statement.
+func (p *Policy) HasDeny() bool {
+	return p != nil && slices.ContainsFunc(p.statements, func(s statement) bool { return s.deny })
+}
+
 // CheckLevel fails with Invalid unless the cluster's feature level allows storing the policy. Release 0.6.0 fails closed on the
 // elements that it does not understand, so a rollback to that release could lock out the users of such a policy.
 func (p *Policy) CheckLevel(allows func(feature.Level) bool) error {

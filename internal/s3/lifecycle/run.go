@@ -12,11 +12,12 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
 // Interval is the time between two runs.
-const Interval = 23 * time.Hour
+const Interval = job.LifecycleInterval
 
 // maxFailed limits Progress.Failed. Further failures wait for the next run.
 const maxFailed = 32

@@ -42,9 +42,9 @@ func NewBudget() *Budget {
 		return NewGate(GateConfig{Memory: main, Slow: slow, Queue: conns / 4, Timeout: queueTimeout})
 	}
 	return &Budget{
-		Large: gate(memory.Size(64<<20, 128<<20), memory.Size(64<<20, 384<<20)),
+		Large: gate(memory.Size(64<<20, 128<<20)+memory.Surplus(), memory.Size(64<<20, 384<<20)),
 		Small: gate(memory.Size(16<<20, 32<<20), memory.Size(8<<20, 32<<20)),
-		Reads: gate(memory.Size(96<<20, 512<<20), 0),
+		Reads: gate(memory.Size(96<<20, 512<<20)+memory.Surplus(), 0),
 		Edits: gate(memory.Size(16<<20, 256<<20), 0),
 		steps: gate(memory.Size(16<<20, 256<<20), 0),
 		Conns: conns,

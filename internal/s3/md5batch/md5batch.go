@@ -8,10 +8,12 @@
 //  3. The leader closes the batch and hashes the blocks of all members, while the members wait.
 //  4. Each member hashes its remaining bytes with package crypto/md5.
 //
-// A leader never waits for a timer or for the network. While CPUs are idle, each upload therefore hashes
-// its own content on its own CPU. Batches form only when uploads compete for CPUs.
+// A leader never waits for a timer or for the network, so batches form only when uploads compete for CPUs.
 //
-// The package starts no goroutines, and keeps no reference to the content after a call returns. One lock
+// If at least two CPUs are available per upload, the uploads form no batches. Each upload passes a copy of its content to
+// a goroutine, which computes the MD5. The upload meanwhile reads its next bytes and computes its other checksums.
+//
+// A Reader has at most one goroutine, and keeps no reference to the caller's memory after a call returns. One lock
 // guards the open batch, and no other code is called while the lock is held.
 package md5batch
 
@@ -26,6 +28,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/foci-store/foci/internal/base/buffer"
 	"github.com/foci-store/foci/internal/core/invariant"
 )
 
@@ -43,6 +46,8 @@ type Reader struct {
 	from io.Reader
 	md5  savedHash
 	size int64
+	// hashing tracks the goroutine that updates md5. Wait for it before using md5.
+	hashing sync.WaitGroup
 }
 
 // savedHash is a hash whose state can be saved and restored.
@@ -58,7 +63,10 @@ func newHash() savedHash { return md5.New().(savedHash) }
 func NewReader(r io.Reader) *Reader { return &Reader{from: r, md5: newHash()} }
 
 // Sum returns the MD5 of the bytes read so far.
-func (r *Reader) Sum() []byte { return r.md5.Sum(nil) }
+func (r *Reader) Sum() []byte {
+	r.hashing.Wait()
+	return r.md5.Sum(nil)
+}
 
 // canBatch reports whether batches work with this CPU and this release of Go.
 var canBatch = sync.OnceValue(func() bool { return hasLanes && batchIsCorrect(newHash) })
@@ -66,26 +74,44 @@ var canBatch = sync.OnceValue(func() bool { return hasLanes && batchIsCorrect(ne
 // longReads counts the calls of [Reader.Read] in progress that have a long buffer.
 var longReads atomic.Int32
 
-// Read implements [io.Reader]. While other uploads are in progress, Read may wait for up to 256 KiB,
-// so that the members of a batch have equal lengths.
+// cpus is the number of CPUs that the process may use.
+var cpus = runtime.GOMAXPROCS(0)
+
+// Read implements [io.Reader]. With a long buffer, Read may wait for up to 256 KiB, so that the members of a batch have
+// equal lengths, and a goroutine has enough work.
 func (r *Reader) Read(p []byte) (n int, err error) {
-	shared := false
-	if len(p) >= minBatched && canBatch() {
-		shared = longReads.Add(1) > 1
+	hasSpareCPU, isShared := false, false
+	if len(p) >= minBatched {
+		uploads := int(longReads.Add(1))
 		defer longReads.Add(-1)
+		hasSpareCPU, isShared = 2*uploads <= cpus, uploads > 1 && canBatch()
 	}
-	if shared {
+	if hasSpareCPU || isShared {
 		n, err = fill(r.from, p[:min(len(p), maxBatched)])
 	} else {
 		n, err = r.from.Read(p)
 	}
-	if shared && n >= minBatched {
+	r.hashing.Wait()
+	switch {
+	case n >= minBatched && hasSpareCPU:
+		r.writeInBackground(p[:n])
+	case n >= minBatched && isShared:
 		r.writeInBatch(p[:n])
-	} else {
+	default:
 		r.md5.Write(p[:n])
 	}
 	r.size += int64(n)
 	return n, err
+}
+
+// writeInBackground starts to add p to the sum.
+func (r *Reader) writeInBackground(p []byte) {
+	content := buffer.New(len(p))
+	copy(content.B, p)
+	r.hashing.Go(func() {
+		defer content.Free()
+		r.md5.Write(content.B)
+	})
 }
 
 // fill reads until p is full, or until a read fails or returns nothing. Unlike [io.ReadFull], fill

@@ -3,6 +3,7 @@ package md5batch
 import (
 	"bytes"
 	"crypto/md5"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -91,13 +92,24 @@ func TestUnknownSavedStateDisablesBatches(t *testing.T) {
 
 // pretendOtherUpload makes every long read join a batch.
 func pretendOtherUpload(t *testing.T) {
-	longReads.Add(1)
-	t.Cleanup(func() { longReads.Add(-1) })
+	longReads.Add(int32(cpus))
+	t.Cleanup(func() { longReads.Add(-int32(cpus)) })
 }
 
 // TestConcurrentReaders runs more readers than a batch holds, with reads of random lengths.
 func TestConcurrentReaders(t *testing.T) {
 	pretendOtherUpload(t)
+	readConcurrently(t)
+}
+
+// TestReadersWithSpareCPUs mixes the sums in the background with the other two ways.
+func TestReadersWithSpareCPUs(t *testing.T) {
+	defer func(before int) { cpus = before }(cpus)
+	cpus = 4
+	readConcurrently(t)
+}
+
+func readConcurrently(t *testing.T) {
 	var all sync.WaitGroup
 	for i := range 3 * lanes {
 		all.Go(func() {
@@ -157,6 +169,22 @@ func BenchmarkUploads(b *testing.B) {
 					})
 				}
 				all.Wait()
+			}
+		})
+	}
+}
+
+// BenchmarkSignedUpload also computes the SHA-256 of one upload, with and without a spare CPU.
+func BenchmarkSignedUpload(b *testing.B) {
+	defer func(before int) { cpus = before }(cpus)
+	data, buf := content(1, 16<<20), make([]byte, maxBatched)
+	for _, cpus = range []int{1, 2} {
+		b.Run(fmt.Sprint("cpus=", cpus), func(b *testing.B) {
+			b.SetBytes(int64(len(data)))
+			for b.Loop() {
+				r := NewReader(io.TeeReader(bytes.NewReader(data), sha256.New()))
+				_, _ = io.CopyBuffer(struct{ io.Writer }{io.Discard}, r, buf)
+				r.Sum()
 			}
 		})
 	}

@@ -1,6 +1,7 @@
 package multipart
 
 import (
+	"context"
 	"crypto/md5"
 	"encoding/hex"
 	"encoding/json"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -130,14 +132,20 @@ func (h Handlers) completed() (*completion, bool) {
 	return &completion{Attributes: a, id: info.VersionID, written: info.Written, mark: info.Encryption}, a.Upload != "" && a.Upload == h.Req.Query.Get("uploadId")
 }
 
-// end removes the records of a completed upload and frees its unused parts. Records that remain after a
-// failure are harmless.
+// end removes the records of a completed upload and frees its unused parts. If the upload's record cannot be removed
+// now, the removal is repeated in the background, because the upload would be open again once its object is replaced.
 func (h Handlers) end(u *upload.Upload, used map[string]bool) {
-	if err := h.Uploads.End(h.Req.Context(), u.Name, u.ID); err != nil {
-		h.Req.Log.Debug("cannot delete the record of a completed multipart upload", "upload", u.ID, "err", err)
+	store, n, id := h.Uploads, u.Name, u.ID
+	if err := store.End(h.Req.Context(), n, id); err == nil {
+		h.discardParts(u, used)
 		return
 	}
-	h.discardParts(u, used)
+	h.Cleaner.Go(id, func(ctx context.Context) error {
+		if err := store.End(ctx, n, id); err != nil {
+			return err
+		}
+		return store.Discard(ctx, n, id, used)
+	})
 }
 
 func (h Handlers) answerCompleted(a *completion) error {
@@ -317,21 +325,43 @@ func (h Handlers) join(u *upload.Upload, parts []*upload.Part, a *objmeta.Attrib
 	if a, all, err = h.sealObject(u, a, all); err != nil {
 		return client.Result{}, err
 	}
-	return h.Writer.Commit(func(info *client.Info, now *objmeta.Attributes) error {
-		if info != nil && now.Upload == u.ID {
-			return s3err.NoSuchUpload
-		}
-		if _, err := h.upload(); err != nil || when == nil {
-			return err
-		}
-		return when.Validate(info, now)
+	var open *upload.Upload
+	var unannounced error
+	if h.Uploads.Announces() {
+		one.Announce(func(ctx context.Context, limit time.Time) error {
+			unannounced = h.Uploads.Announce(ctx, open, limit)
+			return unannounced
+		})
+	}
+	return h.Writer.Commit(func(info *client.Info, now *objmeta.Attributes) (err error) {
+		open, err = h.mayReplace(u, info, now, when)
+		return err
 	}, a, func(o client.PutOptions) (client.Result, error) {
 		res, err := one.Complete(h.Req.Context(), all, o)
+		if unannounced != nil {
+			return res, unannounced
+		}
 		if err != nil && foci.KindOf(err) == foci.Gone { // Repeating the request would not help.
 			err = s3err.InvalidPart.Because(err).About("UploadId", u.ID)
 		}
 		return res, h.explainNewDefault(u, err)
 	})
+}
+
+// mayReplace checks that an upload is open and may replace the current object, and returns the upload's present record.
+// The info argument is nil if there is no object.
+func (h Handlers) mayReplace(u *upload.Upload, info *client.Info, now *objmeta.Attributes, when *objmeta.Expected) (*upload.Upload, error) {
+	if info != nil && now.Upload == u.ID {
+		return nil, s3err.NoSuchUpload
+	}
+	open, err := h.upload()
+	if err == nil && when != nil {
+		err = when.Validate(info, now)
+	}
+	if err == nil && info != nil {
+		err = h.Uploads.EndReplaced(h.Req.Context(), u.Name, now.Upload)
+	}
+	return open, err
 }
 
 // completeACL checks the ACL of a multipart object against the bucket's present settings.

@@ -126,7 +126,7 @@ func (h Handlers) Abort() error {
 	if at, ok := objmeta.TimeIn(h.Req.HTTP.Header, "X-Amz-If-Match-Initiated-Time"); ok && at.Before(h.Req.Now()) && !at.Equal(u.Began.Truncate(time.Second)) {
 		return s3err.PreconditionFailed
 	}
-	if err := h.Uploads.End(h.Req.Context(), u.Name, u.ID); err != nil {
+	if err := h.Uploads.Cancel(h.Req.Context(), u); err != nil {
 		return err
 	}
 	h.discardParts(u, nil)

@@ -148,7 +148,7 @@ func (w *Writer) storeBytes(r io.Reader, size int64, when Precondition, a *objme
 			res, err = w.Commit(when, a, func(o client.PutOptions) (client.Result, error) { return u.Complete(ctx, []client.Part{part}, o) })
 		}
 		if err != nil {
-			Free(ctx, u) // Abort refuses if the object may have been written.
+			Free(ctx, u)
 		}
 		return res, err
 	}
@@ -188,12 +188,14 @@ func (w *Writer) Commit(when Precondition, a *objmeta.Attributes, put func(clien
 	return res, err
 }
 
-// Free aborts a client.Upload. If its chunks cannot be freed at once, garbage collection frees them
-// later.
+// Free aborts a client.Upload. If Abort fails, Free releases the chunks in the background. Chunks that an
+// object uses stay.
 func Free(ctx context.Context, u *client.Upload) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), freeTimeout)
 	defer cancel()
-	_ = u.Abort(ctx)
+	if u.Abort(ctx) != nil {
+		u.Abandon()
+	}
 }
 
 const freeTimeout = 10 * time.Second

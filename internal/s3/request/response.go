@@ -21,8 +21,7 @@ func (r *Request) SendXML(status int, v any) error {
 	if err != nil {
 		return s3err.Internal.Because(err)
 	}
-	// Like AWS, use named entities, because some clients decode no others.
-	body = bytes.ReplaceAll(bytes.ReplaceAll(body, []byte("&#34;"), []byte("&quot;")), []byte("&#39;"), []byte("&apos;"))
+	body = NameEntities(body)
 	if r.committed {
 		r.W.Status = status    // Metrics count the outcome, not the early 200.
 		_, _ = r.W.Write(body) // This fails only if the client is gone.
@@ -40,6 +39,11 @@ func (r *Request) SendXML(status int, v any) error {
 		_, _ = r.W.Write(body)
 	}
 	return nil
+}
+
+// NameEntities writes the quotes and apostrophes in XML as AWS does, because some clients decode no numeric entities.
+func NameEntities(text []byte) []byte {
+	return bytes.ReplaceAll(bytes.ReplaceAll(text, []byte("&#34;"), []byte("&quot;")), []byte("&#39;"), []byte("&apos;"))
 }
 
 // Fail logs err and sends it as an S3 error response.

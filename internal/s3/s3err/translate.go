@@ -22,6 +22,8 @@ func Of(err error) *Fault {
 		return Locked.Because(err)
 	case isOverQuota(err):
 		return QuotaExceeded.Because(err)
+	case errors.Is(err, foci.ErrNoReserve):
+		return InsufficientStorage.With("Other files have filled the disk of a storage node, so even deletions can fail. Remove those files, and send the request again. The change may have been stored.").Because(err)
 	case IsFull(err) && foci.KindOf(err) == foci.OutcomeUnknown:
 		return InsufficientStorage.With("%s A node with free space may have stored the change.", InsufficientStorage.Msg).Because(err)
 	case IsFull(err):

@@ -91,7 +91,8 @@ func (d *chunks) next() error {
 	}
 	d.signature, d.open = signature, true
 	if d.remaining = int64(n); n > 0 {
-		if d.count++; d.count > freeChunks+d.total/minAverage {
+		d.count++
+		if d.count > freeChunks+d.total/minAverage {
 			return s3err.InvalidChunkSize.About("Chunk", d.count).About("BadChunkSize", d.total/d.count)
 		}
 		return nil

@@ -2,6 +2,7 @@ package upload
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"strings"
 
@@ -9,12 +10,13 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
 // All yields the open uploads of all buckets, ordered by bucket.
 func (s Store) All(ctx context.Context) iter.Seq2[*Upload, error] {
 	return func(yield func(*Upload, error) bool) {
-		for item, err := range s.List(ctx, Reserved, client.ListOptions{Prefix: uploads}) {
+		for item, err := range s.List(ctx, Reserved, client.ListOptions{Prefix: uploads, Meta: true}) {
 			var u *Upload
 			if err == nil {
 				bucket, _, _ := strings.Cut(item.Key[len(uploads):], "/")
@@ -42,9 +44,11 @@ func (s Store) Size(ctx context.Context, id string) (size int64, err error) {
 	return size, nil
 }
 
-// Abort ends an upload and discards its parts.
+// Abort cancels an upload and discards its parts. It does nothing if the upload has ended.
 func (s Store) Abort(ctx context.Context, u *Upload) error {
-	if err := s.End(ctx, u.Name, u.ID); err != nil {
+	if err := s.Cancel(ctx, u); errors.Is(err, s3err.NoSuchUpload) {
+		return nil
+	} else if err != nil {
 		return err
 	}
 	return s.Discard(ctx, u.Name, u.ID, nil)

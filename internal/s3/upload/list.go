@@ -56,22 +56,23 @@ func (s Store) opened(ctx context.Context, bucket string, item *client.Item, bas
 	if !ok {
 		return nil, foci.Errorf(foci.Corrupt, "%q is not a valid multipart upload record", foci.Clip(item.Key))
 	}
-	u := &Upload{Name: foci.Name{Bucket: bucket, Key: key}, ID: id, Began: item.Modified}
-	if key != "" {
-		var stored Upload
-		if json.Unmarshal(item.Meta, &stored) == nil { // An unreadable record must still be listed, so that it can be removed.
-			u.Algorithm, u.Whole, u.Object = stored.Algorithm, stored.Whole, stored.Object
-		}
-		return u, nil
-	}
-	info, err := s.Stat(ctx, foci.Name{Bucket: Reserved, Key: item.Key})
-	if err != nil {
+	meta := item.Meta
+	if key == "" {
+		info, err := s.Stat(ctx, foci.Name{Bucket: Reserved, Key: item.Key})
 		if foci.KindOf(err) == foci.NotFound {
 			return nil, nil
+		} else if err != nil {
+			return nil, err
 		}
+		meta = info.Meta
+	}
+	u := &Upload{ID: id, version: item.Version}
+	if err := json.Unmarshal(meta, u); err != nil && key == "" { // An unreadable record must be listed if possible, so that it can be removed.
 		return nil, err
 	}
-	err = json.Unmarshal(info.Meta, u)
-	u.Name.Key = u.Key
-	return u, err
+	u.Name, u.Began = foci.Name{Bucket: bucket, Key: cmp.Or(key, u.Key)}, cmp.Or(u.Completion.Began, item.Modified)
+	if isOpen, err := s.isOpen(ctx, u); !isOpen {
+		return nil, err
+	}
+	return u, nil
 }

@@ -1,6 +1,7 @@
 package upload
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -40,6 +41,10 @@ type Upload struct {
 	Encryption client.Encryption `json:"encryption,omitzero"`
 	// Customer holds the object key of an SSE-C upload.
 	Customer *ssec.Envelope `json:"sse_c,omitempty"`
+	// Completion is zero until a completion has been announced.
+	Completion Completion `json:"completion,omitzero"`
+
+	version foci.Version // version is the version of the record.
 }
 
 // ContentSize returns the number of bytes that the client sent for a part.
@@ -50,6 +55,9 @@ func (u *Upload) ContentSize(p *Part) int64 {
 	return p.Size
 }
 
+// completionRoom is the metadata that announcements need: a [Completion], and the lineage of a compare-and-set.
+const completionRoom = 512
+
 // Begin records a new upload and gives it an id.
 func (s Store) Begin(ctx context.Context, u *Upload) error {
 	u.ID, u.Key = newID(time.Now()), u.Name.Key
@@ -57,15 +65,27 @@ func (s Store) Begin(ctx context.Context, u *Upload) error {
 	if err != nil {
 		return err
 	}
-	if len(meta) > foci.MaxMetaLen {
+	if len(meta) > foci.MaxMetaLen-completionRoom {
 		return s3err.MetadataTooLarge
 	}
 	_, err = s.Put(ctx, recordName(u.Name, u.ID), strings.NewReader(""), 0, client.PutOptions{Meta: client.Meta(meta), Encryption: u.Encryption})
 	return err
 }
 
-// Find returns an open upload. It fails with NoSuchUpload if the upload does not exist.
+// Find returns an open upload. It fails with NoSuchUpload if the upload does not exist or has ended.
 func (s Store) Find(ctx context.Context, n foci.Name, id string) (*Upload, error) {
+	u, err := s.read(ctx, n, id)
+	if err == nil {
+		err = s.requireUncompleted(ctx, u)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return u, nil
+}
+
+// read returns the record of an upload, or fails with NoSuchUpload.
+func (s Store) read(ctx context.Context, n foci.Name, id string) (*Upload, error) {
 	if !validID(id) {
 		return nil, s3err.NoSuchUpload
 	}
@@ -76,13 +96,14 @@ func (s Store) Find(ctx context.Context, n foci.Name, id string) (*Upload, error
 		}
 		return nil, err
 	}
-	u := &Upload{Name: n, ID: id, Began: time.Unix(0, info.Version.Time)}
+	u := &Upload{Name: n, ID: id, Began: time.Unix(0, info.Version.Time), version: info.Version}
 	if err := json.Unmarshal(info.Meta, u); err != nil {
 		return nil, foci.Errorf(foci.Corrupt, "the record of upload %s cannot be read: %w", id, err)
 	}
 	if u.Key != n.Key {
 		return nil, s3err.NoSuchUpload
 	}
+	u.Began = cmp.Or(u.Completion.Began, u.Began)
 	return u, nil
 }
 
@@ -125,7 +146,7 @@ func (s Store) parts(ctx context.Context, id string, above int, meta bool) iter.
 	}
 }
 
-// End removes the record of an upload, so that the upload cannot be listed or completed.
+// End removes the record of a completed upload. See also [Store.Cancel].
 func (s Store) End(ctx context.Context, n foci.Name, id string) error {
 	_, err := s.Remove(ctx, recordName(n, id))
 	return err

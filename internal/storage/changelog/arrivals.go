@@ -53,7 +53,7 @@ func (o *locatedObject) Row(id foci.Version) (versionset.Row, error) {
 }
 
 func (o *locatedObject) Presence(v foci.Version) (wire.Presence, error) {
-	arrival, found, err := arrivalOf(o.reader, &o.id, v, o.settled)
+	arrival, found, err := ArrivalOf(o.reader, &o.id, v, o.settled)
 	switch {
 	case err != nil || !found:
 		return wire.Absent, err
@@ -63,10 +63,10 @@ func (o *locatedObject) Presence(v foci.Version) (wire.Presence, error) {
 	return wire.Present, nil
 }
 
-// arrivalOf returns the position at which a record arrived. In two cases it returns the record's current position
+// ArrivalOf returns the position at which a record arrived. In two cases it returns the record's current position
 // instead, which may be later: if that position is less than the parameter enough, and if the record's head is
 // unreadable.
-func arrivalOf(rd *reader.Reader, id *foci.ID, v foci.Version, enough segment.Pos) (p segment.Pos, found bool, err error) {
+func ArrivalOf(rd *reader.Reader, id *foci.ID, v foci.Version, enough segment.Pos) (p segment.Pos, found bool, err error) {
 	err = reader.RetryIfMoved(func() (err error) {
 		var at index.Placed
 		if at, _, found, err = rd.Locate(id, v); err != nil || !found {
@@ -93,7 +93,7 @@ func LatestArrival(rd *reader.Reader, ids []foci.ID, versions []foci.Version) (l
 	}
 	defer rd.Leave()
 	for i := range ids {
-		p, found, err := arrivalOf(rd, &ids[i], versions[i], latest)
+		p, found, err := ArrivalOf(rd, &ids[i], versions[i], latest)
 		if err != nil {
 			return latest, err
 		}

@@ -78,20 +78,34 @@ func (c *committer) admitWrite(batch *commitBatch, it *Item) {
 		c.reportDuplicate(it, batchOf(&at))
 		return
 	}
-	if err := c.validate(it.Store, &o.Row().ReplicaState); err != nil {
+	isNeeded, err := c.validate(it.Store, o)
+	if err != nil {
 		c.refuse(it, err)
+		return
+	}
+	if !isNeeded {
+		last := o.LastPending() // The erasure may not be durable yet.
+		c.reportDuplicate(it, batchOf(&last))
 		return
 	}
 	it.mayExpire = c.applier.heads.MayExpire(r, o.Row())
 	c.appendItem(batch, o, it)
 }
 
-// validate returns an error if a new record must be rejected. replicaState is the current state of
-// the record's object.
-func (c *committer) validate(s *wire.Store, replicaState *record.ReplicaState) error {
-	if exempt, err := c.admitVersions(s, replicaState); exempt || err != nil {
-		return err
+// validate returns an error if a new record must be rejected. The result is false if the record must be acknowledged without
+// being stored; see [versionset.AdmitLate].
+func (c *committer) validate(s *wire.Store, o *plan.Object) (isNeeded bool, err error) {
+	switch exempt, err := c.admitVersions(s, &o.Row().ReplicaState); {
+	case err != nil:
+		return false, err
+	case exempt:
+		return c.plan.AdmitLate(o, s, c.watermarks.Of(s.Record.ID.Prefix()))
 	}
+	return true, c.validateOrder(s, &o.Row().ReplicaState)
+}
+
+// validateOrder applies the rules for a record that may change the content. replicaState is the current state of the record's object.
+func (c *committer) validateOrder(s *wire.Store, replicaState *record.ReplicaState) error {
 	if err := object.AdmitGuess(s, replicaState, c.opts.Now()); err != nil {
 		return err
 	}

@@ -48,6 +48,7 @@ type committer struct {
 	lastBatchLen int               // how many records the last batch had
 	returned     chan *commitBatch // receives batches that have been applied or have failed
 
+	round        turn          // the current batch's part in a round of the disk
 	log          segment.Batch // the encoded records of the current batch
 	manifest     *segment.Manifest
 	end          *segment.End
@@ -76,7 +77,8 @@ func (c *committer) take() (*commitBatch, bool) {
 	c.awaitMoreRecords()
 	c.syncNoteIfIdle()
 	var ok bool
-	batch.taken, ok = c.queue.take(batch.taken[:0], c.opts.MaxBatchRecords, c.opts.MaxBatchBytes)
+	batch.taken, c.round, ok = c.queue.take(batch.taken[:0], c.opts.MaxBatchRecords, c.opts.MaxBatchBytes)
+	defer c.round.leave()
 	c.reclaimApplied()
 	if !ok {
 		c.drain()
@@ -244,6 +246,7 @@ func (c *committer) write(batch *commitBatch) error {
 	c.disk.NoteGrowth(c.writer.Len() - before)
 	c.disk.Claim(0)
 	if err == nil {
+		c.round.awaitSync()
 		began := latency.Now()
 		err = c.writer.Sync()
 		c.opts.Syncs.Observe(latency.Now() - began)
@@ -287,6 +290,7 @@ func (c *committer) writeError(err error) error {
 	}
 	if vfs.IsFull(err) {
 		e.Err = fmt.Errorf("%w: %w", foci.ErrNoSpace, err)
+		c.disk.Explain(e)
 	}
 	c.disk.SetFull(e)
 	return e

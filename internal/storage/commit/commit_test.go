@@ -20,6 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/reader"
 	"github.com/foci-store/foci/internal/storage/segment"
+	"github.com/foci-store/foci/internal/storage/space"
 	"github.com/foci-store/foci/internal/storage/sums"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
@@ -43,10 +44,10 @@ func memoryIndex(t *testing.T, fs vfs.FS, readOnly bool) *index.Index {
 func configOf(x *index.Index) *Config {
 	rd := reader.New(nil)
 	rd.SetIndex(x)
-	h := health.New("/backend", rd, discard, nil)
+	h := health.New("/backend", rd, space.New(vfs.OS(), "/backend", 0, 0), discard, nil)
 	policy := history.NewPolicy(history.Config{Now: func() int64 { return 0 }}, rd)
 	return &Config{
-		Queue: NewQueue(10, 1<<20, h), Reader: rd, Health: h, Directory: new(datadir.Dir), Heads: policy.Heads(),
+		Queue: NewQueue(10, 1<<20, h, NewBulk()), Reader: rd, Health: h, Directory: new(datadir.Dir), Heads: policy.Heads(),
 		Sums: sums.NewSets(sums.Config{}),
 	}
 }
@@ -185,7 +186,7 @@ func TestQuickCommitIsNotRefused(t *testing.T) {
 
 // TestSealIsNotBusy: stores that keep the queue full do not keep a seal out.
 func TestSealIsNotBusy(t *testing.T) {
-	q := NewQueue(1, 1<<20, nil)
+	q := NewQueue(1, 1<<20, nil, NewBulk())
 	if err := q.Put(Item{Store: writeOf("first")}); err != nil {
 		t.Fatal(err)
 	}

@@ -28,6 +28,7 @@
 // Acquire locks in this order. The package comment of store places them among the locks of the other parts.
 //
 //	committer.turn     the log writer and the plan
+//	Bulk.turn          the disk, for a batch of chunks
 //	pendingBatches.mu  batches that are in the log but not yet in the index
 //	commitBatch.mu     the result of a batch, and duplicates that wait for it
 //	Queue.mu           records that are accepted but not yet visible

@@ -35,7 +35,7 @@ func (c *committer) erase(batch *commitBatch, it *Item) {
 		c.refuse(it, err)
 		return
 	}
-	destroyed := index.OnlyTombstone(o.Row()) && !c.watermarks.Of(r.ID.Prefix()).Version.Less(o.Row().ReplicaState.Base)
+	destroyed := (index.OnlyTombstone(o.Row()) || index.OnlyEmptied(o.Row())) && !c.watermarks.Of(r.ID.Prefix()).Version.Less(o.Row().ReplicaState.Base)
 	batch.erasesData = batch.erasesData || !destroyed
 	if err := c.plan.Erase(batch.rows, o, r, batch, &batch.totals); err != nil {
 		panic(err) // as in admit

@@ -14,7 +14,7 @@ type prepareRequest struct {
 	outbid foci.Version
 }
 
-// Prepare applies [promises.Store.Prepare] in log order, and waits until all earlier writes are visible.
+// Prepare applies [promises.Store.Prepare] in log order, and waits until all earlier writes except chunks are visible.
 func (q *Queue) Prepare(m *wire.Prepare, sender share.Who) (outbid foci.Version, err error) {
 	request := &prepareRequest{m: m, sender: sender}
 	if err := q.Commit(Item{prepare: request, Reserved: true}); err != nil {

@@ -75,6 +75,8 @@ func (i *Item) writes(kind datadir.RecordKind) bool {
 		return i.Store != nil && i.Store.Record.Shard.Form.IsPlaceholder()
 	case datadir.CompressedRecords:
 		return i.Store != nil && i.Store.Record.IsCompressed()
+	case datadir.WideRecords:
+		return i.Store != nil && i.Store.Record.Shard.IsWide()
 	}
 	return false
 }
@@ -111,6 +113,7 @@ type Queue struct {
 	maxRecords int
 	maxBytes   int64
 	health     *health.Monitor
+	bulk       *Bulk
 
 	mu      sync.Mutex // guards the fields below
 	arrived sync.Cond
@@ -120,11 +123,13 @@ type Queue struct {
 	waiting map[queuedKey]QueuedRecord
 	closed  bool
 	alarm   time.Duration // alarm is the latest deadline for which await has set a timer.
+	// cancelWait is set if the last batch has joined a round. Closing it ends the waits of that batch.
+	cancelWait chan struct{}
 }
 
 // NewQueue returns a queue with the given limits.
-func NewQueue(maxRecords int, maxBytes int64, h *health.Monitor) *Queue {
-	q := &Queue{maxRecords: maxRecords, maxBytes: maxBytes, health: h, waiting: make(map[queuedKey]QueuedRecord)}
+func NewQueue(maxRecords int, maxBytes int64, h *health.Monitor, bulk *Bulk) *Queue {
+	q := &Queue{maxRecords: maxRecords, maxBytes: maxBytes, health: h, bulk: bulk, waiting: make(map[queuedKey]QueuedRecord)}
 	q.arrived.L = &q.mu
 	return q
 }
@@ -137,6 +142,7 @@ func (q *Queue) Put(items ...Item) error {
 	for i := range items {
 		items[i].bytes = items[i].Space()
 		bytes += items[i].bytes
+		q.bulk.note(&items[i])
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -155,6 +161,10 @@ func (q *Queue) Put(items ...Item) error {
 	}
 	q.items = append(q.items, items...)
 	q.arrived.Signal()
+	if q.cancelWait != nil && q.bulk.hasSmallWrites() {
+		close(q.cancelWait)
+		q.cancelWait = nil
+	}
 	return nil
 }
 
@@ -169,17 +179,6 @@ func (q *Queue) count(r *record.Record, n int) {
 		return
 	}
 	q.waiting[k] = w
-}
-
-// take waits for at least one item and moves the next items into dst, which must be empty. It
-// returns false when the queue is closed and empty.
-func (q *Queue) take(dst []Item, maxRecords int, maxBytes int64) ([]Item, bool) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	for len(q.items) == 0 && !q.closed {
-		q.arrived.Wait()
-	}
-	return q.takeLocked(dst, maxRecords, maxBytes)
 }
 
 // await waits until take would not block. It returns false if the deadline, on the clock of [latency.Now], comes first.
@@ -211,25 +210,33 @@ func (q *Queue) wake() {
 func (q *Queue) takeAll() []Item {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	items, _ := q.takeLocked(nil, q.maxRecords, q.maxBytes)
-	return items
+	return q.takeLocked(nil, q.maxRecords, q.maxBytes, q.maxBytes)
 }
 
-// takeLocked moves the next items into dst; q.mu is held.
-func (q *Queue) takeLocked(dst []Item, maxRecords int, maxBytes int64) ([]Item, bool) {
-	n, bytes := 0, int64(0)
-	for n < len(q.items) && n < maxRecords {
-		bytes += q.items[n].bytes
-		if n > 0 && bytes > maxBytes {
+// takeLocked moves the next items into dst, with at most maxBulk bytes of chunks; q.mu is held.
+func (q *Queue) takeLocked(dst []Item, maxRecords int, maxBytes, maxBulk int64) []Item {
+	var seen, overtaken int
+	var bytes, bulk int64
+	for ; seen < len(q.items) && len(dst) < maxRecords; seen++ {
+		it := &q.items[seen]
+		fits := len(dst) == 0 || bytes+it.bytes <= maxBytes
+		if it.isBulk() && (overtaken > 0 || !fits || bulk > 0 && bulk+it.bytes > maxBulk) {
+			q.items[overtaken] = *it
+			overtaken++
+			continue
+		}
+		if !fits || overtaken > 0 && it.Store == nil && it.prepare == nil { // Seals, watermarks and erases keep their order with all writes.
 			break
 		}
-		n++
+		if it.isBulk() {
+			bulk += it.bytes
+		}
+		dst, bytes = append(dst, *it), bytes+it.bytes
 	}
-	dst = append(dst, q.items[:n]...)
-	rest := copy(q.items, q.items[n:])
+	rest := overtaken + copy(q.items[overtaken:], q.items[seen:])
 	clear(q.items[rest:])
 	q.items = q.items[:rest]
-	return dst, n > 0
+	return dst
 }
 
 // finish removes items that have become visible or were rejected. Call it before running their
@@ -302,11 +309,7 @@ func (q *Queue) shed() (shed []Item) {
 
 // RefuseAll fails all items of a closed queue whose workers never started.
 func (q *Queue) RefuseAll(why error) {
-	for {
-		items, ok := q.take(nil, q.maxRecords, q.maxBytes)
-		if !ok {
-			return
-		}
+	for items := q.takeAll(); len(items) > 0; items = q.takeAll() {
 		q.refuse(items, why)
 	}
 }

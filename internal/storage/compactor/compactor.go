@@ -75,8 +75,9 @@ type compactor struct {
 	asyncRequests chan struct{}     // like runRequests, but the caller does not wait for the end
 	ended         chan struct{}
 
-	mu      sync.Mutex // guards the fields below
-	damaged []uint64   // damaged holds the segments from [Controls.ReplaceDamaged] until they are passed to the chooser.
+	mu      sync.Mutex                    // guards the fields below
+	damaged []uint64                      // damaged holds the segments from [Controls.ReplaceDamaged] until they are passed to the chooser.
+	waiting map[uint64]compaction.Waiting // waiting holds the argument of [Controls.Tidy] until it is passed to the chooser.
 	stats   Stats
 	kept    compaction.Kept
 }
@@ -164,6 +165,7 @@ func (k *compactor) compactAll() error {
 		k.log.Debug("cannot seal the open segment of a full disk", "err", err)
 	}
 	k.beginReclaim()
+	k.beginTidy()
 	k.newestAtStart = max(k.reader.Visible().Segment(), 1) - 1
 	for {
 		s, ok, err := k.choose()

@@ -143,9 +143,12 @@ func (o *Originals) MarkRemaining(number uint64) {
 }
 
 // Any reports whether any segment may hold originals.
-func (o *Originals) Any() bool {
+func (o *Originals) Any() bool { return len(o.Segments()) > 0 }
+
+// Segments returns the segments that may hold originals.
+func (o *Originals) Segments() []uint64 {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.remaining = slices.DeleteFunc(o.remaining, o.manifest.IsRemoved)
-	return len(o.remaining) > 0
+	return slices.Clone(o.remaining)
 }

@@ -1,6 +1,8 @@
 package compactor
 
 import (
+	"math"
+
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/storage/segment"
 )
@@ -29,6 +31,22 @@ func (cp *Controls) Reclaimable() (bytes uint64) {
 			if open := kept.Reclaimable(s); open >= MinSealedGarbage {
 				bytes += open
 			}
+		}
+	}
+	return bytes
+}
+
+// History returns the replaced and deleted bytes that the examined segments must keep.
+func (cp *Controls) History() (bytes uint64) {
+	k := cp.running.Load()
+	if k == nil {
+		return 0
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, kept := range k.kept {
+		if kept != math.MaxUint64 { // MaxUint64 marks an unreadable segment.
+			bytes += kept
 		}
 	}
 	return bytes

@@ -29,6 +29,7 @@ func (w *sweep) classifyAll() error {
 			w.keepBytes += h.loc.Space()
 		case dropped:
 			w.hasDrops = true
+			w.drops++
 		}
 		return err
 	}, func(h *segment.Head, loc segment.Loc) error {
@@ -48,6 +49,7 @@ func (w *sweep) examine(s compaction.Segment) error {
 	if err := w.classifyAll(); err != nil {
 		return err
 	}
+	s.Dropped = w.drops
 	if !w.k.chooser.Examined(time.Since(w.k.began), s, w.keepBytes, w.deferredBytes, w.k.space()) {
 		return errTooLittleGarbage
 	}

@@ -32,6 +32,7 @@ type sweep struct {
 	keepBytes     uint64 // bytes of the records that must be rewritten, including control records
 	deferredBytes uint64 // the part of keepBytes that is expired history but cannot be dropped until an older record is gone
 	hasDrops      bool   // the segment has records to drop
+	drops         uint64 // the number of those records, once they are classified
 	hasControl    bool   // the segment has control records
 
 	// The kinds of control records that the segment has:

@@ -11,6 +11,7 @@ const (
 	ShardRecords // ShardRecords includes stubs.
 	PlaceholderRecords
 	CompressedRecords
+	WideRecords // WideRecords are the shards and stubs of wide codes.
 	RecordKinds // RecordKinds is the number of kinds.
 )
 
@@ -18,7 +19,7 @@ const (
 func (id *identity) flag(k RecordKind) *bool {
 	return [...]*bool{
 		VersionedRecords: &id.Versions, EncryptedRecords: &id.Encrypted, ShardRecords: &id.Shards, PlaceholderRecords: &id.Placeholders,
-		CompressedRecords: &id.Compressed,
+		CompressedRecords: &id.Compressed, WideRecords: &id.Wide,
 	}[k]
 }
 

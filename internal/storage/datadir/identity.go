@@ -25,13 +25,14 @@ const (
 
 const (
 	dirFormat         = 2
-	keepHistoryFormat = 3 // dirFormat with KeepHistory set
-	versionsFormat    = 4 // dirFormat with Versions set, and possibly KeepHistory
-	encryptedFormat   = 5 // dirFormat with Encrypted set, and possibly the fields of earlier formats
-	shardsFormat      = 6 // dirFormat with Shards set, and possibly the fields of earlier formats
-	placeholderFormat = 7 // dirFormat with Placeholders set, and possibly the fields of earlier formats
-	discardedFormat   = 8 // only Backend and Discarded are set
-	compressedFormat  = 9 // dirFormat with Compressed set, and possibly the fields of formats 3 to 7
+	keepHistoryFormat = 3  // dirFormat with KeepHistory set
+	versionsFormat    = 4  // dirFormat with Versions set, and possibly KeepHistory
+	encryptedFormat   = 5  // dirFormat with Encrypted set, and possibly the fields of earlier formats
+	shardsFormat      = 6  // dirFormat with Shards set, and possibly the fields of earlier formats
+	placeholderFormat = 7  // dirFormat with Placeholders set, and possibly the fields of earlier formats
+	discardedFormat   = 8  // only Backend and Discarded are set
+	compressedFormat  = 9  // dirFormat with Compressed set, and possibly the fields of formats 3 to 7
+	wideFormat        = 10 // dirFormat with Wide set, and possibly the fields of formats 3 to 7 and 9
 	maxIdentityBytes  = 4 << 10
 )
 
@@ -57,6 +58,8 @@ type identity struct {
 	Placeholders bool `json:"placeholders,omitempty"`
 	// Compressed reports that the log may hold compressed records. It is never cleared.
 	Compressed bool `json:"compressed,omitempty"`
+	// Wide reports that the log may hold shards and stubs of wide codes. It is never cleared.
+	Wide bool `json:"wide,omitempty"`
 	// Created is [Origin.Epoch], or the epoch of the last [Dir.Rebirth].
 	Created foci.Epoch `json:"created,omitempty"`
 	// Former is [Label.Former].

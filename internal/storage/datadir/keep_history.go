@@ -61,6 +61,9 @@ func (id identity) withKeepHistory(history bool) identity {
 	if id.Compressed {
 		id.Format = compressedFormat
 	}
+	if id.Wide {
+		id.Format = wideFormat
+	}
 	return id
 }
 

@@ -49,7 +49,8 @@ func (e Entry) Segment() uint64 { return binary.LittleEndian.Uint64(e[:]) >> 32 
 // Compare orders entries for [Contains].
 func (e Entry) Compare(other Entry) int { return bytes.Compare(e[:], other[:]) }
 
-// IsListable reports whether the list can name a record with this operation.
+// IsListable reports whether records with this operation are listed whenever they are destroyed. The list may also name the
+// versioned records and Keep facts that a destroyed erasure has covered.
 func IsListable(op record.Op) bool { return op == record.OpErase || op == record.OpEmpty }
 
 // Contains reports whether a sorted slice contains e.
@@ -161,7 +162,7 @@ func (l *List) NewFilter() *Filter { return &Filter{list: l} }
 
 // Has reports whether a record was destroyed. It reads the list only if the replay meets a record that the list could name.
 func (f *Filter) Has(r *record.Record, at segment.Loc) (bool, error) {
-	if !IsListable(r.Op) {
+	if !r.Op.IsVersioned() && !r.Op.IsFact() {
 		return false, nil
 	}
 	if !f.loaded {

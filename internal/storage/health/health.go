@@ -7,6 +7,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/reader"
+	"github.com/foci-store/foci/internal/storage/space"
 )
 
 // Monitor tracks whether the backend can accept writes, and why not. It is safe for concurrent use.
@@ -14,6 +15,7 @@ type Monitor struct {
 	dir     string
 	log     *slog.Logger
 	reader  *reader.Reader
+	disk    *space.Disk
 	closing <-chan struct{}
 
 	stopped  atomic.Pointer[foci.Error] // why the backend is read-only until it is reopened
@@ -22,8 +24,8 @@ type Monitor struct {
 
 // New returns a monitor for the backend in dir. The channel closing must be closed when the backend
 // begins to close.
-func New(dir string, rd *reader.Reader, log *slog.Logger, closing <-chan struct{}) *Monitor {
-	return &Monitor{dir: dir, log: log, reader: rd, closing: closing}
+func New(dir string, rd *reader.Reader, disk *space.Disk, log *slog.Logger, closing <-chan struct{}) *Monitor {
+	return &Monitor{dir: dir, log: log, reader: rd, disk: disk, closing: closing}
 }
 
 // WriteRefusal returns the reason why the backend rejects records, or nil if it accepts them.
@@ -86,7 +88,7 @@ func (h *Monitor) IndexFull() *foci.Error {
 func (h *Monitor) noSpace(why string) *foci.Error {
 	e := h.IndexTrouble(why)
 	e.Err = foci.Cause(foci.ErrNoSpace)
-	return e
+	return h.disk.Explain(e)
 }
 
 // IndexTrouble returns the error for an index that cannot be written. A full disk is only one

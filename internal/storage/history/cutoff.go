@@ -37,7 +37,8 @@ func (hp *Policy) MayLackRow(id *foci.ID, e *record.Entry, at segment.Loc) (bool
 
 // MayBeDestroyed reports whether [store.Garbage.Destroy] may have deleted a record's row. It does not read the index.
 func (hp *Policy) MayBeDestroyed(id *foci.ID, e *record.Entry) bool {
-	return (e.Op.IsTombstone() || index.InVersionSet(e.Op)) && !hp.reader.Visible().Watermark(*id).Version.Less(e.Version)
+	isEmptied := e.Op == record.OpChunk && e.Size == 0
+	return (e.Op.IsTombstone() || index.InVersionSet(e.Op) || isEmptied) && !hp.reader.Visible().Watermark(*id).Version.Less(e.Version)
 }
 
 // pastCutoffs returns the retention rules that earlier compactions applied. Each rule selects the

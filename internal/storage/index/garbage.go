@@ -39,6 +39,16 @@ func (r *Rows) DeleteChunk(chunk *record.Record) {
 	}
 }
 
+// HasChunk reports whether a chunk has its row. The record needs only the chunk's name and metadata.
+func (x *Index) HasChunk(chunk *record.Record) (bool, error) {
+	key, ok := chunkKey(nil, chunk)
+	if !ok {
+		return false, nil
+	}
+	row, err := x.get(nil, key)
+	return row != nil, err
+}
+
 func appendName(b []byte, n foci.Name) []byte {
 	return codec.AppendString(codec.AppendString(b, n.Bucket), n.Key)
 }

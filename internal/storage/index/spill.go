@@ -133,6 +133,14 @@ func (x *Index) spill(t *table, spilled chan struct{}) {
 	x.keep(t.empty())
 }
 
+// DiskBytes returns the size of the index's files.
+func (x *Index) DiskBytes() uint64 {
+	if x.files == nil {
+		return 0
+	}
+	return pebbleOf(x).Metrics().DiskSpaceUsage()
+}
+
 // tooManySublevels reports whether Pebble has too many uncompacted tables. A fork never compacts its
 // tables.
 func (x *Index) tooManySublevels() bool {

@@ -23,6 +23,21 @@ func OnlyTombstone(s *Summary) bool {
 	return s.Total == 1 && s.ReplicaState.BaseOp.IsTombstone() && !s.ReplicaState.BaseOp.IsFenced()
 }
 
+// OnlyEmptied reports whether the index has only the empty record that frees a chunk.
+func OnlyEmptied(s *Summary) bool {
+	return s.Total == 1 && s.ReplicaState.BaseOp == record.OpChunk && s.ReplicaState.Size == 0
+}
+
+// HasUnneeded reports whether an object has records besides its content, its versions and the facts that apply.
+func HasUnneeded(s *Summary) bool {
+	set := &s.Versions
+	needed := max(1, uint64(s.ReplicaState.Count)) + set.Noncurrent + set.Kept + set.Erased
+	if !set.Floor.IsZero() {
+		needed++
+	}
+	return s.Total > needed
+}
+
 // HoldsVersion reports whether a record holds the version with ID v.
 func HoldsVersion(at *Placed, v foci.Version) bool {
 	return at.Entry.Op.HoldsVersion() && at.About == v

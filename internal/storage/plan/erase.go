@@ -91,7 +91,7 @@ func (p *Plan) Renumber(rows *index.Rows, o *Object, r *record.Record, bucket st
 // outlast the form's segment. Listing the segment among the compactor's originals would hold back the tombstones of all
 // objects, and a coded bucket replaces forms all the time.
 //
-// A chunk needs no such row, because the empty chunk that frees it is never destroyed.
+// A chunk needs no such row, because a restored chunk is only garbage, which the sweep frees again.
 func NoteReplaced(rows *index.Rows, r *record.Record, at segment.Loc) error {
 	if r.Op == record.OpChunk {
 		return nil

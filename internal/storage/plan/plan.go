@@ -48,6 +48,14 @@ func (o *Object) Row() *index.Summary { return &o.sum }
 // HasPending reports whether the object has records that the index may lack.
 func (o *Object) HasPending() bool { return len(o.entries) > 0 }
 
+// LastPending returns the object's newest pending record, or the zero value.
+func (o *Object) LastPending() (r Record) {
+	if o.HasPending() {
+		r = o.entries[len(o.entries)-1]
+	}
+	return r
+}
+
 // Record is a pending transaction and its batch. If a version has several entries because it
 // was copied or dropped, the newest entry applies.
 type Record struct {

@@ -306,8 +306,9 @@ func (p *Plan) applySetChange(rows *index.Rows, r *record.Record, v foci.Version
 
 // dropReferenced updates the summary and the live counts for the removal of a record that the set
 // refers to. Removing a fact also deletes its row. The digest changes, so that anti-entropy restores
-// the record. There are two causes:
+// the record. There are three causes:
 //
+//   - [store.Garbage.DestroyErasures] or [store.Garbage.ForgetErasure] destroys an erasure.
 //   - A Keep fact arrived after compaction had classified the record as superseded.
 //   - [store.Ranges.Forget] deletes an object with many versions in steps.
 func (p *Plan) dropReferenced(rows *index.Rows, o *Object, r *record.Record, at *index.Placed) error {
@@ -318,6 +319,8 @@ func (p *Plan) dropReferenced(rows *index.Rows, o *Object, r *record.Record, at 
 		row := versionset.Row{At: at.Entry.Version}
 		e.count(at.About, row, at, -1)
 		e.count(at.About, row, nil, 1)
+	} else if floor := e.set.Floor; at.Entry.Version == index.FloorFact(floor) {
+		e.set.Sum, e.set.Floor = e.set.Sum.Sub(versionset.FloorSum(floor)), foci.Version{}
 	} else if row := e.row(at.About); row != (versionset.Row{}) {
 		e.countRow(at.About, row, -1, &c.lost)
 		c.deleted = append(c.deleted, at.About)

@@ -140,7 +140,7 @@ func (c *comparison) sumRows(cost *int64) error {
 			}
 		case !c.covers(r.Loc):
 		default:
-			sums.rows[classOf(r.Entry.Op)] += c.s.hashAt(transaction{r.id, r.Entry.Version}, r.Loc)
+			sums.rows[classOf(&r.Entry)] += c.s.hashAt(transaction{r.id, r.Entry.Version}, r.Loc)
 			if hasDamage[r.Loc.Segment] && c.s.cfg.Damage.Has(r.Loc.Segment, r.Loc.Offset) {
 				c.checkRow(r, cost)
 			}
@@ -187,7 +187,7 @@ func (c *comparison) collect(cost *int64) error {
 }
 
 func (c *comparison) addSuspect(h *segment.Head, loc segment.Loc) {
-	if h.Kind != segment.Object || !c.s.sums[loc.Segment].differs(classOf(h.Op)) {
+	if h.Kind != segment.Object || !c.s.sums[loc.Segment].differs(classOf(&h.Entry)) {
 		return
 	}
 	c.suspects = append(c.suspects, suspect{
@@ -227,7 +227,7 @@ func (c *comparison) clear(cost *int64) error {
 		if hasRecord || !c.covers(r.Loc) {
 			return
 		}
-		if _, inWindow := slices.BinarySearch(c.window, r.Loc.Segment); inWindow && c.s.sums[r.Loc.Segment].differs(classOf(r.Entry.Op)) {
+		if _, inWindow := slices.BinarySearch(c.window, r.Loc.Segment); inWindow && c.s.sums[r.Loc.Segment].differs(classOf(&r.Entry)) {
 			c.checkRow(r, cost)
 		}
 	})

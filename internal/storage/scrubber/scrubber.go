@@ -21,9 +21,13 @@ import (
 const FileName = "scrub"
 
 // DelayFor returns the time between a backend's start and its first scrub step: a minute, or the scrub period if that
-// is shorter.
-func DelayFor(every time.Duration) time.Duration {
-	if every > 0 {
+// is shorter. An empty backend waits a day, so that the scrub does not compete with the first uploads.
+func DelayFor(every time.Duration, isEmpty bool) time.Duration {
+	const day = 24 * time.Hour
+	switch {
+	case isEmpty && (every == 0 || every > day):
+		return day
+	case every > 0:
 		return min(every, time.Minute)
 	}
 	return time.Minute
@@ -44,6 +48,8 @@ type Config struct {
 	// MaxSuspects is the number of records that one extra scan of the index can check; 0: [DefaultSuspects].
 	MaxSuspects int
 	Source      Source
+	// MaySleep, if not nil, reports whether the disk may spin down between two passes. It must not block.
+	MaySleep func() bool
 }
 
 // Source gives a Scrubber access to the log and the index of a running backend.
@@ -183,6 +189,7 @@ func (s *Scrubber) run() {
 	for {
 		s.mu.Lock()
 		now := s.now()
+		s.m.AllowSleep(s.cfg.MaySleep != nil && s.cfg.MaySleep())
 		step, state, unsaved := s.m.Next(now), s.m.State(), s.m.Unsaved(now)
 		s.limit = s.m.Limit()
 		s.mu.Unlock()

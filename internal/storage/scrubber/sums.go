@@ -8,8 +8,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// class is a subset of a segment's records that has its own sum. Tombstones lose their rows when they are destroyed,
-// so their sums differ in many segments. With separate sums, the other records of those segments need no closer look.
+// class is a subset of a segment's records that has its own sum. Tombstones, erasures and emptied chunks lose their rows when
+// they are destroyed, so their sums differ in many segments. With separate sums, the other records of those segments need no closer look.
 type class int
 
 const (
@@ -18,8 +18,8 @@ const (
 	numClasses
 )
 
-func classOf(op record.Op) class {
-	if op.IsTombstone() {
+func classOf(e *record.Entry) class {
+	if e.Op.IsTombstone() || e.Op == record.OpErase || e.Op == record.OpChunk && e.Size == 0 {
 		return tombstones
 	}
 	return ordinary
@@ -67,7 +67,7 @@ func (s *Scrubber) addRecord(sums *segmentSums, h *segment.Head, loc segment.Loc
 	if h.Kind != segment.Object {
 		return
 	}
-	c, hash := classOf(h.Op), s.hashAt(transaction{h.ID, h.Version}, loc)
+	c, hash := classOf(&h.Entry), s.hashAt(transaction{h.ID, h.Version}, loc)
 	sums.log[c] += hash
 	if !s.cfg.Source.Forgotten(&h.Record, loc) {
 		sums.retained[c] += hash

@@ -104,7 +104,17 @@ func (d *Disk) Check(bytes int64) error {
 	if d.IsLimited() {
 		e.Fix = "delete objects and run foci gc, or check the disk's free space and raise its limit with foci backend limit"
 	}
+	d.Explain(e)
 	d.full.Store(e)
+	return e
+}
+
+// Explain makes the error for a full disk blame other files if less than a sixteenth of the reserve is free. Writes never
+// use that part.
+func (d *Disk) Explain(e *foci.Error) *foci.Error {
+	if u, err := d.fs.GetDiskUsage(d.dir); err == nil && int64(u.AvailBytes) < d.Reserve()/16 {
+		e.Err, e.Fix = foci.ErrNoReserve, "free space by removing other files, because deleting objects needs space too; writes then resume automatically"
+	}
 	return e
 }
 

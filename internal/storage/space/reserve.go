@@ -10,8 +10,9 @@ import (
 )
 
 // Ordinary writes stop when the free space falls to the reserve. The rest of the disk is for
-// the records that free space:
+// the records that free space or take access away:
 //
+//   - The records of jobs may use an eighth of the reserve, so that lifecycle rules can free space.
 //   - File content that a file system has already accepted may use a quarter of the reserve.
 //   - Copies that a read or a delete depends on may use three eighths of the reserve.
 //   - Large records that a deletion needs may use half of the reserve. This includes a file system's
@@ -19,10 +20,11 @@ import (
 //     has the same limit.
 //   - Small metadata records of a file system may use three quarters of the reserve.
 //   - Small records that a deletion needs may use seven eighths of the reserve.
+//   - Revocations may use a further thirty-second. Any user can write tombstones, so deletions must not get that part.
 //   - Items that set [commit.Item.Reserved] have no limit here. They write almost nothing or, like compaction,
 //     check the free space themselves.
 //
-// The last eighth is left for the index, because compaction cannot remove a segment without flushing
+// The rest is left for the index, because compaction cannot remove a segment without flushing
 // the index.
 
 // smallRecordBytes is the size up to which a record counts as small.
@@ -34,6 +36,10 @@ func (d *Disk) ToLeave(s *wire.Store, bytes int64) int64 {
 	reserve := d.reserve
 	deletes := s == nil || helpsDeleting(s)
 	switch {
+	case s != nil && s.Access == wire.AccessRevocation:
+		return reserve/8 - reserve/32
+	case !deletes && s.Access == wire.AccessObject && s.Record.Name.Bucket == reserved.JobBucket:
+		return reserve - reserve/8
 	case !deletes && shrinks(s):
 		return reserve / 2
 	case !deletes && s.Access < wire.AccessAccepted:
@@ -60,6 +66,9 @@ func helpsDeleting(s *wire.Store) bool {
 	r, effect := &s.Record, s.Effect()
 	if r.Name.Bucket == reserved.Bucket && strings.HasPrefix(r.Name.Key, reserved.Witnesses) && s.Access == wire.AccessCopy {
 		return true // The removal of a user or a setting must raise its witness first.
+	}
+	if r.Name.Bucket == reserved.Bucket && strings.HasPrefix(r.Name.Key, reserved.Logouts) {
+		return true // Any user can log out repeatedly, so a logout ranks with deletions instead of revocations.
 	}
 	return effect == record.Deletes || effect == record.Restates || rights.IsReferences(r.Name.Bucket) || rights.IsLocks(r.Name.Bucket)
 }

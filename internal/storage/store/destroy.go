@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"sync/atomic"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/feature"
@@ -17,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/history"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/reader"
+	"github.com/foci-store/foci/internal/storage/segment"
 )
 
 // Garbage is the backend's side of garbage collection. It finds candidate chunks and tombstones,
@@ -33,9 +35,21 @@ type Garbage struct {
 	heads      *history.HeadTracker
 	listings   *headListings
 	destroyed  *destroyed.List
+	// settled is the end of the log at which a [LeftoverScan] has last found nothing to do. Only the collector's sweep uses it.
+	settled segment.Pos
+	// leftoverBytes is the size of the tombstones, emptied chunks and erasures that the last scan has counted, less those that were
+	// destroyed since. The value can be negative, because the scan has not counted the newer records.
+	leftoverBytes atomic.Int64
+	isCounted     bool // isCounted reports that leftoverBytes includes a scan. Only the collector's sweep uses it.
 }
 
-// OnlyTombstone reports whether the object consists of only the tombstone with version v, or is
+// isDestroyable reports whether the index has only a tombstone or an emptied chunk. Older releases would take the missing row of
+// an emptied chunk for damage.
+func (g *Garbage) isDestroyable(s *index.Summary) bool {
+	return index.OnlyTombstone(s) || index.OnlyEmptied(s) && g.opts.Allows(feature.Capacity)
+}
+
+// OnlyTombstone reports whether the object consists of only the tombstone or emptied chunk with version v, or is
 // absent and covered by a watermark of at least v.
 //
 // Kinds of errors: NotReady, Corrupt (damaged index), Closed.
@@ -49,13 +63,24 @@ func (g *Garbage) OnlyTombstone(id foci.ID, v foci.Version) (bool, error) {
 	switch {
 	case s.Total == 0:
 		return !g.reader.Visible().Watermark(id).Version.Less(v), err
-	case !index.OnlyTombstone(s) || s.ReplicaState.Base != v || !g.compaction.HasStarted() || g.compaction.Originals().Any():
+	case !g.isDestroyable(s) || s.ReplicaState.Base != v || !g.compaction.HasStarted() || g.compaction.Originals().Any():
 		return false, nil
-	case !g.dir.MayHold(datadir.ShardRecords):
-		return true, nil
+	case index.OnlyEmptied(s):
+		// This read caches the record, so that Destroy is fast. If the replicas differed for seconds, anti-entropy would copy the chunk back.
+		_, err := g.reader.RecordHead(&id, s.Loc)
+		return err == nil, nil
 	}
-	replaced, err := g.reader.Index().Replaced(&id)
-	return err == nil && !slices.ContainsFunc(replaced, func(number uint64) bool { return !g.compaction.Manifest().IsRemoved(number) }), err
+	replaced, err := g.replacedIn(&id)
+	return err == nil && len(replaced) == 0, err
+}
+
+// replacedIn returns the segments that still hold replaced forms of an object's records. The compactor must have started.
+func (g *Garbage) replacedIn(id *foci.ID) ([]uint64, error) {
+	if !g.dir.MayHold(datadir.ShardRecords) {
+		return nil, nil
+	}
+	segments, err := g.reader.Index().Replaced(id)
+	return slices.DeleteFunc(segments, g.compaction.Manifest().IsRemoved), err
 }
 
 // maxWatermarkRanges is the number of watermark ranges at which Destroy stops creating new ones. Every
@@ -77,7 +102,18 @@ func (g *Garbage) rangeToRaise(ids []foci.ID) (from, to uint64) {
 	return from, to
 }
 
-// Destroy deletes tombstones. It first raises the watermark of their id range to the version of the
+// raiseAbove raises the watermark of some objects to the given version, before their records with the given versions are
+// destroyed. The watermark's origin tells the change feed which readers have missed those records.
+func (g *Garbage) raiseAbove(ids []foci.ID, versions []foci.Version, watermark foci.Version) error {
+	arrival, err := changelog.LatestArrival(g.reader, ids, versions)
+	if err != nil {
+		return err
+	}
+	from, to := g.rangeToRaise(ids)
+	return g.watermarks.raise(from, to, watermark, changelog.Origin(g.opts.Allows, arrival))
+}
+
+// Destroy deletes tombstones and emptied chunks. It first raises the watermark of their id range to the version of the
 // newest tombstone, so that a late repair cannot bring back deleted data. gone reports which
 // objects no longer exist; an object that has received another record is kept. If the index is
 // rebuilt, a destroyed tombstone reappears until compaction removes its segment, unless it is in the [destroyed.List].
@@ -89,26 +125,29 @@ func (g *Garbage) Destroy(ids []foci.ID, versions []foci.Version) (gone []bool, 
 	}
 	g.destroyed.Begin()
 	defer g.destroyed.End()
-	arrival, err := changelog.LatestArrival(g.reader, ids, versions)
-	if err != nil {
-		return nil, err
-	}
-	from, to := g.rangeToRaise(ids)
-	if err := g.watermarks.raise(from, to, slices.MaxFunc(versions, foci.Version.Compare), changelog.Origin(g.opts.Allows, arrival)); err != nil {
+	if err := g.raiseAbove(ids, versions, slices.MaxFunc(versions, foci.Version.Compare)); err != nil {
 		return nil, err
 	}
 	gone = make([]bool, len(ids))
 	ended := make(chan error, len(ids))
 	var items []commit.Item
-	var listed []destroyed.Entry
 	for i := range ids {
 		it, err := g.destroyItem(&ids[i], versions[i], &gone[i], ended)
 		if err != nil {
 			return gone, err
 		}
 		if it != nil {
-			items, listed = append(items, *it), append(listed, it.Listed...)
+			items = append(items, *it)
 		}
+	}
+	return gone, g.commitDestruction(items, ended)
+}
+
+// commitDestruction adds the entries of the items to the [destroyed.List], and then commits the items. Each item sends its result to ended.
+func (g *Garbage) commitDestruction(items []commit.Item, ended <-chan error) (err error) {
+	var listed []destroyed.Entry
+	for i := range items {
+		listed = append(listed, items[i].Listed...)
 	}
 	var listErr error
 	if len(listed) > 0 {
@@ -130,7 +169,7 @@ func (g *Garbage) Destroy(ids []foci.ID, versions []foci.Version) (gone []bool, 
 	if len(listed) > 0 && listErr == nil { // Flush the index, so that a crash cannot bring back the erasures' rows.
 		err = cmp.Or(err, g.withCompactor(func() error { return g.destroyed.Flush(g.health.FlushIndex) }))
 	}
-	return gone, cmp.Or(err, listErr)
+	return cmp.Or(err, listErr)
 }
 
 // withCompactor calls f while the backend cannot be closed. It fails if the compactor has not started.
@@ -155,11 +194,14 @@ func (g *Garbage) destroyItem(id *foci.ID, v foci.Version, gone *bool, ended cha
 	case err != nil || r == nil:
 		*gone = err == nil
 		return nil, err
-	case !index.OnlyTombstone(&seen.Row) || seen.Row.ReplicaState.Base != v:
+	case !g.isDestroyable(&seen.Row) || seen.Row.ReplicaState.Base != v:
 		return nil, nil
 	}
 	it := commit.EraseItem(r, seen, func(stays bool, err error) {
 		*gone = err == nil && !stays
+		if *gone {
+			g.leftoverBytes.Add(-int64(seen.Row.Loc.Space() + seen.Row.Versions.Erased*erasureBytes))
+		}
 		ended <- err
 	})
 	if seen.Row.ReplicaState.BaseOp != record.OpEmpty || !g.opts.Allows(feature.Recovery) {

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"github.com/foci-store/foci/internal/storage/commit"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/space"
 )
@@ -10,7 +11,11 @@ type Disk struct {
 	space.Pool
 	memory     index.Memory
 	compacting chan struct{}
+	bulk       *commit.Bulk
 }
 
 // NewDisk returns a Disk without a size limit.
-func NewDisk() *Disk { return &Disk{compacting: make(chan struct{}, 1)} }
+func NewDisk() *Disk { return &Disk{compacting: make(chan struct{}, 1), bulk: commit.NewBulk()} }
+
+// SetIsAlone sets [commit.Bulk.IsAlone]. Call it before a backend uses the disk.
+func (d *Disk) SetIsAlone(isAlone func() bool) { d.bulk.IsAlone = isAlone }

@@ -10,7 +10,6 @@ import (
 	"github.com/foci-store/foci/internal/storage/atrest"
 	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/pace"
-	"github.com/foci-store/foci/internal/storage/scrubber"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
@@ -35,6 +34,8 @@ type Options struct {
 
 	ScrubEvery time.Duration // time between the starts of full scrubs; 0: 14 days; negative: only on request
 	ScrubRate  int64         // maximum bytes per second that a scrub reads; 0: no limit
+	// MaySleep, if not nil, reports whether the disk may spin down between two scrubs. It must not block.
+	MaySleep func() bool
 
 	NoCompaction   bool // segments are compacted only on request
 	CompactGarbage int  // percent of a segment that must be garbage for it to be compacted; 0: 40, see TestWriteAmplification
@@ -131,9 +132,6 @@ func (o *Options) fill() error {
 	}
 	if o.ScrubRate < 0 || o.ScrubRate > 1<<40 {
 		return foci.Errorf(foci.Invalid, "backend: ScrubRate is %d, want 0 to %d bytes a second", o.ScrubRate, 1<<40)
-	}
-	if o.scrubDelay == 0 {
-		o.scrubDelay = scrubber.DelayFor(o.ScrubEvery)
 	}
 	if o.spaceRetry == 0 {
 		o.spaceRetry = 100 * time.Millisecond

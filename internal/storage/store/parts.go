@@ -47,7 +47,7 @@ func (b *Backend) openParts() (err error) {
 	b.destroyed = destroyed.NewList(o.FS, o.Dir)
 	b.codec = atrest.New(o.Keys)
 	b.reader = reader.New(segment.NewFiles(o.FS, b.dir.Segments(), maxOpenSegments).OwnedBy(b.id).Notifying(o.WrongBytes))
-	b.health = health.New(o.Dir, b.reader, b.log, b.closing)
+	b.health = health.New(o.Dir, b.reader, b.disk, b.log, b.closing)
 	b.history = history.NewPolicy(history.Config{
 		Default: compaction.Retention{Versions: o.HistoryVersions, Age: max(o.HistoryAge, 0)},
 		Buckets: func() history.Buckets { return o.Buckets() },
@@ -61,7 +61,7 @@ func (b *Backend) openParts() (err error) {
 		FS: o.FS, Dir: o.Dir, Backend: b.id, Key: digest.KeyOf(o.Cluster), Log: b.log,
 		Scan: b.scanStates, Objects: func() uint64 { return b.reader.Visible().Totals().Objects },
 	})
-	b.queue = commit.NewQueue(o.MaxQueueRecords, o.MaxQueueBytes, b.health)
+	b.queue = commit.NewQueue(o.MaxQueueRecords, o.MaxQueueBytes, b.health, o.Disk.bulk)
 	b.intake = commit.NewIntake(b.reader, b.queue)
 	b.seals = commit.NewSealer(b.queue)
 	b.hints = hints.New(b.id, hintBackend{b.reader, b.health, b.queue}, o.MaxHints)

@@ -45,6 +45,9 @@ func (b *Backend) checkWrite(s *wire.Store) error {
 	if err == nil && isSmallShard(&s.Record.Entry) && !b.opts.Allows(feature.Autonomy) {
 		err = feature.Autonomy.Refuse("storing a shard of a small object")
 	}
+	if err == nil && s.Record.Shard.IsWide() && !b.opts.Allows(feature.Capacity) {
+		err = feature.Capacity.Refuse("storing a shard of a wide code")
+	}
 	if err == nil && s.Record.IsCompressed() && !b.opts.Allows(feature.Assurance) {
 		err = feature.Assurance.Refuse("storing compressed content")
 	}

@@ -1,11 +1,13 @@
 package store
 
 import (
+	"cmp"
 	"log/slog"
 	"sync/atomic"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/scrub"
+	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/atrest"
 	"github.com/foci-store/foci/internal/storage/commit"
 	"github.com/foci-store/foci/internal/storage/compactor"
@@ -50,10 +52,11 @@ type ScrubStatus struct {
 
 // startScrub starts the scrubber once the backend accepts writes.
 func (b *Backend) startScrub(m *segment.Manifest) {
+	delay := cmp.Or(b.opts.scrubDelay, scrubber.DelayFor(b.opts.ScrubEvery, b.reader.Visible().Totals().Records == 0))
 	s := scrubber.New(scrubber.Config{
-		Config: scrub.Config{Every: b.opts.ScrubEvery, Rate: b.integrity.scrubRate.Load()}, Delay: b.opts.scrubDelay,
+		Config: scrub.Config{Every: b.opts.ScrubEvery, Rate: b.integrity.scrubRate.Load()}, Delay: delay,
 		FS: b.opts.FS, Dir: b.opts.Dir, Backend: b.id, Log: b.log, Now: b.opts.Now, Damage: &b.integrity.bad,
-		Files: b.reader.Files(), Device: b.device, MaxSuspects: b.opts.scrubSuspects,
+		Files: b.reader.Files(), Device: b.device, MaxSuspects: b.opts.scrubSuspects, MaySleep: b.opts.MaySleep,
 		Source: &scrubSource{reader: b.reader, history: b.history, dir: b.dir, sums: b.sums, manifest: m, log: b.log, indexOptions: b.indexOptions()},
 	})
 	b.integrity.scrub.Store(s)
@@ -156,5 +159,14 @@ func (s *scrubSource) Dropped(rec *segment.Record, loc segment.Loc) (bool, error
 	if s.dir.Forgotten().Swept(rec) {
 		return true, nil
 	}
-	return s.history.MayLackRow(&rec.ID, &rec.Entry, loc)
+	mayLack, err := s.history.MayLackRow(&rec.ID, &rec.Entry, loc)
+	if mayLack || err != nil || rec.Op != record.OpChunk || !s.dir.MayHold(datadir.ShardRecords) {
+		return mayLack, err
+	}
+	// A replaced form stays in the log after its chunk is destroyed. A chunk in use would still have its chunk row.
+	if s.reader.Visible().Watermark(rec.ID).Version.Less(rec.Version) {
+		return false, nil
+	}
+	isInUse, err := s.reader.Index().HasChunk(&rec.Record)
+	return !isInUse, err
 }

@@ -233,6 +233,9 @@ func (b *Backend) IsBroken() bool {
 	return err != nil && !errors.Is(err, foci.ErrNoSpace) && !vfs.IsFull(err)
 }
 
+// IsFull reports whether the last write was refused for lack of space, and the disk still has too little.
+func (b *Backend) IsFull() bool { return b.disk.Full() != nil && !b.disk.HasRoom() }
+
 // Close waits for the accepted records and closes the backend. It may be called more than once. It
 // does not wait for disk space, because the next Open replays any records that the index lacks.
 func (b *Backend) Close() error {
@@ -283,6 +286,11 @@ func (b *Backend) CheckSpace(bytes int64) error { return b.disk.Check(bytes) }
 // compaction fields of s must be set.
 func (b *Backend) addUsageStats(s *Stats) {
 	s.GarbageBytes = s.LogBytes - min(s.LogBytes, s.LiveBytes)
+	s.HistoryBytes, s.LeftoverBytes = min(b.compaction.History(), s.GarbageBytes), min(uint64(max(0, b.garbage.leftoverBytes.Load())), s.LiveBytes)
+	if b.reader.Enter() == nil {
+		s.IndexBytes = b.reader.Index().DiskBytes()
+		b.reader.Leave()
+	}
 	if u, err := b.Usage(""); err == nil {
 		s.CurrentObjects, s.ObjectBytes, s.Versions, s.VersionBytes = u.Objects, u.Bytes, u.Versions, u.VersionBytes
 		s.ChunkBytes, s.HeadBytes = u.ChunkBytes, u.HeadBytes

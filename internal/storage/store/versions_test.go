@@ -77,7 +77,7 @@ func TestVersionedBucketRefusesPlainWrites(t *testing.T) {
 }
 
 // TestHistoryBelowVersionedBaseIsExempt: neither a watermark nor a promise keeps out a fact or a
-// repaired version, but both still apply to a record that could become current.
+// repaired version whose sender has seen the watermark, but both still apply to a record that could become current.
 func TestHistoryBelowVersionedBaseIsExempt(t *testing.T) {
 	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
@@ -89,6 +89,8 @@ func TestHistoryBelowVersionedBaseIsExempt(t *testing.T) {
 	noError(t, err)
 
 	_, err = storetest.PutStore(b, &wire.Store{Record: old, Repair: true, Held: true})
+	wantKind(t, err, foci.BelowWatermark) // The version's erasure may have been destroyed since the sender's read.
+	_, err = storetest.PutStore(b, &wire.Store{Record: old, Repair: true, Held: true, Watermark: b.Watermark(old.ID)})
 	noError(t, err)
 	noError(t, putPlain(b, erasureOf(&old, false)))
 	wantKind(t, putPlain(b, versionAfter(100, storetest.Now-28, nil)), foci.BelowWatermark)

@@ -105,8 +105,8 @@ var layers = []layer{
 	{"internal/filesys", 18},
 
 	{"internal/s3/s3err", 1},
-	{"internal/s3/md5batch", 2},
-	{"internal/s3/checksum", 3},
+	{"internal/s3/md5batch", 3},
+	{"internal/s3/checksum", 4},
 	{"internal/s3/ttlcache", 1},
 	{"internal/s3/livetrace", 1},
 	{"internal/s3/ssec", 3},
@@ -184,6 +184,7 @@ var sideways = map[string]string{
 	"internal/s3/buckets -> internal/s3/bucketadmin":             "a new bucket gets the default erasure code as it does in the CLI",
 	"internal/s3/oldversions -> internal/s3/*":                   "earlier releases stored versions as records",
 	"internal/s3/migrate -> internal/s3/*":                       "the migration reads the records of earlier releases",
+	"internal/s3/upload -> internal/s3/objmeta":                  "an object names the upload that it was made of",
 	"internal/s3/lifecycle -> internal/s3/*":                     "rules expire objects, versions and uploads",
 	"internal/s3 -> internal/filesys/fsexport":                   "the gateway owns the pool of open exports",
 	"internal/s3/catalog -> internal/filesys/fsexport":           "the objects of an export are files",

@@ -59,6 +59,7 @@ type cluster struct {
 	coding         codeState
 	following      *mirror     // following is nil in a run without a mirror.
 	healing        *healingRun // healing is nil in a run without automatic healing.
+	reclaiming     *reclaimRun // reclaiming is nil in a run that destroys only tombstones.
 	startedVoids   []startedVoid
 	states         map[string]content // content of each key, as last seen by a client
 	tokens         uint64             // number of fencing tokens granted
@@ -95,7 +96,7 @@ func drawAlike(seed uint64) bool { return rand.New(rand.NewPCG(seed, 0x6c616e65)
 func newCluster(seed uint64, v Mutant) *cluster {
 	world, refills := engine.New(seed, 0x666f6369), seed%Heals >= Refills
 	heals, lists := seed%Lists >= Heals, seed%Outages >= Lists
-	failsFast, places := seed%Places >= Outages, seed >= Places
+	failsFast, places, reclaims := seed%Places >= Outages, seed%Reclaims >= Places, seed >= Reclaims
 	forwards, feeds := seed%Feeds >= Forwards, seed%Refills >= Feeds
 	regroups := seed%Forwards >= Regroups || seed%Regroups >= Codes
 	seed %= Regroups
@@ -109,6 +110,9 @@ func newCluster(seed uint64, v Mutant) *cluster {
 		versions:           newVersionState(),
 		uploads:            uploadState{heads: map[foci.Version]*record.Record{}, freedAt: map[string]time.Duration{}},
 		appliedStores:      map[*wire.Store]bool{},
+	}
+	if reclaims {
+		c.reclaiming = newReclaimRun(c)
 	}
 	if lists {
 		c.workload = &listed
@@ -124,6 +128,7 @@ func newCluster(seed uint64, v Mutant) *cluster {
 		c.healing.placing = &placementRun{healingRun: c.healing}
 	}
 	c.coding.resizes = c.codes && seed%Swaps >= MinSizes
+	c.coding.isWide = c.codes && seed%MinSizes >= Wide
 	first := c.firstLayout()
 	c.layouts = map[foci.Epoch]*layout{1: first}
 	c.drawRates()
@@ -137,6 +142,12 @@ func newCluster(seed uint64, v Mutant) *cluster {
 	c.uploads.inParts = seed%4 == 2
 	c.mesh = simmesh.New(c.Network, c.drawLinks(seed))
 	c.addNodes(first)
+	c.startProcesses()
+	return c
+}
+
+// startProcesses prepares the nodes, and starts their hint services and the clients.
+func (c *cluster) startProcesses() {
 	for _, n := range c.nodes {
 		n.clock = c.skew()
 		n.resetForwarder()
@@ -150,7 +161,6 @@ func newCluster(seed uint64, v Mutant) *cluster {
 	for _, cl := range c.allClients() {
 		cl.proc.Start()
 	}
-	return c
 }
 
 // addNodes creates the nodes of the first layout.
@@ -210,6 +220,9 @@ func (c *cluster) firstLayout() *layout {
 	}
 	if c.codes {
 		c.groups = maxGroups
+		if c.coding.isWide {
+			c.groups = []int{7, 7, 7, 7, 8, 9, 9, 12}[c.Rand.IntN(8)]
+		}
 		c.firstCoding(l)
 	}
 	l.groups = c.groups

@@ -19,6 +19,24 @@ const Codes = 7 * Swaps
 // In such a run, every second chunk is compressed.
 const MinSizes = Swaps / 2
 
+// Wide is added to the seed of a coded run to make the run use wide codes. It can be combined with [MinSizes].
+const Wide = MinSizes / 2
+
+// wideCodes lists the codes of the runs with [Wide], by their number of shards.
+var wideCodes = []record.Code{{Data: 4, Parity: 1}, {Data: 5, Parity: 1}, {Data: 5, Parity: 2}, {Data: 6, Parity: 2}, {Data: 6, Parity: 3}, {Data: 8, Parity: 4}}
+
+// drawWideCode usually picks the largest wide code for the given number of groups. It always has at least five shards.
+func (c *cluster) drawWideCode(groups int) record.Code {
+	fitting := 1
+	for fitting < len(wideCodes) && wideCodes[fitting].Shards() <= groups {
+		fitting++
+	}
+	if c.Chance(0.8) {
+		return wideCodes[fitting-1]
+	}
+	return wideCodes[c.Rand.IntN(fitting)]
+}
+
 const (
 	codesTime   = 3 * time.Second // codesTime is how long the faults of a coded run last.
 	maxChunks   = 6
@@ -60,6 +78,7 @@ type CodeCounts struct {
 	ChunksFreed, Compacted      int // chunks freed; replaced records dropped
 	Encoded, Replicated         int // conversions to a code; conversions back to full copies
 	CodedMoves, CodedRefills    int // range moves and refills that finished in a coded bucket
+	EarlyShrinks                int // full copies of a wide code that shrank although a position lacked the record
 	Resized, SmallExpansions    int // changes of the minimum size; shards replaced by full copies because of that size
 }
 
@@ -81,6 +100,7 @@ type codeState struct {
 	blocked   foci.ID              // blocked is the ID of the last record that made a coder wait.
 	flips     bool                 // flips reports that writers produce wrong shards in this run.
 	resizes   bool                 // resizes reports that the seed includes [MinSizes].
+	isWide    bool                 // isWide reports that the seed includes [Wide].
 	stopped   bool                 // stopped reports that the background work has ended.
 	err       error                // err is the first violation.
 }
@@ -129,6 +149,9 @@ func (c *cluster) resize() {
 func (c *cluster) drawScheme(current []foci.Group) *erasure.Scheme {
 	all := []record.Code{{Data: 2, Parity: 1}, {Data: 2, Parity: 2}, {Data: 3, Parity: 2}, {Data: 3, Parity: 2}, {Data: 4, Parity: 2}, {Data: 4, Parity: 2}, {Data: 4, Parity: 3}}
 	code, target := all[c.Rand.IntN(len(all))], []foci.Group(nil)
+	if c.coding.isWide {
+		code = c.drawWideCode(c.groups)
+	}
 	if c.Chance(0.8) {
 		target = slices.Clone(current)
 	}
@@ -146,9 +169,6 @@ func (c *cluster) firstCoding(l *layout) {
 	c.coding.originals, c.coding.flips = map[recordKey][]byte{}, c.Chance(0.15)
 	if c.Chance(0.6) {
 		s := c.drawScheme(nil)
-		if c.mutant == WideCode {
-			s.Code = record.Code{Data: uint8(len(s.Groups) - 1), Parity: 1}
-		}
 		l.set, l.coding.scheme = s.Groups, &erasure.Scheme{Code: s.Code, Groups: s.Groups, State: erasure.Coding, MinSize: s.MinSize}
 	}
 }

@@ -51,7 +51,7 @@ func (c *cluster) checkDecodable(only foci.ID) {
 		return
 	}
 	size := min(c.smallestSet(), cmp.Or(c.layouts[c.epoch].coding.canceledKeep, foci.MaxGroups))
-	tolerated := max(0, (size-1)/2-len(c.regrouping.dead)-c.lostDirectories())
+	tolerated := max(0, c.codedTolerance(size)-len(c.regrouping.dead)-c.lostDirectories())
 	for _, k := range c.coding.needed {
 		if only != (foci.ID{}) && only != k.id || !c.destroyedUpTo[k.id].Less(k.version) {
 			continue
@@ -60,6 +60,14 @@ func (c *cluster) checkDecodable(only foci.ID) {
 			c.violate(k.id, "version %v survives %d further failures, want %d", k.version, spare, tolerated)
 		}
 	}
+}
+
+// codedTolerance returns how many failures the bucket survives on the given number of groups.
+func (c *cluster) codedTolerance(groups int) int {
+	if s := c.layouts[c.epoch].coding.scheme; s != nil {
+		return min((groups-1)/2, int(s.Code.Parity))
+	}
+	return (groups - 1) / 2
 }
 
 // spare returns how many more groups may fail before a record is lost. A replica with a newer base counts as a full copy.
@@ -91,6 +99,9 @@ func (c *cluster) isWrong(r *record.Record) bool {
 		return false
 	}
 	ch := c.chunkOf(r)
+	if c.coding.isWide && ch.losses != c.Emptied+c.PutBack { // A wide code has no full copy to spare for a refill that trusts the shards.
+		return false
+	}
 	return int(r.Shard.Position) == ch.flipped && !ch.flawed && ch.switches == c.Switches && !bytes.Equal(r.Payload, erasure.Derive(&ch.Record, r.Shard).Payload)
 }
 
@@ -141,7 +152,8 @@ func (c *cluster) unconverged() (id foci.ID, what string) {
 	return id, ""
 }
 
-// convergeCodes runs the background work until the bucket has converged. It then reads each needed chunk from a random quorum.
+// convergeCodes runs the background work until the bucket has converged. It then reads each needed chunk from a random quorum,
+// or from k groups if that is more.
 func (c *cluster) convergeCodes() error {
 	limit, until := c.Ran+maxSteps, c.Now+maxDrain
 	for id, what := c.unconverged(); what != "" && c.coding.err == nil; id, what = c.unconverged() {
@@ -162,7 +174,7 @@ func (c *cluster) convergeCodes() error {
 		}
 		cfg := cl.config(foci.Quorum)
 		if ch.flipped < 0 {
-			cfg.Plan.Groups = cfg.Plan.Groups[:foci.Quorum.Need(len(cfg.Plan.Groups))]
+			cfg.Plan.Groups = cfg.Plan.Groups[:c.layouts[c.epoch].neededGroups()]
 		}
 		cl.readChunk(ch, cfg, func(err error) {
 			if err != nil {

@@ -3,6 +3,7 @@ package sim
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -27,6 +28,7 @@ type chunk struct {
 	// flawed reports that the chunk was acknowledged with a wrong shard. switches is Counts.Switches before the first write.
 	flawed   bool
 	switches int
+	losses   int // losses is the number of lost disks before the first write.
 }
 
 func chunkID(i int) foci.ID { return foci.ChunkID(bucket, foci.UploadID{1}, uint32(i)) }
@@ -62,7 +64,7 @@ func (c *client) actOnChunks() bool {
 
 func (c *client) newChunk() *chunk {
 	i := len(c.coding.chunks)
-	ch := &chunk{flipped: -1, switches: c.Switches, Record: record.Record{
+	ch := &chunk{flipped: -1, switches: c.Switches, losses: c.Emptied + c.PutBack, Record: record.Record{
 		Entry: record.Entry{Op: record.OpChunk, Version: foci.Version{Time: 1, Nonce: 1}, Size: uint64(minChunk + c.Rand.IntN(20))},
 		ID:    chunkID(i), Name: foci.Name{Bucket: bucket, Key: chunkKeys[i]}, Meta: (&record.ChunkMeta{Upload: foci.UploadID{1}, Index: uint32(i)}).Append(nil),
 	}}
@@ -102,10 +104,14 @@ func (n *node) spread(m *wire.Store, reply func(quorum.Answer)) {
 	ch, cl := n.chunkOf(&m.Record), n.ownClient()
 	cfg := cl.config(m.Level)
 	var shards []record.Record
-	if s := cfg.Plan.Erasure; s.IsCoding() && len(cl.down(ch.ID)) == 0 {
+	var situation coded.Situation
+	if cfg.Plan.Erasure.IsCoding() {
+		situation = coded.Situation{Down: cl.down(ch.ID), MachineOf: func(g foci.Group) string { return fmt.Sprint(g / 2) }}
+	}
+	if s := cfg.Plan.Erasure; situation.NeedsShards(s) {
 		shards = n.encode(ch, s.Code)
 	}
-	w := coded.NewWrite(cfg, m.Record, shards)
+	w := coded.NewWrite(cfg, m.Record, shards, situation)
 	cl.runAmong(w, cfg.Deadline, nil, func() {
 		isCoded, err := w.Result()
 		switch {
@@ -117,6 +123,7 @@ func (n *node) spread(m *wire.Store, reply func(quorum.Answer)) {
 			ch.flawed = ch.flipped >= 0
 		default:
 			n.Code.FallbackWrites++
+			n.loseCopy(ch)
 		}
 		n.wroteChunk(ch)
 		reply(quorum.Answer{Msg: &wire.StoreReply{Epoch: m.Epoch}})

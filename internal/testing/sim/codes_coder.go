@@ -133,13 +133,13 @@ func (n *node) convert(v conversion, then func(_ erasure.Action, ok bool)) {
 		subject.Former = wire.Target{Group: v.group, Backend: foci.BackendID(v.former.id())}
 		subject.Down = slices.DeleteFunc(subject.Down, func(g foci.Group) bool { return g == v.group })
 	}
-	if v.rec.Shard.IsFull() && len(subject.Down) > 0 {
+	v.replica = erasure.Replica{Group: v.group, Entry: n.scaled(v.rec.Entry), Merging: v.merging}
+	if v.rec.Shard.IsFull() && !v.replica.MayShrinkWithout(n.layouts[n.epoch].coding.scheme, subject.Down) {
 		then(erasure.Wait, false)
 		return
 	}
 	n.survey(subject, v.rec.Shard.IsFull(), func(c *erasure.Census) {
 		v.subject, v.census = subject, c
-		v.replica = erasure.Replica{Group: v.group, Entry: n.scaled(v.rec.Entry), Merging: v.merging}
 		n.carryOut(&v, v.replica.Decide(c), then)
 	})
 }
@@ -185,7 +185,11 @@ func (n *node) carryOut(v *conversion, action erasure.Action, then func(_ erasur
 func (n *node) shrink(v *conversion, done func(ok bool)) {
 	shard, wrong := v.replica.Shrink(&v.rec, v.census)
 	if len(wrong) == 0 {
-		n.reform(v, shard, &n.Code.Shrinks, done)
+		count := &n.Code.Shrinks
+		if !v.census.IsCovered(v.group) {
+			count = &n.Code.EarlyShrinks
+		}
+		n.reform(v, shard, count, done)
 		return
 	}
 	inTurn(wrong, func(g foci.Group, next func()) {

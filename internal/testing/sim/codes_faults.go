@@ -48,3 +48,25 @@ func (p *pull) overtakeMove(r *record.Record) {
 	cl := p.clients[p.Rand.IntN(len(p.clients))]
 	p.After(time.Millisecond, cl.proc.During(func() { cl.writeChunk(ch) }))
 }
+
+// loseCopy is called when a wide code has acknowledged a chunk with full copies. It often crashes one holder of those copies,
+// which may lose its disk. For a longer time, it stops either the other holders, so that a census finds a quorum without a full copy,
+// or the owners that lack the chunk, so that the lost copy is still needed.
+func (c *cluster) loseCopy(ch *chunk) {
+	if !c.coding.isWide || c.faultsEnded || c.healing != nil || c.Chance(0.6) {
+		return
+	}
+	hidesCopies, isFirst := c.Chance(0.5), true
+	for _, n := range c.owners(rangeOf(ch.ID)) {
+		r, held := n.disk.log(ch.ID).Get(ch.Version)
+		hasCopy, downtime := held && r.Shard.IsFull(), c.Between(time.Second, 2*time.Second)
+		switch {
+		case hasCopy && isFirst:
+			isFirst, downtime = false, c.UpTo(20*time.Millisecond)
+		case hidesCopies && hasCopy, !hidesCopies && !held:
+		default:
+			continue
+		}
+		c.After(0, func() { c.crashFor(n, 0, downtime) })
+	}
+}

@@ -3,6 +3,7 @@ package sim
 import (
 	"cmp"
 	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/foci-store/foci"
@@ -29,6 +30,41 @@ func TestMinSizes(t *testing.T) {
 	}
 	if c := sum.Code; c.Resized == 0 || c.SmallExpansions == 0 || c.Shrinks == 0 {
 		t.Errorf("the runs lack changes of the size or conversions: %+v", c)
+	}
+}
+
+// wideSeed returns the i-th seed of the runs with wide codes. Consecutive seeds cycle through the kinds of faults.
+func wideSeed(i uint64) uint64 {
+	kinds := []uint64{0, Heals, 0, Refills, MinSizes, 0, Places, Heals}
+	return Codes + Wide + kinds[i%uint64(len(kinds))] + i
+}
+
+// TestWideCodes checks the guarantees of wide codes during conversions, refills, healing and automatic placement.
+func TestWideCodes(t *testing.T) {
+	var sum Counts
+	n := max(8, cmp.Or(*seeds, budget()/8))
+	for i := range uint64(n) {
+		more, err := runSeeds(wideSeed(*from+i), 1, Mutant(*mutantFlag))
+		if err != nil {
+			t.Error(err)
+		}
+		sum.Add(&more)
+	}
+	if c := sum.Code; c.CodedWrites == 0 || c.FallbackWrites == 0 || c.EarlyShrinks == 0 || c.Rebuilt == 0 {
+		t.Errorf("the runs lack writes during an outage or conversions: %+v", c)
+	}
+	t.Logf("%d seeds: %+v", n, sum)
+}
+
+// TestRefillBesideAWrongShard replays runs in which a wide code has m+1 full copies and one wrong shard. A refill replaces
+// one copy by a shard, because every position is covered. The chunk is then as safe as a chunk that was acknowledged with
+// that wrong shard, until a remaining copy corrects the shard.
+func TestRefillBesideAWrongShard(t *testing.T) {
+	for _, seed := range []uint64{10138, 12432} {
+		sum, err := runSeeds(Codes+Wide+seed, 1, Correct)
+		if err != nil || sum.Code.Flipped == 0 || sum.Code.CodedRefills == 0 {
+			t.Errorf("seed %d has the counts %+v: %v", seed, sum.Code, err)
+		}
 	}
 }
 
@@ -66,7 +102,7 @@ func TestCodesHappen(t *testing.T) {
 	}
 	names := []string{"Swapped", "Drops", "Delivered", "Compared", "Crashes", "Emptied", "PutBack", "Grown", "Shrunk", "Reversed", "LeftDead"}
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[CodeCounts]()) {
-		if field.Name != "Resized" && field.Name != "SmallExpansions" { // TestMinSizes covers these events.
+		if !slices.Contains([]string{"Resized", "SmallExpansions", "EarlyShrinks"}, field.Name) { // Other tests cover these events.
 			names = append(names, field.Name)
 		}
 	}

@@ -20,6 +20,7 @@ type uploadState struct {
 	heads      map[foci.Version]*record.Record // every head that was sent to a replica
 	candidates []candidate                     // the claims that collectors try to remove
 	freedAt    map[string]time.Duration        // by name of the upload
+	firsts     []firstChunk                    // by upload
 	inParts    bool                            // inParts reports that the run's copies are multipart uploads.
 	holds      []*hold                         // every hold that a multipart upload asked for
 	err        error                           // the first freed upload that a replica would serve
@@ -62,11 +63,15 @@ func (n *node) admitHead(m *wire.Store, reply func(quorum.Answer)) {
 	}
 	cl.adopt(n.epoch)
 	cfg := cl.config(foci.Quorum)
-	admit := claims.NewAdmit(cfg, claims.Upload{Bucket: bucket, ID: head[0].Upload}, claims.Admission{Object: m.Record.ID, Shared: m.Shared, Repair: m.Repair})
+	a := claims.Admission{Object: m.Record.ID, Shared: m.Shared, Repair: m.Repair, Chunks: head[0].Version, Age: n.uploadAge()}
+	admit, ended := claims.NewAdmit(cfg, claims.Upload{Bucket: bucket, ID: head[0].Upload}, a), n.beginAdmission(head[0].Upload)
 	cl.runAmong(admit, cfg.Deadline, nil, func() {
-		switch _, err := admit.Result(); {
+		ended()
+		switch admitted, err := admit.Result(); {
 		case err != nil:
 			end(quorum.Answer{Err: err})
+		case !admitted:
+			end(quorum.Answer{Err: claims.ErrDead})
 		case n.Chance(0.1) && !n.faultsEnded: // the write waits for the disk
 			n.After(n.UpTo(500*time.Millisecond), n.proc.During(func() { n.queue(m, end) }))
 		default:
@@ -151,6 +156,7 @@ func (c *cluster) freeIfDead(u claims.Upload, outcome claims.Outcome) {
 		return
 	}
 	c.uploads.freedAt[uploadName(u.ID)] = c.Now
+	c.emptyFirstChunk(u)
 	for _, owner := range c.nodes {
 		owner.checkFreed()
 	}

@@ -27,7 +27,7 @@ const (
 )
 
 // copies is the workload in which clients put, copy and remove large objects. The objects come
-// first among its keys. Chunks are not simulated.
+// first among its keys. Only the first chunk of each upload is simulated.
 var copies = workload{swaps: true, versioned: true, shares: true, keys: func() []string {
 	keys := []string{"left", "right", "fleeting"}
 	for i := range maxUploads {
@@ -70,8 +70,8 @@ func (c *client) actOnCopies() {
 	rec := c.record(record.OpRemove, &check.Op{Key: key})
 	switch k := c.Rand.IntN(10); {
 	case k < 3 && c.mayUpload():
-		head := record.Head{{Upload: uploadOf(len(c.uploads.origins)).ID, Chunk: 1, Size: 1, Version: foci.Version{Time: 1, Nonce: 1}}}
-		c.uploads.origins = append(c.uploads.origins, key)
+		u := uploadOf(len(c.uploads.origins))
+		head := record.Head{{Upload: u.ID, Chunk: 1, Size: 1, Version: c.beginUpload(key)}}
 		rec.Op, rec.Manifest, rec.Size, rec.Payload = record.OpPut, true, 1, head.Append(nil)
 		c.writeHead(rec, false)
 	case k < 7:
@@ -123,6 +123,9 @@ func (c *client) writeHead(rec record.Record, shared bool) {
 	pause := time.Duration(0)
 	if rec.Manifest && c.Chance(0.4) {
 		pause = c.UpTo(300 * time.Millisecond)
+		if c.reclaiming != nil {
+			pause *= 4
+		}
 	}
 	if rec.Manifest {
 		c.suspect(&rec)

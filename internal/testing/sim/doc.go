@@ -51,6 +51,7 @@
 // while token ranges move, groups change or die, and disks are lost. Clients write, read and free chunks
 // (core/coded), and change two objects whose records are coded too. Some writers die midway, and some
 // produce a wrong shard. Each node runs a model of node/coder, which takes its decisions from core/erasure.
+// Adding [Wide] replaces those codes by wide codes from 4+1 to 8+4.
 //
 // Whenever a write succeeds, a form or the layout changes, or a disk is lost, each acknowledged record must
 // survive as many further failures as the bucket tolerates. After the faults end, every replica must reach
@@ -105,6 +106,12 @@
 // From seed [Lists] on, clients put, remove and list keys (core/listing), without links or relays. Some removes reach one
 // replica while another replica has missed the put. A listing must reflect every write that was acknowledged before it began.
 // It may omit an acknowledged key only if no quorum can read that put afterwards.
+//
+// # Leftover records
+//
+// Adding [Reclaims] to a seed with versions or copies lets collectors destroy erasures and remove dead reference records without
+// any grace period. Replicas receive some writes again up to three seconds later, and destroyed chunks return. Lock records are
+// simulated in core/objectlock.
 //
 // # Reproducibility
 //

@@ -62,6 +62,8 @@ func (h *healingRun) firstLayout() *layout {
 // drawGroups draws a manual cluster. The default groups are all groups, so that healing looks after every disk.
 func (h *healingRun) drawGroups(l *production.Layout) {
 	switch {
+	case h.coding.isWide:
+		h.groups = []int{5, 7, 7, 7}[h.Rand.IntN(4)]
 	case h.codes:
 		h.groups = []int{3, 4, 4, 5, 5, 6}[h.Rand.IntN(6)]
 	case h.changesGroups:
@@ -138,7 +140,13 @@ var healingCodes = []record.Code{{Data: 2, Parity: 1}, {Data: 2, Parity: 2}, {Da
 
 // drawCode picks a code and its groups. The groups include as many of the current groups as possible.
 func (h *healingRun) drawCode(current []foci.Group) production.Placement {
-	code, groups := healingCodes[max(0, h.groups-3-h.Rand.IntN(3)/2)], slices.Clone(current)
+	var code record.Code
+	if h.coding.isWide {
+		code = h.drawWideCode(h.groups)
+	} else {
+		code = healingCodes[max(0, h.groups-3-h.Rand.IntN(3)/2)]
+	}
+	groups := slices.Clone(current)
 	for _, i := range h.Rand.Perm(h.groups) {
 		if g := foci.Group(i + 1); !slices.Contains(groups, g) {
 			groups = append(groups, g)

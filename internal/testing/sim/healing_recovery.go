@@ -147,7 +147,7 @@ func (h *healingRun) isHealable() bool {
 	}
 	tolerated := h.toleratedLosses()
 	if isAnyServing {
-		tolerated = min(tolerated, (h.smallestSet()-1)/2)
+		tolerated = min(tolerated, h.codedTolerance(h.smallestSet()))
 	}
 	return failedDisks <= 2 && countGroups(troubled) <= min(tolerated, (h.groups-1)/2)
 }

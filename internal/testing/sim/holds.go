@@ -28,9 +28,14 @@ func (c *client) copyInParts(rec record.Record) {
 	h := &hold{upload: claims.Upload{Bucket: bucket, ID: head[0].Upload}, holder: claims.Holder(rec.Name, strconv.Itoa(len(c.uploads.holds)))}
 	c.uploads.holds = append(c.uploads.holds, h)
 	cfg := c.config(foci.Quorum)
-	m := claims.NewAdmit(cfg, h.upload, claims.Admission{Object: h.holder, Shared: true, HeldSince: 1})
+	m := claims.NewAdmit(cfg, h.upload, claims.Admission{Object: h.holder, Shared: true, HeldSince: 1, Chunks: head[0].Version})
+	ended := c.beginAdmission(h.upload.ID)
 	c.runAmong(m, cfg.Deadline, nil, func() {
+		ended()
 		h.open, _ = m.Result() // The result is false after an error.
+		if _, freed := c.uploads.freedAt[uploadName(h.upload.ID)]; freed {
+			c.checkHolds(h.upload)
+		}
 		switch k := c.Rand.IntN(10); {
 		case !h.open || k < 3:
 			c.endHold(h, c.ended)

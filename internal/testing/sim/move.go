@@ -150,8 +150,10 @@ func (m *mover) destroy() {
 		id := objectID(key)
 		if l := m.disk.objects[id]; l != nil {
 			m.disk.objects[id] = without(l, func(r *record.Record) bool {
-				return r.Op != record.OpChunk && m.holderCounts[r.Version] == 0 && !m.sourceWatermark.Less(r.Version)
+				isOld := !m.sourceWatermark.Less(r.Version) || m.isOldVersion(r)
+				return r.Op != record.OpChunk && m.holderCounts[r.Version] == 0 && isOld
 			})
+			m.eraseImplied(id)
 		}
 	}
 }

@@ -162,9 +162,17 @@ const (
 	MovedShardTrusted   Mutant = "moved-shard-trusted"    // a move keeps a shard although the former owner has acknowledged a full copy
 	MovedWithStubs      Mutant = "moved-with-stubs"       // a move finishes while shards are missing
 	LeftUnexpanded      Mutant = "left-unexpanded"        // groups leave before the remaining groups have full copies
-	WideCode            Mutant = "wide-code"              // a code has more data shards than a quorum has groups
 	ReformUnsealed      Mutant = "reform-unsealed"        // a replica changes a form although the layout has changed since its census
 	StageWithStubs      Mutant = "stage-with-stubs"       // a stage of a change of groups finishes while shards are missing
+
+	// Mutants of wide codes, for coded runs with [Wide].
+
+	WideAckedByFewerCopies  Mutant = "wide-acked-by-fewer-copies" // a write during an outage makes only m full copies
+	WideAckedByMinority     Mutant = "wide-acked-by-minority"     // a write during an outage does not wait for a quorum
+	FullsRuledOutByQuorum   Mutant = "fulls-ruled-out-by-quorum"  // a quorum without full copies proves that there are none
+	ShrunkBesideFewerCopies Mutant = "shrunk-beside-fewer-copies" // shrinking during an outage leaves only m full copies
+	ShrunkOutOfOrder        Mutant = "shrunk-out-of-order"        // replicas rely on each other's full copies
+	MissingTakenAsUnwritten Mutant = "missing-taken-as-unwritten" // a lost full copy is replaced by a shard
 
 	// Mutants of refills, for runs from seed [Refills] on.
 
@@ -229,8 +237,11 @@ var RegroupMutants = []Mutant{
 // CodeMutants lists the mutants of erasure coding.
 var CodeMutants = []Mutant{
 	ShardsAckedByQuorum, ShrunkUncovered, ShrunkUnverified, GrownByShards, ShardSatisfiesFull, LateShardReplaces, ShardCopiedVerbatim, DecodedUnverified,
-	AbandonedUnproven, AbandonedDropped, MovedShardTrusted, MovedWithStubs, LeftUnexpanded, WideCode, ReformUnsealed, StageWithStubs,
+	AbandonedUnproven, AbandonedDropped, MovedShardTrusted, MovedWithStubs, LeftUnexpanded, ReformUnsealed, StageWithStubs,
 }
+
+// WideMutants lists the mutants of wide codes.
+var WideMutants = []Mutant{WideAckedByFewerCopies, WideAckedByMinority, FullsRuledOutByQuorum, ShrunkBesideFewerCopies, ShrunkOutOfOrder, MissingTakenAsUnwritten}
 
 // RefillMutants lists the mutants of refills.
 var RefillMutants = []Mutant{DoubtOutvoted}
@@ -278,7 +289,7 @@ var inCore = map[Mutant][]mutant.Name{
 
 	DeleteUnsettled:     {mutant.DeleteUnsettled},
 	ErasurePurged:       {mutant.ErasurePurged},
-	FloorForgotten:      {mutant.FloorForgotten},
+	FloorForgotten:      {mutant.FloorForgotten, mutant.LateKeepAccepted, mutant.LateTagAccepted, mutant.LateHistoryAccepted}, // versionset.AdmitLate refuses most of the same facts
 	FloorUnchecked:      {mutant.FloorUnchecked},
 	DeletionsIgnored:    {mutant.DeletionsIgnored},
 	LostRepaired:        {mutant.LostRepaired},
@@ -314,6 +325,13 @@ var inCore = map[Mutant][]mutant.Name{
 	MovedShardTrusted:   {mutant.MovedShardTrusted},
 	MovedWithStubs:      {mutant.MovedWithStubs},
 	LeftUnexpanded:      {mutant.LeftUnexpanded},
+
+	WideAckedByFewerCopies:  {mutant.WideAckedByFewerCopies},
+	WideAckedByMinority:     {mutant.WideAckedByMinority},
+	FullsRuledOutByQuorum:   {mutant.FullsRuledOutByQuorum},
+	ShrunkBesideFewerCopies: {mutant.ShrunkBesideFewerCopies},
+	ShrunkOutOfOrder:        {mutant.ShrunkOutOfOrder},
+	MissingTakenAsUnwritten: {mutant.MissingTakenAsUnwritten},
 
 	// The states that these two reads resolve do not describe the holders' logs, so
 	// their listings cannot be verified.

@@ -112,13 +112,13 @@ var caughtBy = map[Mutant]uint64{
 	LostRepaired:          Versions + 471,
 	FloorUnchecked:        Inserts + 332,
 	DeletionsIgnored:      Inserts + 257,
-	HeadUnadmitted:        Copies + 1,
-	FlightUnnoticed:       Copies + 17,
-	QuorumAsked:           Copies + 12,
-	DeadClaimed:           Copies + 3,
-	ClosingAdmits:         Copies + 382,
-	HeldByKey:             Copies + 94,
-	BasesUncompared:       Copies + 2471,
+	HeadUnadmitted:        Copies,
+	FlightUnnoticed:       Copies + 13,
+	QuorumAsked:           Copies + 7,
+	DeadClaimed:           Copies,
+	ClosingAdmits:         Copies + 22,
+	HeldByKey:             Copies + 158,
+	BasesUncompared:       Copies + 2223,
 	GuessByClock:          Slots + 10,
 	GuessBelowNewest:      Slots + 3,
 	SealByClock:           Slots + 235,
@@ -142,7 +142,7 @@ var caughtBy = map[Mutant]uint64{
 	JoinerUnswept:         Regroups + Swaps + 516,
 	LeaverSwept:           Regroups + Swaps + 1,
 	DestroyRegrouping:     Regroups + 1,
-	FreeRegrouping:        Regroups + Copies + 3,
+	FreeRegrouping:        Regroups + Copies + 128,
 	ShardsAckedByQuorum:   Codes + 1,
 	ShrunkUncovered:       Codes + 1,
 	ShrunkUnverified:      Codes + 216,
@@ -156,10 +156,16 @@ var caughtBy = map[Mutant]uint64{
 	MovedShardTrusted:     Codes + 49,
 	MovedWithStubs:        Codes + 4,
 	LeftUnexpanded:        Codes + 247,
-	WideCode:              Codes + 4,
 	ReformUnsealed:        Codes + 4,
 	StageWithStubs:        Codes + 94,
 	DoubtOutvoted:         Refills + Swaps + 5,
+
+	WideAckedByFewerCopies:  Codes + Wide + 4,
+	WideAckedByMinority:     Codes + Wide + 989,
+	FullsRuledOutByQuorum:   Codes + Wide + 371,
+	ShrunkBesideFewerCopies: Codes + Wide + 5,
+	ShrunkOutOfOrder:        Codes + Wide + 3,
+	MissingTakenAsUnwritten: Codes + Wide + 144,
 
 	CopiesUnreported:      Feeds + Regroups + Versions,
 	HoleForgotten:         Feeds + Regroups + Versions + 4,
@@ -185,8 +191,8 @@ var caughtBy = map[Mutant]uint64{
 	HealingWaitsSilently:   Heals + Swaps + 2,
 
 	PlacementSharesDisk:      Places + Codes + 1,
-	PlacementPrefersSpace:    Places + Swaps + 2,
-	PlacementLowersTolerance: Places + Codes + 28,
+	PlacementPrefersSpace:    Places + Regroups + 3,
+	PlacementLowersTolerance: Places + Regroups + 19,
 	PlacementFollowsRoom:     Places + Regroups + 3,
 	PlacementIgnoresWaits:    Places + Regroups + 3,
 	PlacementMovesManualData: Places + Regroups + 3,
@@ -194,11 +200,21 @@ var caughtBy = map[Mutant]uint64{
 	RangeWithoutQuorum: Lists + 3,
 	OmissionByQuorum:   Lists + 7,
 	MinorityListed:     Lists + 1,
+
+	FenceIgnored:        Reclaims + Copies,
+	ChunkUnchecked:      Reclaims + Copies + 1,
+	RemovedByClock:      Reclaims + Copies + 7,
+	RemovedUnfreed:      Reclaims + Copies + 61,
+	ErasedByQuorum:      Reclaims + Versions + 187,
+	MentionedDestroyed:  Reclaims + Versions + 41,
+	LateKeepAccepted:    Reclaims + Versions + 11,
+	LateTagAccepted:     Reclaims + Versions + 772,
+	LateHistoryAccepted: Reclaims + Versions + 11,
 }
 
 var allMutants = slices.Concat(
 	Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants, SlotMutants, RegroupMutants, CodeMutants, RefillMutants, ForwardMutants, FeedMutants,
-	HealingMutants, PlacementMutants, ListMutants,
+	WideMutants, HealingMutants, PlacementMutants, ListMutants, ReclaimMutants,
 )
 
 // searchSeeds is enough for three of the rarest, of which one in 1,500 shows itself.
@@ -276,6 +292,8 @@ func TestMutantsSearch(t *testing.T) {
 func firstSeedFor(v Mutant) uint64 {
 	known := caughtBy[v] - caughtBy[v]%Swaps // the workload of the known seed
 	switch {
+	case slices.Contains(ReclaimMutants, v):
+		return known
 	case slices.Contains(SwapMutants, v):
 		return Swaps
 	case slices.Contains(FenceMutants, v):
@@ -290,6 +308,8 @@ func firstSeedFor(v Mutant) uint64 {
 		return Slots
 	case slices.Contains(CodeMutants, v):
 		return Codes
+	case slices.Contains(WideMutants, v):
+		return Codes + Wide
 	case slices.Contains(RefillMutants, v):
 		return Refills + Swaps
 	case slices.Contains(ListMutants, v):

@@ -140,6 +140,13 @@ func (n *node) handle(m codec.Message, reply func(quorum.Answer)) {
 	if aimed.Aim().Backend.IsZero() {
 		n.checkReadyToServe(rangeOf(aimed.About()))
 	}
+	if !n.serveFirstChunk(aimed, reply) {
+		n.dispatch(m, reply)
+	}
+}
+
+// dispatch serves a request that the node has accepted.
+func (n *node) dispatch(m codec.Message, reply func(quorum.Answer)) {
 	switch m := m.(type) {
 	case *wire.Query:
 		msg, body := n.query(m)
@@ -160,6 +167,7 @@ func (n *node) handle(m codec.Message, reply func(quorum.Answer)) {
 		if m.Spread {
 			n.spread(m, reply)
 		} else {
+			n.repeatLater(m)
 			n.admitHead(m, reply)
 		}
 	case *wire.Referenced:
@@ -298,7 +306,7 @@ func (n *node) fetch(f *wire.Fetch, records []record.Record) quorum.Answer {
 
 // put stores a record, using the given evidence to validate its timestamp.
 func (n *node) put(m *wire.Store, evidence version.Evidence, reply func(quorum.Answer)) {
-	if err := cmp.Or(n.sealed(m), n.checkAge(m), n.checkSpace()); err != nil {
+	if err := cmp.Or(n.sealed(m), n.checkAge(m), n.checkInsertion(m), n.checkSpace()); err != nil {
 		reply(quorum.Answer{Err: err})
 		return
 	}

@@ -124,7 +124,9 @@ func (p *placementRun) drawAutomatic(l *production.Layout) *production.Layout {
 		p.locate(k, k.name)
 	}
 	disks := hosts + p.Rand.IntN(3)
-	if p.codes {
+	if p.coding.isWide {
+		disks = 7 + p.Rand.IntN(2)
+	} else if p.codes {
 		disks = max(disks, 3+p.Rand.IntN(5))
 	}
 	for i := range disks {
@@ -144,7 +146,7 @@ func (p *placementRun) drawAutomatic(l *production.Layout) *production.Layout {
 	b := production.Bucket{Groups: l.DefaultGroups}
 	if p.codes && p.Chance(0.7) {
 		code := p.drawCodeFor(disks)
-		b.Groups = []foci.Group{1, 2, 3, 4, 5, 6}[:code.Shards()]
+		b.Groups = []foci.Group{1, 2, 3, 4, 5, 6, 7, 8}[:code.Shards()]
 		b.Erasure = &production.Erasure{Scheme: erasure.Scheme{Code: code, Groups: b.Groups, State: erasure.Coding}, Since: 1}
 	}
 	l.Buckets = production.Buckets{bucket: b}
@@ -178,8 +180,11 @@ func (p *placementRun) drawSize() float64 {
 	return groupBytes * []float64{0.4, 1, 1.5, 2, 2, 2, 2, 4}[p.Rand.IntN(8)]
 }
 
-// drawCodeFor picks a code that needs at most the given number of disks, if there are at least three.
+// drawCodeFor picks a code that needs at most the given number of disks, if there are enough for any code.
 func (p *placementRun) drawCodeFor(disks int) record.Code {
+	if p.coding.isWide {
+		return p.drawWideCode(disks)
+	}
 	return healingCodes[min(max(0, disks-3-p.Rand.IntN(3)), len(healingCodes)-1)]
 }
 

@@ -11,7 +11,7 @@ import (
 // recover is like [healingRun.recover]. The operator first deletes most data, so that every disk has room.
 //
 //  1. While a disk or a host stays down, healing restores full redundancy if enough disks are left.
-//  2. When all hardware works again, the placement becomes final, with the best tolerance.
+//  2. When all hardware works again, the placement becomes final. Once the operator accepts the cost, it has the best tolerance.
 //  3. Nothing moves afterwards, despite small disturbances.
 func (p *placementRun) recover() error {
 	p.groupBytes /= 20
@@ -27,10 +27,15 @@ func (p *placementRun) recover() error {
 	p.outdateAbsentDisks()
 	p.repairHardware()
 	p.runFor(2 * pollPeriod) // An action that is in flight may still concern a failure.
-	p.await("the placement does not become final", func() bool {
+	isFinal := func() bool {
 		p.help()
 		return p.finalAt == p.epoch && p.isComplete() && !slices.ContainsFunc(p.drives, p.isEmptying)
-	})
+	}
+	p.await("the placement does not become final", isFinal)
+	if spread := must(p.newest().full.EditGroups().AcceptBestTolerance(nil, nil)); p.err == nil && spread != nil {
+		p.commit(spread, "the best tolerance, whatever it costs", nil)
+		p.await("the placement does not become final with the best tolerance", isFinal)
+	}
 	if p.err == nil {
 		p.checkFinal()
 		p.checkStable()

@@ -24,7 +24,7 @@ func (c *cluster) readThroughQuorums() error {
 		if c.agreeWithoutDoubt(id, c.members()) {
 			continue
 		}
-		all := quorumsOf(c.members())
+		all := subsetsOf(c.members(), c.layouts[c.epoch].neededGroups())
 		for _, i := range c.Rand.Perm(len(all)) {
 			if c.agreeWithoutDoubt(id, all[i]) {
 				continue
@@ -37,10 +37,13 @@ func (c *cluster) readThroughQuorums() error {
 	return nil
 }
 
-// quorumsOf returns the smallest quorums of a set of groups, and the complete set.
-func quorumsOf(set []foci.Group) (all [][]foci.Group) {
+// neededGroups returns the size of the smallest quorum that can read every object. In a wide code, that is k.
+func (l *layout) neededGroups() int { return max(foci.Quorum.Need(len(l.set)), l.dataShards()) }
+
+// subsetsOf returns the subsets of the needed size, and the complete set.
+func subsetsOf(set []foci.Group, needed int) (all [][]foci.Group) {
 	for mask := range uint(1) << len(set) {
-		if size := bits.OnesCount(mask); size != foci.Quorum.Need(len(set)) && size != len(set) {
+		if size := bits.OnesCount(mask); size != needed && size != len(set) {
 			continue
 		}
 		var groups []foci.Group

@@ -154,9 +154,9 @@ func (c *cluster) healGroups() {
 func (c *cluster) toleratedLosses() int {
 	switch size, dead := c.smallestSet(), len(c.regrouping.dead); {
 	case c.coding.flips: // A wrong shard counts as a loss.
-		return (size-1)/2 - dead - 1
+		return c.codedTolerance(size) - dead - 1
 	case c.codes:
-		return (size-1)/2 - dead
+		return c.codedTolerance(size) - dead
 	default:
 		return size/2 - dead
 	}

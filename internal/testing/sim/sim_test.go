@@ -174,12 +174,13 @@ func TestFaultsHappen(t *testing.T) {
 		sum.Add(&more)
 	}
 	for name, n := range numbers(&sum) {
+		_, reclaims := reflect.TypeFor[ReclaimCounts]().FieldByName(name)
 		_, codes := reflect.TypeFor[CodeCounts]().FieldByName(name)
 		_, feeds := reflect.TypeFor[FeedCounts]().FieldByName(name)
 		_, lists := reflect.TypeFor[ListCounts]().FieldByName(name)
 		_, heals := reflect.TypeFor[HealingCounts]().FieldByName(name)
 		_, places := reflect.TypeFor[PlacementCounts]().FieldByName(name)
-		if _, regroups := reflect.TypeFor[RegroupCounts]().FieldByName(name); n.Int() == 0 && !regroups && !codes && !feeds && !lists && !heals && !places { // Other tests check these counts.
+		if _, regroups := reflect.TypeFor[RegroupCounts]().FieldByName(name); n.Int() == 0 && !regroups && !codes && !feeds && !lists && !heals && !places && !reclaims { // Other tests check these counts.
 			t.Errorf("no %s in 100 runs", name)
 		}
 	}
@@ -195,7 +196,7 @@ func TestFaultsHappen(t *testing.T) {
 // everything.
 func TestSameSeedSameRun(t *testing.T) {
 	testmain.Slow(t)
-	workloads := []uint64{1, Versions, Copies, Forwards, Regroups + Voids, Codes, Feeds + Regroups, Refills + Swaps, Heals + Codes, Lists}
+	workloads := []uint64{1, Versions, Copies, Forwards, Regroups + Voids, Codes, Feeds + Regroups, Refills + Swaps, Heals + Codes, Lists, Reclaims + Versions, Reclaims + Copies}
 	for i := range min(48, budget()/2) {
 		seed := workloads[i%len(workloads)] + uint64(i/len(workloads))
 		a, errA := Run(seed, Correct)

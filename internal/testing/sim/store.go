@@ -127,6 +127,9 @@ func (s *store) put(m *wire.Store, evidence version.Evidence, bucket record.Vers
 			return
 		}
 	}
+	if exempt && refusal == nil && !s.admitLate(m, done) {
+		return
+	}
 	var note promise.Update
 	err := refusal
 	if err == nil && !exempt {

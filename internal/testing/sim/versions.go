@@ -84,6 +84,9 @@ func (c *cluster) beginVersions() {
 		c.After(max(0, c.Between(-200*time.Millisecond, 800*time.Millisecond)), func() { set(record.VersioningEnabled) })
 	}
 	c.After(0, c.maintainVersions)
+	if c.reclaiming != nil {
+		c.After(0, c.reclaiming.collect)
+	}
 }
 
 // writeConfig returns the configuration for the write at index i of the history. The nonces that
@@ -294,7 +297,7 @@ func (c *client) findVersion(key string, target check.Version, then func()) {
 func (c *client) deleteVersion(key string, target check.Version, then func()) {
 	end := c.beginVersionOp(check.VersionOp{Key: key, Action: check.DeleteVersion, Name: target.Name})
 	cfg, s := c.config(foci.Quorum), versioning.Selector{ID: target.ID, Null: target.Name == check.AnyNull}
-	cfg.NoFloor = c.receivesInsertions(key) && c.Chance(0.3)
+	cfg.NoFloor = c.receivesInsertions(key) && c.Chance(0.3) || c.reclaiming != nil && c.reclaiming.statesNoFloors
 	runMachine(c, &cfg, versioning.NewDelete(cfg, nameOf(key), s), func(v versioning.Version, err error) {
 		switch {
 		case err == nil:

@@ -2,6 +2,7 @@ package frame
 
 import (
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -48,6 +49,8 @@ func DecodeError(peer foci.NodeID, head []byte) error {
 	switch {
 	case w.OverQuota:
 		e.err.Err = foci.Cause(foci.ErrQuotaExceeded)
+	case w.Cause == wire.CauseNoSpace && strings.Contains(w.Text, foci.ErrNoReserve.Error()): // Older clients must see CauseNoSpace.
+		e.err.Err = foci.Cause(foci.ErrNoReserve)
 	case w.Cause == wire.CauseNoSpace:
 		e.err.Err = foci.Cause(foci.ErrNoSpace)
 	case w.Cause == wire.CauseLocked:

@@ -1,6 +1,7 @@
 package mesh
 
 import (
+	"slices"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -102,6 +103,11 @@ func hostPorts(addrs []route.Address) []string {
 		list[i] = a.HostPort()
 	}
 	return list
+}
+
+// HasDataPeer reports whether another storage node has a channel to this process, whether or not that node is in the layout.
+func (m *Mesh) HasDataPeer() bool {
+	return slices.ContainsFunc(m.accepted(), func(ch *stream.Server) bool { return ch.Peer.Role == foci.RoleData })
 }
 
 // OldestProtocol returns the lowest protocol version of any incoming channel, or 0 if there is no such channel.

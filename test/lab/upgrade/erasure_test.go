@@ -75,3 +75,35 @@ func readsSmallShards(t *testing.T, old release, current string) {
 	c.run(old.binary, []byte("!"), "append", "album/photo")
 	must(t, same(c.run(old.binary, nil, "get", "album/photo"), append(content, '!')))
 }
+
+// usesWideCodes checks that the commands and the gateway of an old release can use a bucket whose code they cannot parse.
+func usesWideCodes(t *testing.T, old release, current string) {
+	c := startNodes(t, release{has: old.has, binary: current}, 5)
+	alice := lines[user](t, c.run(old.binary, nil, "user", "add", "alice", "--json"))[0]
+	c.run(current, nil, "layout", "erasure", "4+1", "--yes")
+	c.run(current, nil, "bucket", "create", "media", "--yes")
+	objects := map[string][]byte{"media/record": bytes.Repeat([]byte("record"), 10<<10), "media/chunks": bytes.Repeat([]byte("chunks"), 1<<20)}
+	for key, content := range objects {
+		c.run(current, content, "put", key)
+		c.run(old.binary, content, "put", key+"-old")
+	}
+	testwait.True(t, patience, "the objects are stored as shards", func() bool {
+		return bytes.Contains(c.run(current, nil, "bucket", "stat", "media", "--json"), []byte(`"disk_per_byte":1.25`))
+	})
+	gateway := c.startGateway(old.binary)
+	testwait.Until(t, patience, "the gateway has a layout", func() error {
+		_, err := c.succeed(gateway, alice, "HEAD", "/media", nil)
+		return err
+	})
+	for key, content := range objects {
+		must(t, same(c.run(old.binary, nil, "get", key), content))
+		must(t, same(c.run(current, nil, "get", key+"-old"), content))
+		body, err := c.succeed(gateway, alice, "GET", "/"+key, nil)
+		must(t, err)
+		must(t, same(body, content))
+	}
+	c.refuses(old.binary, "upgrade the client", "bucket", "check", "media")
+	c.run(old.binary, []byte("replicated"), "put", "other/object")
+	must(t, same(c.run(old.binary, nil, "get", "other/object"), []byte("replicated")))
+	c.run(old.binary, nil, "backup", filepath.Join(t.TempDir(), "backup"))
+}

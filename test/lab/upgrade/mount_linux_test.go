@@ -2,22 +2,9 @@ package upgrade
 
 import (
 	"os"
-	"syscall"
-	"testing"
 
 	"github.com/foci-store/foci/test/process"
 )
-
-// newDisk returns the mount point of a blank file system, because a node counts the directories of one device as one disk.
-func newDisk(t *testing.T) string {
-	if os.Geteuid() != 0 {
-		t.Skip("a disk needs root")
-	}
-	dir := t.TempDir()
-	must(t, syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=1g"))
-	t.Cleanup(func() { must(t, syscall.Unmount(dir, syscall.MNT_DETACH)) })
-	return dir
-}
 
 // mount mounts a file system until the test ends, and returns the mount point.
 func (c *cluster) mount(binary, name string) string { return c.startMount(binary, name).Dir }

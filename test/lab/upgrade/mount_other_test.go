@@ -6,11 +6,6 @@ import "testing"
 
 func fencesMounts(t *testing.T, _ release, _ string) { t.Skip("a mount needs Linux") }
 
-func newDisk(t *testing.T) string {
-	t.Skip("a disk needs Linux")
-	return ""
-}
-
 func (c *cluster) mount(string, string) string {
 	c.t.Skip("a mount needs Linux")
 	return ""

@@ -69,20 +69,26 @@ type placementData struct {
 	contents [][]byte // contents holds the large object of each stage.
 }
 
-func startPlacementData(t *testing.T, old release) *placementData {
-	disks := []string{newDisk(t), newDisk(t), newDisk(t), newDisk(t)}
+// startPlacementMachine starts an empty machine. The text more is added to its foci.toml.
+func startPlacementMachine(t *testing.T, old release, more string) *placementData {
+	disks := []string{process.NewDisk(t), process.NewDisk(t), process.NewDisk(t), process.NewDisk(t)}
 	port := testports.Reserve(t, 3)
 	c := &cluster{t: t, s3: fmt.Sprint("127.0.0.1:", port+1)}
-	d := &placementData{c: c, spare: newDisk(t), console: fmt.Sprint("127.0.0.1:", port+2)}
+	d := &placementData{c: c, spare: process.NewDisk(t), console: fmt.Sprint("127.0.0.1:", port+2)}
 	var err error
 	settings := fmt.Sprintf("[s3]\nlisten = %q\n[console]\nlisten = %q\n[repair]\nrate = \"1GiB\"\n", c.s3, d.console)
-	c.Cluster, err = process.NewMachine(t.TempDir(), port, settings)
+	c.Cluster, err = process.NewMachine(t.TempDir(), port, settings+more)
 	must(t, err)
 	t.Cleanup(c.end)
 	n := c.Nodes[0]
 	n.Args, c.keys, c.credential = disks, n.Dir, filepath.Join(n.Dir, "admin.credential")
 	c.start(old.binary)
+	return d
+}
 
+func startPlacementData(t *testing.T, old release) *placementData {
+	d := startPlacementMachine(t, old, "")
+	c := d.c
 	c.run(old.binary, nil, "bucket", "create", "logs", "--compress")
 	c.run(old.binary, nil, "fs", "create", "packed", "--compress")
 	d.token = strings.TrimSpace(string(c.run(old.binary, nil, "token", "add", "monitor", "--read-only")))

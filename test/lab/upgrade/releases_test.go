@@ -77,6 +77,7 @@ func scenarios(older, newest features) []scenario {
 		finalizable = older
 	}
 	return []scenario{
+		{"leftovers", only(placement), all, shedsLeftovers},
 		{"level 3", since(recovery), only(newest), keepsRecoveryData},
 		{"rolling", since(protection), only(finalizable), rollsBackAndFinalizes},
 		{"automatic placement", only(autonomy), all, switchesToAutomatic},
@@ -99,6 +100,7 @@ func scenarios(older, newest features) []scenario {
 		{"erasure coding", only(protection), all, refusesCodedBuckets},
 		{"compression", only(autonomy), all, keepsCompressedObjects},
 		{"small shards", only(recovery), all, readsSmallShards},
+		{"wide codes", since(recovery), only(newest), usesWideCodes},
 		{"exports", only(recovery), all, refusesExports},
 		{"format 2", only(protection), all, upgradesFileSystems},
 		{"format 2 with mounts", only(protection), all, fencesMounts},

@@ -1,0 +1,66 @@
+package client
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/paxos"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// The window is the time from an announcement to the start of its compare-and-set. It should be short, because Settle
+// may move the object's versions that far ahead of the clocks.
+const (
+	firstWindow = 2 * time.Second
+	maxWindow   = 16 * time.Second
+)
+
+// Announce makes [Upload.Complete] call announce just before each attempt to store the object. That attempt can take
+// effect only under a version whose time is at most limit. A process that learns of the limit can therefore decide the
+// attempt with [Session.Settle].
+//
+// Complete fails with the error of announce. It fails with PreconditionFailed if the attempt has missed its limit, and
+// should then be called again. Call Announce before the first Complete.
+func (u *Upload) Announce(announce func(ctx context.Context, limit time.Time) error) {
+	u.announcer = announcer{announce: announce, window: firstWindow}
+}
+
+// announcer chooses the limits of an upload's attempts.
+type announcer struct {
+	announce func(context.Context, time.Time) error
+	window   time.Duration
+	limit    int64 // limit is the limit of the last attempt.
+	ballot   int64 // ballot is the time of the last attempt's last ballot, if that attempt has failed.
+}
+
+// announceAttempt returns the limit of the next attempt, or 0 if the upload announces nothing.
+func (a *announcer) announceAttempt(ctx context.Context, now int64) (int64, error) {
+	if a.announce == nil {
+		return 0, nil
+	}
+	if a.ballot > a.limit {
+		a.window = min(2*a.window, maxWindow)
+	}
+	// An object whose versions are ahead of the clock gets no full window. Each Settle would otherwise move them further ahead.
+	a.limit = max(now+int64(a.window), a.ballot+int64(time.Millisecond))
+	return a.limit, a.announce(ctx, time.Unix(0, a.limit))
+}
+
+// Settle decides every write to n whose version has a time of at most limit. After Settle has succeeded, each such write
+// has either taken effect or never will. Settle changes no content, but may store the object again, which needs the
+// rights to read and to write. It fails as a conditional [Session.Put] does.
+func (s *Session) Settle(ctx context.Context, n foci.Name, limit time.Time) error {
+	id := foci.ObjectID(n)
+	cfg, err := s.config(ctx, n, id, foci.Quorum)
+	if err != nil {
+		return annotate("settle", n, err)
+	}
+	above := foci.Version{Time: limit.UnixNano(), Nonce: math.MaxUint64}
+	p := paxos.New(cfg, paxos.Change{Record: record.Record{ID: id, Name: n}, Edit: paxos.Edit{Above: above}, Settles: true})
+	s.run(ctx, p, s.op(id, wire.ObjectScope(n), n.Bucket, foci.Reg, cfg.Deadline))
+	_, err = p.Result()
+	return annotate("settle", n, orCanceled(ctx, err))
+}

@@ -1,0 +1,170 @@
+package capacity
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/placement"
+)
+
+// Choice is the result of giving all data one redundancy.
+type Choice struct {
+	Redundancy
+	Usable    int64 // Usable is the size of the large objects that fit in a cluster without data.
+	Tolerance layout.Tolerance
+	// Lacks is the space that the fullest disk lacks for the conversion. It is 0 if the conversion fits.
+	Lacks int64
+}
+
+// Present describes the default redundancy as it is placed now.
+func (c *Cluster) Present() (Choice, error) {
+	m, err := c.model()
+	if err != nil {
+		return Choice{}, err
+	}
+	p := c.newBuckets()
+	return Choice{Redundancy: RedundancyOf(c.Layout.Layout), Usable: int64(c.usable(m, p)), Tolerance: c.tolerance(c.onHardware(m), p, c.Layout.TargetOf(""))}, nil
+}
+
+// Converts reports whether foci redundancy gives a bucket the default redundancy.
+func Converts(l *layout.Snapshot, bucket string) bool {
+	b := l.Buckets[bucket]
+	return !b.Removed && b.Export == nil && !l.IsPinned(bucket) && (!b.FixedReplicas || l.SchemeOf(bucket) != nil)
+}
+
+// Try predicts the result of foci redundancy. It fails if the cluster has too few disks.
+func (c *Cluster) Try(r Redundancy) (Choice, error) {
+	t, err := c.begin(r)
+	if err != nil {
+		return Choice{}, err
+	}
+	return c.finish(t)
+}
+
+// trial is a change of redundancy for which the planner has yet to run.
+type trial struct {
+	Redundancy
+	now, start       *layout.Model // start has only the placements that remain.
+	defaults, target layout.Placement
+}
+
+func (c *Cluster) begin(r Redundancy) (t *trial, err error) {
+	l, t := c.Layout, &trial{Redundancy: r}
+	if t.defaults, t.target, err = c.placementsOf(r); err != nil {
+		return nil, err
+	}
+	if t.now, err = c.model(t.defaults, t.target); err != nil {
+		return nil, err
+	}
+	var staying []layout.Placement
+	for name := range l.Buckets {
+		if p := l.TargetOf(name); !Converts(l, name) && !l.MovesWith(name, "") && !slices.ContainsFunc(staying, p.Equal) {
+			staying = append(staying, p)
+		}
+	}
+	slices.SortFunc(staying, func(a, b layout.Placement) int { return slices.Compare(a.Groups, b.Groups) })
+	t.start = withoutMarks(t.now)
+	if !t.target.Equal(c.newBuckets()) { // The conversion drops the groups of the old code before it places the new groups.
+		clearOtherGroups(t.start, append(staying, l.TargetOf("")))
+	}
+	t.start.Narrow(distinct(append(staying, t.defaults, t.target)...))
+	return t, nil
+}
+
+// ideal returns an upper bound on the usable space.
+func (t *trial) ideal() float64 { return layout.ContentShare * t.start.Ideal(t.start.SetOf(t.target)) }
+
+func (c *Cluster) finish(t *trial) (Choice, error) {
+	final, err := t.start.Outcome(t.start.Placements...)
+	if err != nil {
+		return Choice{}, foci.Errorf(foci.Invalid, "%s cannot be placed: %w", t.Describe(), err)
+	}
+	return Choice{
+		Redundancy: t.Redundancy, Usable: int64(c.usable(final, t.target)), Tolerance: c.tolerance(c.onHardware(final), t.target, t.defaults),
+		Lacks: int64(c.lacks(t.now, final, t.defaults, t.target)),
+	}, nil
+}
+
+// placementsOf returns the default groups of a redundancy, and the placement of its buckets.
+func (c *Cluster) placementsOf(r Redundancy) (defaults, target layout.Placement, err error) {
+	l := c.Layout
+	if defaults.Groups, err = l.DefaultGroupsFor(r.Replicas); err != nil || !r.IsCoded() {
+		return defaults, defaults, err
+	}
+	if p := l.DefaultErasure; p != nil && p.Code == r.Code {
+		return defaults, *p, nil
+	}
+	target.Code = r.Code
+	target.Groups, err = l.GroupsFor(r.Code.Shards(), nil)
+	return defaults, target, err
+}
+
+func withoutMarks(m *layout.Model) *layout.Model {
+	next := *m
+	next.Narrow(m.Placements)
+	for i := range next.Sets {
+		next.Sets[i].Mark = nil
+	}
+	return &next
+}
+
+// clearOtherGroups takes the disks away from the groups that none of the placements uses.
+func clearOtherGroups(m *layout.Model, kept []layout.Placement) {
+	for g, id := range m.GroupIDs {
+		if !slices.ContainsFunc(kept, func(p layout.Placement) bool { return slices.Contains(p.Groups, id) }) {
+			for i := range m.Ranges {
+				m.Ranges[i].Owners[g] = placement.NoDisk
+			}
+		}
+	}
+}
+
+// contents returns the content and the placement of each bucket that foci redundancy converts, in the command's order.
+func (c *Cluster) contents() (all []Content, placements []layout.Placement) {
+	if c.Buckets == nil {
+		return []Content{{Bytes: c.stored()}}, []layout.Placement{c.newBuckets()}
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.Buckets)) {
+		if Converts(c.Layout, name) {
+			all, placements = append(all, c.Buckets[name]), append(placements, c.Layout.TargetOf(name))
+		}
+	}
+	return all, placements
+}
+
+// lacks follows the conversion of one bucket after another, and returns the most space that a disk lacks on the way.
+// A coded bucket first gets a full copy in each default group. The groups that join receive their data before any space
+// is freed.
+func (c *Cluster) lacks(now, final *layout.Model, defaults, target layout.Placement) (most float64) {
+	free := make([]float64, len(now.Disks))
+	for d, id := range now.DiskIDs {
+		free[d] = now.Disks[d].Size
+		if disk, isKnown := c.Disks[id]; isKnown {
+			free[d] = disk.Free
+		}
+	}
+	present := c.Layout.TargetOf("").Groups
+	copies, after := loads(now, present[:min(len(present), len(defaults.Groups))]), loads(final, target.Groups)
+	joining := loads(final, slices.DeleteFunc(slices.Clone(target.Groups), func(g foci.Group) bool { return slices.Contains(present, g) }))
+	var from layout.Placement
+	var before []float64
+	contents, placements := c.contents()
+	for i, content := range contents {
+		if !from.Equal(placements[i]) {
+			from, before = placements[i], loads(now, placements[i].Groups)
+		}
+		for d := range free {
+			needed := joining[d] * content.perGroup(target)
+			if from.IsCoded() && !from.Equal(target) {
+				needed += copies[d] * (content.Bytes - content.Small)
+			}
+			if needed > 0 && !from.Equal(target) {
+				most = max(most, needed/layout.ContentShare-free[d])
+			}
+			free[d] += before[d]*content.perGroup(from) - after[d]*content.perGroup(target)
+		}
+	}
+	return max(most, -slices.Min(free))
+}

@@ -1,0 +1,87 @@
+package peer
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/coded"
+	"github.com/foci-store/foci/internal/core/quorum"
+)
+
+// The data shards of a code lie on only some of a server's disks. While downloads wait for those disks, a read of a complete chunk
+// uses the parity shards of less busy disks instead. This costs a decoding, but no additional bytes.
+
+const (
+	// parityPenalty is added to the reads of a parity shard's disk, so that equally busy disks cause no decoding.
+	parityPenalty = 1
+	minBalanced   = 1 << 20 // minBalanced is the size of the smallest chunk that is worth a decoding.
+)
+
+// shardReads counts the running reads of complete shards.
+type shardReads struct {
+	mu     sync.Mutex
+	byDisk map[foci.BackendID]int // guarded by mu
+}
+
+// mayBalance reports whether a client reads a complete chunk, and no disk must be avoided for another reason.
+func mayBalance(w *coded.Want, plan *quorum.Plan) bool {
+	return w.OfContent && uint64(w.Length) == w.Size && w.Length >= minBalanced && len(w.Down)+len(plan.Slow) == 0
+}
+
+// balanceShards chooses the shards for a read of a complete chunk, and returns the groups to ask last. Call end when the read has finished.
+func (p *Peer) balanceShards(bucket string, id foci.ID) (last []foci.Group, end func()) {
+	l := p.Layout()
+	s := l.SchemeOf(bucket)
+	if !s.IsCoding() || !p.IsAlone() {
+		return nil, func() {}
+	}
+	disks := make([]foci.BackendID, len(s.Groups))
+	for i, g := range s.Groups {
+		owner, _, _ := l.Owner(g, id)
+		b := l.Backend(owner)
+		if b == nil {
+			return nil, func() {}
+		}
+		disks[i] = b.DiskID()
+	}
+	needed := int(s.Code.Data)
+	positions := p.shardReads.begin(disks, needed, p.downloadLoans.Lent() > 0)
+	if slices.Max(positions[:needed]) >= needed {
+		for _, i := range positions[needed:] {
+			last = append(last, s.Groups[i])
+		}
+	}
+	return last, func() { p.shardReads.end(disks, positions[:needed]) }
+}
+
+// begin orders the positions of a code by preference, and counts a read for the first needed ones.
+func (r *shardReads) begin(disks []foci.BackendID, needed int, mayUseParity bool) (positions []int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.byDisk == nil {
+		r.byDisk = map[foci.BackendID]int{}
+	}
+	costs := make([]int, len(disks))
+	for i, disk := range disks {
+		positions, costs[i] = append(positions, i), r.byDisk[disk]
+		if i >= needed {
+			costs[i] += parityPenalty
+		}
+	}
+	if mayUseParity {
+		slices.SortStableFunc(positions, func(a, b int) int { return costs[a] - costs[b] })
+	}
+	for _, i := range positions[:needed] {
+		r.byDisk[disks[i]]++
+	}
+	return positions
+}
+
+func (r *shardReads) end(disks []foci.BackendID, positions []int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, i := range positions {
+		r.byDisk[disks[i]]--
+	}
+}

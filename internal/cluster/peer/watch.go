@@ -1,0 +1,142 @@
+package peer
+
+import (
+	"context"
+	"sync"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/status"
+)
+
+// Watch turns the writes of an administrative change into compare-and-sets, without help from the code that makes them.
+// The caller does the following, in order:
+//
+//  1. Read the resource under [Watch.Context]. The client records the version of each record that it reads.
+//  2. For a bucket, call [Watch.SawBucket], because the layout holds some of its settings.
+//  3. Call [Watch.Seal].
+//  4. Make the change under the same context. A write fails with [ErrChanged] if another client has changed the record,
+//     or the bucket's settings in the layout, since step 1. Records that were not read are written as usual.
+//
+// The zero value is ready for use. All methods are safe for concurrent use. A nil Watch records and checks nothing.
+type Watch struct {
+	mu       sync.Mutex
+	versions map[foci.Name]foci.Version // versions has the zero version for a missing record.
+	bucket   *status.BucketCondition
+	isSealed bool
+
+	hasWritten, hasConflict bool
+}
+
+// ErrChanged is the error of a write that a [Watch] has stopped. Its kind is not PreconditionFailed, because many callers
+// repeat their write after that kind.
+var ErrChanged error = &foci.Error{Kind: foci.Conflict, Msg: "another client has changed the resource during the request"}
+
+type watchKey struct{}
+
+// Context returns a context whose reads and writes use w. A nil w ends the use of any Watch.
+func (w *Watch) Context(ctx context.Context) context.Context {
+	return context.WithValue(ctx, watchKey{}, w)
+}
+
+// WatchOf returns the Watch of a context, or nil.
+func WatchOf(ctx context.Context) *Watch {
+	w, _ := ctx.Value(watchKey{}).(*Watch)
+	return w
+}
+
+// Saw records the result of a read. Only the first read of a record counts.
+func (w *Watch) Saw(n foci.Name, v foci.Version, err error) {
+	if w == nil || err != nil && foci.KindOf(err) != foci.NotFound {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if _, isKnown := w.versions[n]; isKnown || w.isSealed {
+		return
+	}
+	if w.versions == nil {
+		w.versions = map[foci.Name]foci.Version{}
+	}
+	if err != nil {
+		v = foci.Version{}
+	}
+	w.versions[n] = v
+}
+
+// SawBucket records the settings that a layout has for a bucket.
+func (w *Watch) SawBucket(l *layout.Layout, name string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.bucket = &status.BucketCondition{Name: name, Sum: l.SettingsSum(name)}
+}
+
+// Forget stops watching a record.
+func (w *Watch) Forget(n foci.Name) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	delete(w.versions, n)
+}
+
+// Seal ends the recording of reads.
+func (w *Watch) Seal() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.isSealed = true
+}
+
+// Expected returns the version that a write must replace, and reports whether the record is watched.
+func (w *Watch) Expected(n foci.Name) (foci.Version, bool) {
+	if w == nil {
+		return foci.Version{}, false
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	v, isWatched := w.versions[n]
+	return v, isWatched
+}
+
+// Wrote records that a write has given a record the version v, which is zero after a removal.
+func (w *Watch) Wrote(n foci.Name, v foci.Version) {
+	if w == nil {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if _, isWatched := w.versions[n]; isWatched {
+		w.versions[n], w.hasWritten = v, true
+	}
+}
+
+// Conflict records that a watched record has changed, and returns [ErrChanged].
+func (w *Watch) Conflict() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.hasConflict = true
+	return ErrChanged
+}
+
+// MayRestart reports whether a conflict has stopped the change before the change wrote anything that is watched.
+func (w *Watch) MayRestart() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.hasConflict && !w.hasWritten
+}
+
+// changeLayout calls send with a request that has the condition on the watched bucket.
+func (w *Watch) changeLayout(q status.ChangeRequest, send func(*status.ChangeRequest) (*status.Change, error)) (*status.Change, error) {
+	w.mu.Lock()
+	q.IfBucket = w.bucket
+	w.mu.Unlock()
+	done, err := send(&q)
+	switch {
+	case q.IfBucket == nil:
+	case err == nil:
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.bucket, w.hasWritten = done.Bucket, true // A node of a release before 0.8.0 returns no condition.
+	case foci.KindOf(err) == foci.Conflict:
+		err = w.Conflict()
+	}
+	return done, err
+}

@@ -1,0 +1,112 @@
+package declare
+
+import (
+	"context"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/remote/job"
+)
+
+// Other requests, the command line and S3 clients can change a resource while a request runs. Overwriting such a change
+// could restore access that was just revoked. A request therefore runs under a [peer.Watch], and stops at the first write
+// that would overwrite a change. If the request has written nothing yet, it starts again:
+//
+//   - A conditional request checks its condition again.
+//   - Any other request continues only if the settings that it names have not changed.
+
+// maxRestarts limits how often a request starts again.
+const maxRestarts = 8
+
+// Supervisor takes part in the execution of a request. Its methods may be called once for each start of the request.
+type Supervisor interface {
+	// IsConditional reports whether CheckVersion can fail.
+	IsConditional() bool
+	// CheckVersion fails unless the resource's present version meets the request's conditions.
+	CheckVersion(version string) error
+	// Run decides whether the plan is applied, and applies it.
+	Run(context.Context, *Plan) error
+}
+
+// Execute plans a request, and passes the plan to the supervisor. The argument why is the reason in the layout's history.
+// Execute ignores [Options.Prune] and [Options.Getenv].
+//
+// Execute fails with NotFound if the resource is missing, and with a [FieldError] if a setting is refused. It fails with
+// PreconditionFailed if a new resource already exists, or if the resource to remove is in use or is not empty. It fails
+// with Conflict if another client has changed the resource.
+func (r *Request) Execute(ctx context.Context, cl *client.Client, why string, o Options, s Supervisor) error {
+	if r.action == Create || r.action == Remove && !s.IsConditional() { // No concurrent change can invalidate these requests.
+		p, err := r.plan(ctx, cl, why, o)
+		if err != nil {
+			return err
+		}
+		return s.Run(ctx, p)
+	}
+	var first *Plan
+	for restarts := 0; ; restarts++ {
+		watch := new(peer.Watch)
+		watched := watch.Context(ctx)
+		present, err := r.watch(watched, cl)
+		if err == nil {
+			err = s.CheckVersion(present.Version)
+		}
+		if err != nil {
+			return err
+		}
+		p, err := r.plan(watched, cl, why, o)
+		if err != nil {
+			return err
+		}
+		p.found = present
+		if first == nil {
+			first = p
+		} else if r.overtakes(first, p) {
+			return peer.ErrChanged
+		}
+		err = s.Run(watched, p)
+		if err == nil || !watch.MayRestart() || restarts == maxRestarts {
+			return err
+		}
+	}
+}
+
+// watch reads the request's resource, and seals the context's watch.
+func (r *Request) watch(ctx context.Context, cl *client.Client) (*Resource, error) {
+	w := peer.WatchOf(ctx)
+	defer w.Seal()
+	if r.in.Noun == aBucket {
+		w.SawBucket(peer.Of(cl).Layout().Layout, r.name)
+	}
+	present, err := r.in.Get(ctx, cl, r.name)
+	// One record defines all jobs, so a change to any job would be a conflict.
+	if jobName(r.target()) == "" && child(r.settings, "notifications") == nil {
+		w.Forget(job.Definitions)
+	}
+	return present, err
+}
+
+// overtakes reports whether a later plan of the request would overwrite something that has changed since the first plan.
+func (r *Request) overtakes(first, later *Plan) bool {
+	if len(r.secrets) > 0 && first.found.secrets != later.found.secrets {
+		return true
+	}
+	planned := first.byID[r.target()].Differences
+	if slices.Contains(planned, Difference{"disabled", "true", "false"}) { // The user may have been disabled again.
+		return true
+	}
+	return slices.ContainsFunc(later.byID[r.target()].Differences, func(d Difference) bool { return !slices.Contains(planned, d) })
+}
+
+// Revokes reports whether the plan removes a resource, or may take access away.
+func (p *Plan) Revokes() bool {
+	isRemoval := func(e Edit) bool { return e.Action == Remove }
+	narrows := func(s step) bool { return s.phase == narrowing || s.phase == switching }
+	return slices.ContainsFunc(p.Edits, isRemoval) || slices.ContainsFunc(p.steps, narrows)
+}
+
+// errExists is the error of a creation that has lost a race.
+func errExists(i id) error {
+	return foci.Errorf(foci.PreconditionFailed, "%v already exists: change it, or choose another name", i)
+}

@@ -1,0 +1,89 @@
+package commit
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/rights"
+)
+
+// A large upload keeps several batches of chunks in the queues of a disk. These rules apply to such *bulk* items:
+//
+//  1. The backends of a disk write chunks and heads in [rounds]. Concurrent batches would make a hard disk seek between them,
+//     and a backend that waits collects a larger batch.
+//  2. Other writes overtake the chunks that do not fit into a batch. The network could have reordered them in the same way.
+//  3. While the disk has small writes, a batch joins no round. On a single server, whose uploads keep more chunks in
+//     flight, the batch also takes fewer chunks.
+
+const (
+	// minBulk is the size from which a chunk can be overtaken.
+	minBulk = 64 << 10
+	// sharedBulk limits the bytes of chunks in a batch while the disk also has small writes.
+	sharedBulk = foci.MaxPayload + minBulk
+	// smallWritesLast is how long one small write keeps the batches short.
+	smallWritesLast = 3 * time.Second
+)
+
+// Bulk applies the rules to the backends of one disk. It is safe for concurrent use.
+type Bulk struct {
+	// IsAlone, if not nil, reports whether the node is the only one in its cluster. Set it before the first write.
+	IsAlone func() bool
+
+	rounds     rounds
+	smallUntil atomic.Int64 // smallUntil is when rule 3 ends, as the time since created.
+	created    time.Time
+}
+
+// NewBulk returns the value for an idle disk.
+func NewBulk() *Bulk { return &Bulk{created: time.Now()} }
+
+func (b *Bulk) hasSmallWrites() bool { return int64(time.Since(b.created)) < b.smallUntil.Load() }
+
+// note examines a new item. Heads and the records in reserved buckets do not count, because large uploads write them too.
+func (b *Bulk) note(it *Item) {
+	if it.Store == nil || it.Store.Repair {
+		return
+	}
+	if r := &it.Store.Record; r.Op != record.OpChunk && !r.Op.IsFact() && !r.Manifest && !rights.IsReserved(r.Name.Bucket) {
+		b.smallUntil.Store(int64(time.Since(b.created) + smallWritesLast))
+	}
+}
+
+// limit returns how many bytes of chunks the next batch may take.
+func (b *Bulk) limit(maxBytes int64) int64 {
+	if b.IsAlone != nil && b.hasSmallWrites() && b.IsAlone() {
+		return min(maxBytes, sharedBulk)
+	}
+	return maxBytes
+}
+
+// isBulk reports whether other writes may overtake the item.
+func (i *Item) isBulk() bool {
+	return i.Store != nil && i.Store.Record.Op == record.OpChunk && i.bytes >= minBulk
+}
+
+// joinsRounds reports whether the item is a part of a large upload.
+func (i *Item) joinsRounds() bool {
+	return i.isBulk() || i.Store != nil && i.Store.Record.Manifest
+}
+
+// take waits for at least one item and moves the next items into dst, which must be empty. It returns false when the queue is
+// closed and empty. Call [turn.leave] when the batch is durable. The batch is empty if its items were refused during the wait for a turn.
+func (q *Queue) take(dst []Item, maxRecords int, maxBytes int64) (batch []Item, t turn, ok bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for len(q.items) == 0 && !q.closed {
+		q.arrived.Wait()
+	}
+	ok, q.cancelWait = len(q.items) > 0, nil
+	if ok && q.items[0].joinsRounds() && !q.bulk.hasSmallWrites() {
+		cancel := make(chan struct{})
+		q.cancelWait = cancel
+		q.mu.Unlock()
+		t = q.bulk.rounds.join(cancel)
+		q.mu.Lock()
+	}
+	return q.takeLocked(dst, maxRecords, maxBytes, q.bulk.limit(maxBytes)), t, ok
+}
