@@ -31,6 +31,6 @@ func (o *diskOptions) addFlags() {
 	flag.Int64Var(&o.small.kib, "small-kib", 100, "with -disks: size of a small object in KiB")
 	flag.Int64Var(&o.large.count, "large-count", 20, "with -disks: number of large objects")
 	flag.Int64Var(&o.large.kib, "large-kib", 16<<10, "with -disks: size of a large object in KiB")
-	flag.IntVar(&o.slowdown, "slowdown", 1, "with -disks: make the disks wait this many times longer, if the CPU cannot keep them busy")
+	flag.IntVar(&o.slowdown, "slowdown", 1, "with -disks or -server: make the disks wait this many times longer, if the CPU cannot keep them busy")
 	flag.DurationVar(&o.idle, "idle", time.Minute, "with -disks: duration of the idle step, and of the requests without a rebuild;\nwith -sites: the longest pause")
 }

@@ -16,4 +16,8 @@ func measureSlowDisk(context.Context, io.Writer, options) error {
 	return errors.New("-slow-disk needs Linux, because it uses FUSE and loop devices")
 }
 
+func compareServers(context.Context, io.Writer, options) error {
+	return errors.New("-server needs Linux, because it uses FUSE and loop devices")
+}
+
 func serveDiskIfRequested() {}

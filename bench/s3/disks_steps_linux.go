@@ -208,23 +208,25 @@ func (r *diskRun) measureListing(ctx context.Context) error {
 
 // measureGets gets a tenth of the small objects, and all large objects.
 func (r *diskRun) measureGets(ctx context.Context) error {
-	getSome := func(folder string, set objectSet, n int64) error {
-		if n == 0 {
-			return nil
-		}
-		return r.measure(fmt.Sprintf("get %v, cold", objectSet{n, set.kib}), func(*diskRow) error {
-			_, _, err := load(unlimited, n, func(i int64) error { return r.get(ctx, folder, set, i) })
-			return err
-		})
-	}
 	err := r.restartCold(ctx)
 	if err == nil {
-		err = getSome("small", r.small, (r.small.count+9)/10)
+		err = r.getSome(ctx, "small", r.small, (r.small.count+9)/10)
 	}
 	if err == nil {
-		err = getSome("large", r.large, r.large.count)
+		err = r.getSome(ctx, "large", r.large, r.large.count)
 	}
 	return err
+}
+
+// getSome measures the gets of n objects of a set.
+func (r *diskRun) getSome(ctx context.Context, folder string, set objectSet, n int64) error {
+	if n == 0 {
+		return nil
+	}
+	return r.measure(fmt.Sprintf("get %v, cold", objectSet{n, set.kib}), func(*diskRow) error {
+		_, _, err := load(unlimited, n, func(i int64) error { return r.get(ctx, folder, set, i) })
+		return err
+	})
 }
 
 func (r *diskRun) measureIdle(ctx context.Context) error {

@@ -20,6 +20,7 @@
 // With -erasure, it measures six nodes with the erasure code 4+2, in the same two systems.
 // With -compression, it compares the space and CPU time of Foci, MinIO and Garage for a tar file of Go's sources.
 // With -disks, it counts the seeks and flushes of Foci, MinIO and Garage on modelled hard disks, which needs root.
+// With -server, it measures one process of Foci and of MinIO with several such disks and the default erasure code.
 // With -slow-disk, it measures Foci's gets on such disks while one disk is slow, and while all disks are saturated.
 // With -sites, it measures Foci and Garage on three sites with round trips of 50 ms, which needs root.
 // docs/reference/performance.md describes the workloads.

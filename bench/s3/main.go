@@ -25,8 +25,9 @@ type options struct {
 	baseline      string
 	rows, systems selection
 
-	codedMiB int64
-	siteMiB  int64
+	codedMiB    int64
+	siteMiB     int64
+	serverDisks int
 	versionOptions
 	diskOptions diskOptions
 }
@@ -48,16 +49,19 @@ func main() {
 	flag.Int64Var(&o.codedMiB, "coded", 64, "with -erasure: size of the larger objects in MiB")
 	compression := flag.Bool("compression", false, "measure compressible and random data with compression, in Foci, MinIO and Garage")
 	disks := flag.Bool("disks", false, "measure Foci, MinIO and Garage on modelled hard disks; needs root")
+	server := flag.Bool("server", false, "measure one server of Foci and of MinIO with several modelled hard disks; needs root")
+	flag.IntVar(&o.serverDisks, "server-disks", 4, "with -server: number of disks")
 	slowDisk := flag.Bool("slow-disk", false, "measure Foci's gets with one slow disk and with saturated disks; needs root")
 	sites := flag.Bool("sites", false, "measure Foci and Garage on three sites with round trips of 50 ms; needs root")
 	flag.Int64Var(&o.siteMiB, "site-mib", 128, "with -sites: size of the large objects in MiB")
 	flag.StringVar(&o.baseline, "baseline", "", "an earlier foci binary to measure too; not with -versions, -compression or -disks")
 	flag.StringVar((*string)(&o.rows), "rows", "", "the rows to measure (default: all), out of put-1k, get-1k, put-64k, get-64k, put-4m and get-4m;\n"+
-		"with -erasure: put-4m, get-4m, put-64m, get-64m, space, range and degraded")
+		"with -erasure: put-4m, get-4m, put-64m, get-64m, space, range and degraded;\n"+
+		"with -server: put-100k, get-100k, put-2m, get-2m, put-16m, get-16m, put-256m, get-256m and beside")
 	flag.StringVar((*string)(&o.systems), "systems", "", "the systems to measure (default: all), out of foci, foci-tls, minio, minio-single, garage and seaweedfs;\n"+
 		"with -erasure: foci-4+2, foci-replicas and minio-4+2;\n"+
 		"with -compression: foci, foci-off, garage, foci-4+2, foci-4+2-off and minio-4+2;\n"+
-		"with -sites: foci and garage;\n"+
+		"with -sites: foci and garage;\nwith -server: foci and minio;\n"+
 		"with -disks: foci, foci-4+2, minio, minio-4+2 and garage (default: "+defaultDiskSystems+")")
 	o.diskOptions.addFlags()
 	flag.Parse()
@@ -65,6 +69,7 @@ func main() {
 	run, chosen := compare, 0
 	for isSet, comparison := range map[*bool]func(context.Context, io.Writer, options) error{
 		versions: compareVersions, erasure: compareErasure, compression: compareCompression, disks: compareOnDisks, slowDisk: measureSlowDisk, sites: compareSites,
+		server: compareServers,
 	} {
 		if *isSet {
 			run, chosen = comparison, chosen+1
@@ -75,9 +80,9 @@ func main() {
 		fmt.Fprintf(os.Stderr, "unexpected argument %q: separate the values of a flag with commas; see -help\n", flag.Arg(0))
 		os.Exit(2)
 	case chosen > 1:
-		fmt.Fprintln(os.Stderr, "give only one of -versions, -erasure, -compression, -disks, -slow-disk and -sites")
+		fmt.Fprintln(os.Stderr, "give only one of -versions, -erasure, -compression, -disks, -server, -slow-disk and -sites")
 		os.Exit(2)
-	case o.rows != "" && chosen > 0 && !*erasure, o.systems != "" && (*versions || *slowDisk), o.baseline != "" && (*versions || *compression || *disks):
+	case o.rows != "" && chosen > 0 && !*erasure && !*server, o.systems != "" && (*versions || *slowDisk), o.baseline != "" && (*versions || *compression || *disks):
 		fmt.Fprintln(os.Stderr, "this comparison does not support -rows, -systems or -baseline; see -help")
 		os.Exit(2)
 	}

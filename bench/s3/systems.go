@@ -62,8 +62,10 @@ func (s *server) useKeysFrom(args ...string) error {
 	}{&s.access, &s.secret})
 }
 
+const minioSync = "MINIO_FS_OSYNC=on"
+
 var minioEnv = []string{
-	"MINIO_ROOT_USER=" + accessKey, "MINIO_ROOT_PASSWORD=" + secretKey, "MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_FS_OSYNC=on",
+	"MINIO_ROOT_USER=" + accessKey, "MINIO_ROOT_PASSWORD=" + secretKey, "MINIO_UPDATE=off", "MINIO_BROWSER=off", minioSync,
 	"MINIO_ROOTDRIVE_THRESHOLD_SIZE=1MiB", // otherwise MinIO rejects directories on the root disk
 }
 
