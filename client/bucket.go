@@ -346,7 +346,7 @@ func wasCreated(l *layout.Snapshot, name string) bool {
 
 func bucketOf(l *layout.Snapshot, name string) Bucket {
 	known := l.Buckets[name]
-	b := Bucket{Name: name, Groups: slices.Clone(l.GroupsOf(name)), Creating: known.Creating != nil, Erasure: erasureOf(&known)}
+	b := Bucket{Name: name, Groups: slices.Clone(l.GroupsOf(name)), Creating: known.Creating != nil, Erasure: erasureOf(l, name, &known)}
 	b.addSettings(&known)
 	b.Automatic, b.FixedReplicas = !l.IsPinned(name), known.FixedReplicas
 	r := known.Retention

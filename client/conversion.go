@@ -17,13 +17,19 @@ import (
 const (
 	stageShrink = "shrink"
 	stageExpand = "expand"
+	stageRecode = "recode"
 )
 
 // formsTimeout limits how long a backend that does not respond delays a report of progress.
 const formsTimeout = time.Second
 
 // formCounts holds the counters of the backends that have responded, by bucket.
-type formCounts map[foci.BackendID]map[string]wire.Forms
+type formCounts map[foci.BackendID]map[string]backendForms
+
+type backendForms struct {
+	wire.Forms
+	disk wire.DiskSpace
+}
 
 // countForms asks the backends of some coded buckets for their shards and their backlog.
 func (c *Client) countForms(ctx context.Context, l *layout.Snapshot, buckets []string) formCounts {
@@ -35,7 +41,7 @@ func (c *Client) countForms(ctx context.Context, l *layout.Snapshot, buckets []s
 			continue
 		}
 		asking.Go(func() {
-			counts := make(map[string]wire.Forms)
+			counts := make(map[string]backendForms)
 			own := slices.DeleteFunc(slices.Clone(buckets), func(name string) bool { return !slices.Contains(l.GroupsOf(name), b.Group) })
 			for page := range slices.Chunk(own, wire.MaxBuckets) {
 				m, err := call(ctx, &wire.Usage{Target: wire.Target{Epoch: l.Epoch, Group: b.Group, Backend: b.ID}, Buckets: page, Forms: true})
@@ -43,14 +49,14 @@ func (c *Client) countForms(ctx context.Context, l *layout.Snapshot, buckets []s
 				if peer.StaleEpoch(err) > l.Epoch { // The backend works, but has no figures for this layout.
 					reply, ok = &wire.UsageReply{}, true
 					for _, name := range page {
-						counts[name] = wire.Forms{Scanning: true}
+						counts[name] = backendForms{Forms: wire.Forms{Scanning: true}}
 					}
 				}
 				if !ok {
 					return
 				}
 				for _, u := range reply.Buckets {
-					counts[u.Bucket] = u.Forms
+					counts[u.Bucket] = backendForms{u.Forms, reply.Disk}
 				}
 			}
 			mu.Lock()
@@ -62,7 +68,7 @@ func (c *Client) countForms(ctx context.Context, l *layout.Snapshot, buckets []s
 	return all
 }
 
-// conversions describes the given buckets' shrinking or expansion. It omits the buckets that have nothing to convert, and
+// conversions describes the given buckets' shrinking, recoding or expansion. It omits the buckets that have nothing to convert, and
 // those whose groups are changing.
 func (c *Client) conversions(ctx context.Context, l *layout.Snapshot, buckets []string) (all []GroupChange) {
 	buckets = slices.DeleteFunc(buckets, func(name string) bool { return l.SchemeOf(name) == nil || l.RegroupOf(name) != nil })
@@ -78,28 +84,38 @@ func (c *Client) conversions(ctx context.Context, l *layout.Snapshot, buckets []
 	return all
 }
 
-// conversionOf describes a bucket in the state Coding or Expanding.
+// conversionOf describes a bucket in the state Coding, Recoding or Expanding.
 func conversionOf(l *layout.Snapshot, bucket string, counts formCounts) *GroupChange {
 	groups, target := l.GroupsOf(bucket), l.TargetOf(bucket)
 	out := &GroupChange{
 		Bucket: bucket, From: slices.Clone(groups), Target: slices.Clone(target.Groups), Groups: slices.Clone(groups),
 		Erasure: target.Erasure(), Stage: stageShrink, Backends: []GroupWork{}, Automatic: !l.IsPinned(bucket),
 	}
-	if l.SchemeOf(bucket).State == erasure.Expanding {
+	working := target.Groups
+	switch l.SchemeOf(bucket).State {
+	case erasure.Expanding:
 		out.Stage = stageExpand
+	case erasure.Recoding:
+		out.Stage, working = stageRecode, groups
 	}
 	for i := range l.Backends {
 		b := &l.Backends[i]
-		if !slices.Contains(target.Groups, b.Group) || l.IsUnused(b) {
+		if !slices.Contains(working, b.Group) || l.IsUnused(b) {
 			continue
 		}
 		byBucket, responded := counts[b.ID]
 		f := byBucket[bucket]
 		w := GroupWork{Backend: b.ID, Node: nameIn(l, b.Node), Group: b.Group, WaitingBytes: f.WaitingBytes}
-		if out.Stage == stageExpand {
-			w.Done = slices.Contains(l.Buckets[bucket].Erasure.Done, b.ID)
+		w.Done = slices.Contains(l.Buckets[bucket].Erasure.Done, b.ID)
+		switch out.Stage {
+		case stageExpand:
 			w.WaitingBytes = max(f.WaitingBytes, f.CodedSize)
-		} else {
+		case stageRecode:
+			if !f.Scanning {
+				w.Bytes = max(0, f.CodedSize-f.WaitingBytes)
+			}
+			w.Fraction = float64(w.Bytes) / float64(max(1, f.CodedSize))
+		default:
 			w.Done, w.Bytes = responded && !f.Scanning && f.WaitingBytes == 0, f.CodedSize
 			w.Fraction = float64(f.CodedSize) / float64(max(1, f.CodedSize+f.WaitingBytes))
 		}
@@ -112,6 +128,10 @@ func conversionOf(l *layout.Snapshot, bucket string, counts formCounts) *GroupCh
 			w.Why, w.Stuck = "the backend does not respond", true
 		case f.Lost > 0:
 			w.Why, w.Stuck = "some records have too few shards; foci bucket check "+bucket+" lists their objects", true
+		case out.Stage == stageRecode && f.disk.Total > 0 && f.disk.Free < erasure.Headroom(f.disk.Total):
+			w.Why = "the conversion waits for free space on the disk; if compaction frees none, delete data or add a disk"
+		case out.Stage == stageRecode && !l.HasTurn(bucket, b.Group):
+			continue
 		}
 		out.Backends = append(out.Backends, w)
 	}

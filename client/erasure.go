@@ -20,9 +20,12 @@ const ErasureOff = "off"
 type BucketErasure struct {
 	Code string `json:"code"` // Code gives the numbers of data and parity shards, such as "4+2".
 	// State is "coding" while new data is stored as shards. It is "growing" while the bucket moves to the code's groups,
-	// and "expanding" and then "leaving" while the bucket returns to replication.
+	// and "expanding" and then "leaving" while the bucket returns to replication. It is "recoding" while the bucket
+	// converts from another code.
 	State string `json:"state"`
-	// Keep lists the groups that hold or restore full copies. It is empty in the state "coding".
+	// From is the code that the bucket is leaving. It is set only in the state "recoding".
+	From string `json:"from,omitempty"`
+	// Keep lists the groups that hold or restore full copies. It is empty in the states "coding" and "recoding".
 	Keep []foci.Group `json:"keep,omitempty"`
 	// MinSize is the size in bytes above which objects are stored as shards.
 	MinSize int64 `json:"min_size"`
@@ -45,8 +48,11 @@ type DefaultErasure struct {
 //
 // To change only [GroupOptions.ErasureMinSize], pass the code that the bucket has. Existing objects then convert in the background.
 //
-// The call is safe to repeat, and the opposite call reverses a running conversion. A coded bucket can get other groups or
-// another code only after a conversion to replication. The errors are those of [Client.ChangeGroups]. A code with
+// From feature level 6 on, a coded bucket converts to another code in place, and needs little free space. Its groups may grow or
+// shrink with the code, but replacing a group needs a conversion to replication first.
+//
+// The call is safe to repeat, and the opposite call reverses a running conversion.
+// The errors are those of [Client.ChangeGroups]. A code with
 // one parity shard needs [GroupOptions.AcceptLowerRedundancy].
 func (c *Client) SetErasure(ctx context.Context, bucket, code string, groups []foci.Group, o GroupOptions) (*GroupPlan, error) {
 	if code == "" {
@@ -136,10 +142,12 @@ func (c *Client) requireLevel(ctx context.Context, level feature.Level, action s
 }
 
 // erasureOf describes the erasure coding of a bucket's layout entry.
-func erasureOf(b *layout.Bucket) *BucketErasure {
+func erasureOf(l *layout.Snapshot, name string, b *layout.Bucket) *BucketErasure {
 	switch c, e := b.Creating, b.Erasure; {
 	case c != nil && c.Erasure.Shards() > 0:
 		return &BucketErasure{Code: c.Erasure.String(), State: "coding", MinSize: int64(cmp.Or(c.ErasureMinSize, record.MinCoded))}
+	case c == nil && e != nil && e.HasTwoCodes():
+		return &BucketErasure{Code: l.TargetOf(name).Erasure(), State: string(erasure.Recoding), From: l.RecodedFrom(name).Erasure(), MinSize: int64(e.Threshold())}
 	case c == nil && e != nil:
 		return &BucketErasure{Code: e.Code.String(), State: string(e.State), Keep: slices.Clone(e.Keep), MinSize: int64(e.Threshold())}
 	}

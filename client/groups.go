@@ -48,7 +48,7 @@ type GroupChange struct {
 	// Automatic reports that Foci has chosen the groups, so that only their number matters.
 	Automatic bool `json:"automatic,omitempty"`
 	// Stage is "copy", "catch-up", "merge" or "inherit" while the groups change. In a conversion it can also be "shrink",
-	// while full copies become shards, or "expand" for the opposite.
+	// while full copies become shards, "expand" for the opposite, or "recode" while shards get another code.
 	Stage string `json:"stage"`
 	// Backends lists the backends that work in this stage, except those of absent groups.
 	Backends []GroupWork `json:"backends"`

@@ -7,13 +7,14 @@ import (
 	"github.com/foci-store/foci/internal/cluster/bucketusage"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/core/erasure"
 )
 
 // Redundancy describes how much disk space a bucket takes, and how many more failures it survives.
 type Redundancy struct {
 	// Code is the bucket's erasure code, such as "4+2". It is empty for a replicated bucket.
 	Code string `json:"code,omitempty"`
-	// State is "replicated", or the state of the erasure coding: "growing", "coding", "expanding" or "leaving".
+	// State is "replicated", or the state of the erasure coding: "growing", "coding", "recoding", "expanding" or "leaving".
 	State string `json:"state"`
 	// ContentBytes is the size of one full copy of the bucket, before compression. Chunks that several objects share count once.
 	ContentBytes int64 `json:"content_bytes"`
@@ -105,7 +106,9 @@ func redundancyIn(ctx context.Context, l *layout.Snapshot, inv *bucketusage.Inve
 		MissingShards: r.MissingShards, LostRecords: r.LostRecords, UnavailableBackends: r.Unavailable,
 		Tolerance: Tolerance(r.Tolerance), ObjectTolerance: Tolerance(r.ObjectTolerance),
 	}
-	if scheme := l.SchemeOf(bucket); scheme != nil {
+	if scheme := l.SchemeOf(bucket); scheme.HasTwoCodes() {
+		out.Code, out.State = l.TargetOf(bucket).Erasure(), string(erasure.Recoding)
+	} else if scheme != nil {
 		out.Code, out.State = scheme.Code.String(), string(scheme.State)
 	}
 	if r.ContentBytes > 0 {

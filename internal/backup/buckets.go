@@ -52,9 +52,13 @@ func (c *cluster) describe(ctx context.Context, m *archive.Description, selected
 		}
 		m.Groups[name] = b.Groups
 		s := archive.BucketSettings{Versioning: b.Versioning, QuotaBytes: b.Quota.Bytes, QuotaObjects: b.Quota.Objects, Encryption: b.Encryption, ObjectLock: b.ObjectLock}
-		if e := b.Erasure; e != nil && !b.Removed && (e.State == erasure.Growing || e.State == erasure.Coding) {
-			s.Erasure, s.ErasureMinSize, m.Groups[name] = e.Code.String(), int64(e.MinSize), e.Groups
-			if e.Threshold() != erasure.DefaultMinSize(e.Code, b.FileSystem) {
+		if e := b.Erasure; e != nil && !b.Removed && (e.State == erasure.Growing || e.IsCoding()) {
+			p := layout.Placement{Code: e.Code, Groups: e.Groups}
+			if e.HasTwoCodes() {
+				p = l.TargetOf(name)
+			}
+			s.Erasure, m.Groups[name] = p.Erasure(), p.Groups
+			if e.MinSize != 0 || e.Threshold() != erasure.DefaultMinSize(p.Code, b.FileSystem) {
 				s.ErasureMinSize = int64(e.Threshold())
 			}
 		} else if b.FixedReplicas && !b.Removed {

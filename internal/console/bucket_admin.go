@@ -21,6 +21,7 @@ type bucketSettingsHandlers struct {
 func (h *bucketSettingsHandlers) route(rt *router) {
 	rt.page("/buckets/settings", h.bucketSettingsPage)
 	rt.action("/buckets/settings", h.editor.action(h.saveBucket))
+	rt.action("/buckets/convert", h.editor.action(h.convertBucket))
 	rt.action("/buckets/remove", h.editor.action(h.removeBucket))
 }
 

@@ -50,3 +50,21 @@ func TestCreateBucketWithReplicas(t *testing.T) {
 	admin.confirm(t, path, form).want(t, http.StatusSeeOther)
 	admin.get(t, "/buckets/settings?bucket=few").want(t, http.StatusOK, `Replicas</span><span class="value">2<`)
 }
+
+func TestConvertBucket(t *testing.T) {
+	t.Parallel()
+	const path = "/buckets/convert?bucket=media"
+	c := newClusterWith(t, testcluster.Config{Disks: [][]int64{{0, 0, 0, 0}}})
+	admin := c.console(t, "*=rw,admin")
+	admin.confirm(t, "/buckets/new", bucketValues(nil, "bucket", "media", "erasure", "2+1")).want(t, http.StatusSeeOther)
+	for code, cause := range map[string]string{"": "is empty", "two": "not an erasure code", "4+2": "need 6 disks"} {
+		admin.confirm(t, path, bucketValues(nil, "erasure", code)).want(t, http.StatusOK, `role="alert">`, cause)
+	}
+	form := bucketValues(nil, "erasure", " 2+2 ")
+	c.console(t, "*=rw").post(t, path, form).want(t, http.StatusForbidden)
+	admin.post(t, path, form).want(t, http.StatusOK, `id="confirm"`, "keeping the data: 1 now, and 2 afterwards")
+	admin.confirm(t, path, form).want(t, http.StatusSeeOther)
+	if e := admin.client.Bucket("media").Erasure; e.Code != "2+2" {
+		t.Errorf("the bucket has the code %+v", e)
+	}
+}

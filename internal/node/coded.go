@@ -34,16 +34,30 @@ var (
 func checkForm(in *mesh.Incoming, l *layout.Snapshot, m *wire.Store) error {
 	r := &m.Record
 	switch {
+	case m.Recode && (!isStorageNode(l, &in.From) || !m.Repair):
+		return errForeignShard
 	case r.Shard.IsFull():
 		return nil
 	case r.Shard.Form.IsPlaceholder():
 		return errSentPlaceholder
-	case !isStorageNode(l, &in.From) || !l.Allows(feature.Recovery) || !m.Repair && (r.Op != record.OpChunk || r.Shard.Form.IsStub()):
+	case !isStorageNode(l, &in.From) || !l.Allows(feature.Recovery) || !m.Repair && (r.Op != record.OpChunk || r.Shard.Form == record.FormMissing):
 		return errForeignShard
 	case m.Epoch < l.OwnedSince(r.ID.Prefix()): // storeRecord reports the stale layout
 		return nil
 	}
 	return l.SchemeOf(r.Name.Bucket).Admit(m.Group, r.Shard)
+}
+
+// checkHeadroom refuses a full copy with which a conversion between two codes would take the clients' last space. The
+// conversion's other writes are exempt, because they lead to the removal of such copies.
+func checkHeadroom(b *store.Backend, m *wire.Store) error {
+	if !m.Recode || !m.Record.Shard.IsFull() {
+		return nil
+	}
+	if d := b.DiskSpace(); d.Total > 0 && d.Free < erasure.Headroom(d.Total) {
+		return &foci.Error{Kind: foci.ReadOnly, Msg: "the disk has too little space to convert more records", Err: foci.Cause(foci.ErrNoSpace)}
+	}
+	return nil
 }
 
 // spread serves a request to store a chunk in all groups. The replicas enforce the quota when they store the shards. The replicas

@@ -127,7 +127,7 @@ func (ls *layoutService) setDefaultErasure(ctx context.Context, q *status.Change
 	return &status.Change{Epoch: next.Epoch}, nil
 }
 
-// resumeConversions lets a bucket that has expanded its shards leave the groups that it no longer needs. Every
+// resumeConversions lets a bucket that has converted its shards leave the groups that it no longer needs. Every
 // keeper tries, so that no single node can delay the step.
 func (ls *layoutService) resumeConversions(ctx context.Context, l *layout.Snapshot) {
 	if !slices.Contains(l.KeeperIDs(), ls.self) {
@@ -140,11 +140,12 @@ func (ls *layoutService) resumeConversions(ctx context.Context, l *layout.Snapsh
 			if !l.MayLeave(name) {
 				return nil, errGroupsUnchanged
 			}
-			next, _, err := groupcheck.Plan(ctx, surveyor{ls}, l, &status.GroupsRequest{Bucket: name, Erasure: layout.ErasureOff})
+			target := l.TargetOf(name)
+			next, _, err := groupcheck.Plan(ctx, surveyor{ls}, l, &status.GroupsRequest{Bucket: name, Erasure: target.Erasure(), Target: target.Groups})
 			return next, err
 		})
 		if err != nil {
-			ls.log.Debug("a bucket with expanded shards cannot leave its other groups yet", "bucket", name, "err", err)
+			ls.log.Debug("a bucket with converted shards cannot leave its other groups yet", "bucket", name, "err", err)
 		}
 	}
 }

@@ -167,8 +167,7 @@ func isAllReadable(l *layout.Snapshot, reports []report.NodeReport) bool {
 	}
 	checked := map[string]bool{} // Many buckets share a placement, and each check walks the ring.
 	for _, bucket := range append(slices.Collect(maps.Keys(l.Buckets)), "") {
-		holders, needed := l.ContentHolders(bucket)
-		placement := fmt.Sprint(l.GroupsOf(bucket), holders, needed)
+		placement := fmt.Sprint(l.GroupsOf(bucket), l.ContentHolders(bucket))
 		if !checked[placement] && l.BucketTolerance(bucket, h, nil).Disks < 0 {
 			return false
 		}

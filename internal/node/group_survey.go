@@ -146,10 +146,12 @@ func surveyBackend(l *layout.Snapshot, b servedBackend, subject string, minSize 
 		return s, err
 	}
 	var ofSubject record.Usage
+	var ofAll uint64
 	err = b.Usages("", func(bucket string, u record.Usage) bool {
 		f, bytes := forms[bucket], groupcheck.StoredBytes(u)
 		s.Stored[l.SetOf(bucket)] += uint64(max(0, int64(bytes)-f.ShardSize-f.MissingSize-f.UnwrittenSize) + max(0, f.ShardBytes))
 		s.Content[l.SetOf(bucket)] = s.Content[l.SetOf(bucket)].Plus(userContent(l, bucket, u))
+		ofAll += bytes
 		if l.MovesWith(bucket, subject) {
 			s.Bytes += bytes
 		}
@@ -161,8 +163,12 @@ func surveyBackend(l *layout.Snapshot, b servedBackend, subject string, minSize 
 	if err != nil {
 		return s, err
 	}
-	if l.SchemeOf(subject) != nil {
-		s.Coded = min(s.Bytes, uint64(max(0, forms[subject].ShardSize+forms[subject].MissingSize)))
+	if f := forms[subject]; l.SchemeOf(subject) != nil {
+		s.Coded = min(s.Bytes, uint64(max(0, f.ShardSize+f.MissingSize+f.UnwrittenSize)))
+		s.Forms, s.ShardBytes = uint64(max(0, f.Shards+f.Missing+f.Unwritten)), uint64(max(0, f.ShardBytes))
+		// The backend does not count its history by bucket, so the subject gets its share.
+		kept := max(0, float64(b.stats().GarbageBytes)-float64(b.ReclaimableBytes()))
+		s.History = uint64(kept * float64(s.Bytes) / float64(max(1, ofAll)))
 	}
 	s.Codable, err = codableBytes(b.Backend, subject, minSize, ofSubject)
 	return s, err

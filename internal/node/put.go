@@ -36,7 +36,8 @@ func (rs *replicaService) put(in *mesh.Incoming, m *wire.Store) {
 	}
 	misplaced := rs.checkPlacement(m)
 	l := rs.layout.Load() // Load the layout second, because the creation of an export may just have ended.
-	if err := cmp.Or(misplaced, checkExportWrite(in, l, m), checkForm(in, l, m), checkFileSystemFormat(in, l, m.Record.Name.Bucket), checkOldErasure(in, l, b, m)); err != nil {
+	if err := cmp.Or(misplaced, checkExportWrite(in, l, m), checkForm(in, l, m), checkHeadroom(b, m),
+		checkFileSystemFormat(in, l, m.Record.Name.Bucket), checkOldErasure(in, l, b, m)); err != nil {
 		in.Fail(err)
 		return
 	}
@@ -55,6 +56,10 @@ func (rs *replicaService) put(in *mesh.Incoming, m *wire.Store) {
 			return
 		}
 		m.Evidence = initialEvidence(&in.From)
+		if m.Recode { // The write cannot add a record, so neither object lock nor the collector has to admit it.
+			rs.storeRecord(in, m, func() {})
+			return
+		}
 		rs.guardAndStore(in, m)
 	})
 }

@@ -35,12 +35,13 @@ written afterwards. Nobody can delete a version under compliance retention befor
 
 With automatic placement, --replicas or --erasure converts the bucket while reads and writes continue,
 and --erasure off returns to the default replicas. The bucket keeps a given number of replicas when the
-default changes, until --replicas default.
+default changes, until --replicas default. A change from one code to another needs little free space.
+To reverse a running change, give the old code.
 
 In a manual cluster, --groups moves the bucket to other groups. See foci help layout
 groups. With --erasure, the bucket is converted to an erasure code, which needs one group for each shard.
 With --erasure off, it returns to one replica on each group, or on those of its groups that --groups
-lists. A bucket with an erasure code can get another code or other groups only after --erasure off.
+lists. Another code may add groups or remove groups. To replace groups, use --erasure off first.
 --erasure-min-size sets the size above which objects are stored as shards, from 16KiB to 256KiB, and
 converts the existing objects. These four flags cannot be combined with other settings.
 

@@ -25,6 +25,8 @@ func printConversionPlan(a *command.App, p *client.GroupPlan, minSize int64, dry
 	copied := "no data is copied"
 	switch {
 	case p.BytesPerGroup == 0:
+	case p.FromErasure != "":
+		copied = fmt.Sprintf("each of these groups then holds about %v", settings.Size(p.BytesPerGroup))
 	case len(p.Copies) > 0 && (p.Erasure == client.ErasureOff || slices.Equal(p.From, p.Target)):
 		copied = fmt.Sprintf("each of these groups restores about %v", settings.Size(p.BytesPerGroup))
 	case len(p.Copies) > 0:
@@ -39,8 +41,10 @@ func printConversionPlan(a *command.App, p *client.GroupPlan, minSize int64, dry
 	return a.Line("bucket %s %s convert to %s; %s", p.Bucket, verb, target, copied)
 }
 
-// isReforming reports whether the replicas are shrinking or expanding their records, while no group joins or leaves.
-func isReforming(c *client.GroupChange) bool { return c.Stage == "shrink" || c.Stage == "expand" }
+// isReforming reports whether the replicas are changing the form of their records, while no group joins or leaves.
+func isReforming(c *client.GroupChange) bool {
+	return slices.Contains([]string{"shrink", "expand", "recode"}, c.Stage)
+}
 
 // reformText summarizes a stage for which [isReforming] is true.
 func reformText(c *client.GroupChange) string {
@@ -50,8 +54,8 @@ func reformText(c *client.GroupChange) string {
 			done++
 		}
 	}
-	if c.Stage == "expand" && done == len(c.Backends) {
-		return "all shards are expanded; the other groups leave when no moves or other changes are running"
+	if c.Stage != "shrink" && done == len(c.Backends) {
+		return "all shards are converted; the other groups leave when no moves or other changes are running"
 	}
 	return fmt.Sprintf("stage %s, %d of %d backends done, %v left", c.Stage, done, len(c.Backends), settings.Size(waiting))
 }

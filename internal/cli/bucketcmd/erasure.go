@@ -96,7 +96,7 @@ func PlacementText(a *command.App, cl *client.Client, b *client.Bucket) string {
 		return "with erasure code " + e.Code + minSizeSuffix(ownMinSize(e))
 	case e.State == "coding":
 		return text + " with erasure code " + e.Code + minSizeSuffix(ownMinSize(e))
-	case e.State == "growing":
+	case e.State == "growing", e.State == "recoding":
 		return text + ", converting to erasure code " + e.Code + minSizeSuffix(ownMinSize(e)) + ","
 	}
 	switch n, l := len(b.Groups), peer.Of(cl).Layout(); {

@@ -31,7 +31,7 @@ func checkMinSize(c *cobra.Command, size int64) error {
 // presentCode returns the code of a bucket whose minimum size is to change.
 func presentCode(cl *client.Client, bucket string) (string, error) {
 	e := cl.Bucket(bucket).Erasure
-	if e == nil || e.State != string(erasure.Coding) && e.State != string(erasure.Growing) {
+	if e == nil || e.State == string(erasure.Expanding) || e.State == string(erasure.Leaving) {
 		return "", &foci.Error{
 			Kind: foci.Invalid, Where: layout.RegroupSubject(bucket), Msg: "a minimum size applies only to a bucket with an erasure code",
 			Fix: "give a code too, such as --erasure 4+2",

@@ -2,6 +2,7 @@ package clustercmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/topology"
+	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // redundancyChange is one run of foci redundancy. Each step does nothing if an earlier run has done its work.
@@ -75,12 +77,8 @@ func (c *redundancyChange) checkLocks(ctx context.Context, buckets []client.Buck
 		if b.ObjectLock == nil {
 			continue
 		}
-		code := c.to.String()
-		if b.Erasure != nil {
-			code = client.ErasureOff
-		}
 		one, cancel := context.WithTimeout(ctx, c.remote.Timeout)
-		_, err := c.cl.SetErasure(one, b.Name, code, nil, client.GroupOptions{DryRun: true})
+		_, err := c.cl.SetErasure(one, b.Name, c.stepsOf(&b)[0], nil, client.GroupOptions{DryRun: true})
 		if cancel(); foci.KindOf(err) == foci.Denied {
 			return err
 		}
@@ -149,10 +147,14 @@ func (c *redundancyChange) setReplicas(ctx context.Context, n int, bestTolerance
 	if c.to.IsCoded() { // The buckets are the larger part of the work.
 		advance = func(float64) {}
 	}
-	return c.request(ctx, advance, func(ctx context.Context, o client.GroupOptions) (*client.GroupPlan, error) {
+	plan, err := c.request(ctx, func(ctx context.Context, o client.GroupOptions) (*client.GroupPlan, error) {
 		o.BestTolerance = bestTolerance
 		return c.cl.SetReplicas(ctx, "", n, o)
 	})
+	if err != nil {
+		return err
+	}
+	return c.follow(ctx, plan, advance)
 }
 
 // unconverted returns the buckets that follow the default, and do not have the wanted code.
@@ -170,65 +172,104 @@ func (c *redundancyChange) unconverted(ctx context.Context) (all []client.Bucket
 	return all, nil
 }
 
+// stepsOf returns the codes that a bucket gets one after the other. Below feature level 6, the way from one code to another
+// leads through replicas.
+func (c *redundancyChange) stepsOf(b *client.Bucket) (codes []string) {
+	e, to := b.Erasure, client.ErasureOff
+	if c.to.IsCoded() {
+		to = c.to.String()
+	}
+	switch {
+	case e == nil, e.From == to:
+	case e.From != "": // The running change of the code must end first.
+		codes = append(codes, e.Code)
+	case e.State == "coding" && c.layout().Allows(feature.Capacity), e.State == "growing" && e.Code == to:
+	default:
+		codes = append(codes, client.ErasureOff)
+	}
+	return slices.Compact(append(codes, to))
+}
+
+// convertBuckets converts one bucket after the other, because each conversion frees the space for the next. Changes of the
+// code run together instead: they need little space, and compaction copies less if all records of a segment are replaced.
 func (c *redundancyChange) convertBuckets(ctx context.Context) error {
 	buckets, err := c.unconverted(ctx)
 	if err != nil {
 		return err
 	}
+	var together []*client.GroupPlan
+	finished := 0.0
+	follow := func(plan *client.GroupPlan, weight float64) error {
+		defer func() { finished += weight }()
+		return c.follow(ctx, plan, func(part float64) { c.bar.Reach((finished + part*weight) / float64(len(buckets))) })
+	}
 	for i, b := range buckets {
-		var codes []string
-		if e := b.Erasure; e != nil && (e.Code != c.to.String() || e.State != "growing") {
-			codes = append(codes, client.ErasureOff)
-		}
-		if c.to.IsCoded() {
-			codes = append(codes, c.to.String())
-		}
 		if c.bar == nil {
 			c.a.Message("converting bucket %s (%d of %d)", b.Name, i+1, len(buckets))
 		}
-		for step, code := range codes {
-			advance := func(part float64) {
-				c.bar.Reach((float64(i) + (float64(step)+part)/float64(len(codes))) / float64(len(buckets)))
-			}
-			err := c.request(ctx, advance, func(ctx context.Context, o client.GroupOptions) (*client.GroupPlan, error) {
+		codes := c.stepsOf(&b)
+		for _, code := range codes {
+			plan, err := c.request(ctx, func(ctx context.Context, o client.GroupOptions) (*client.GroupPlan, error) {
 				return c.cl.SetErasure(ctx, b.Name, code, nil, o)
 			})
+			switch {
+			case err != nil:
+			case len(codes) == 1 && (plan.FromErasure != "" || c.layout().SchemeOf(b.Name).HasTwoCodes()):
+				together = append(together, plan)
+			default:
+				err = follow(plan, 1/float64(len(codes)))
+			}
 			if err != nil {
 				return err
 			}
 		}
 	}
+	for _, plan := range together {
+		if err := follow(plan, 1); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
-// request makes one change, and waits until it has finished. It first waits for a running change, which would refuse
-// the request. The earlier steps leave garbage, so request compacts the disks before it gives up for lack of space.
-func (c *redundancyChange) request(ctx context.Context, advance func(float64), send func(context.Context, client.GroupOptions) (*client.GroupPlan, error)) error {
-	if c.layout().Regroup != nil {
-		c.a.Message("waiting for the running change of redundancy; foci layout groups shows its progress")
-	}
-	for c.layout().Regroup != nil {
-		if !wait.For(ctx, time.Second/4) {
-			return context.Cause(ctx)
+// request starts one change. It first waits for a running change or rebuild, which would refuse the request. The earlier
+// steps leave garbage, so request compacts the disks before it gives up for lack of space.
+func (c *redundancyChange) request(ctx context.Context, send func(context.Context, client.GroupOptions) (*client.GroupPlan, error)) (*client.GroupPlan, error) {
+	for hasCompacted, hasWaited := false, false; ; {
+		one, cancel := context.WithTimeout(ctx, c.remote.Timeout)
+		plan, err := send(one, client.GroupOptions{AcceptLowerRedundancy: true, Why: command.Invocation()})
+		cancel()
+		switch refusal, _ := errors.AsType[*foci.Error](err); {
+		case err == nil: // Only the JSON output lists the steps.
+			return plan, c.a.Print(plan, func() error { return nil })
+		case foci.KindOf(err) == foci.TooLarge && !hasCompacted:
+			hasCompacted, err = true, c.compact(ctx)
+		case refusal != nil && refusal.Kind == foci.Invalid && refusal.RetryAfter > 0:
+			if !hasWaited {
+				c.a.Message("waiting, because %s", refusal.Msg)
+			}
+			hasWaited, err = true, c.awaitRegroup(ctx)
+		}
+		if err != nil {
+			return nil, err
 		}
 	}
-	start := func() (*client.GroupPlan, error) {
-		ctx, cancel := context.WithTimeout(ctx, c.remote.Timeout)
-		defer cancel()
-		return send(ctx, client.GroupOptions{AcceptLowerRedundancy: true, Why: command.Invocation()})
-	}
-	plan, err := start()
-	if foci.KindOf(err) == foci.TooLarge {
-		if err := c.compact(ctx); err != nil {
-			return err
+}
+
+// awaitRegroup pauses briefly, and then waits until no change of groups is running.
+func (c *redundancyChange) awaitRegroup(ctx context.Context) error {
+	for wait.For(ctx, time.Second/4) {
+		if c.layout().Regroup == nil {
+			return nil
 		}
-		plan, err = start()
 	}
-	if err == nil { // Only the JSON output lists the steps.
-		err = c.a.Print(plan, func() error { return nil })
-	}
-	if err != nil || plan.Unchanged && plan.Erasure == "" {
-		return err
+	return context.Cause(ctx)
+}
+
+// follow waits until a change has finished.
+func (c *redundancyChange) follow(ctx context.Context, plan *client.GroupPlan, advance func(float64)) error {
+	if plan.Unchanged && plan.Erasure == "" {
+		return nil
 	}
 	return bucketcmd.FollowGroups(ctx, c.a, c.cl, plan, advance)
 }

@@ -121,6 +121,8 @@ func askDisk(ctx context.Context, l *layout.Snapshot, b *layout.Backend, bucket 
 	if scheme.IsCoding() {
 		report.share *= codedShare(scheme.Code, reply.Buckets)
 		report.garbage = float64(reply.Garbage)
+	}
+	if scheme.IsCoding() && !scheme.IsRecoding() { // The waiting bytes of a recoding bucket are mostly shards already.
 		for i := range reply.Buckets {
 			report.shrinking += float64(max(reply.Buckets[i].Forms.WaitingBytes, 0)) * (1 - 1/float64(scheme.Code.Data))
 		}

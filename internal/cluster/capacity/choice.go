@@ -3,10 +3,13 @@ package capacity
 import (
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/core/placement"
+	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // Choice is the result of giving all data one redundancy.
@@ -66,7 +69,7 @@ func (c *Cluster) begin(r Redundancy) (t *trial, err error) {
 	}
 	slices.SortFunc(staying, func(a, b layout.Placement) int { return slices.Compare(a.Groups, b.Groups) })
 	t.start = withoutMarks(t.now)
-	if !t.target.Equal(c.newBuckets()) { // The conversion drops the groups of the old code before it places the new groups.
+	if !t.target.Equal(c.newBuckets()) && !c.recodes(c.newBuckets(), t.target) { // The conversion drops the groups of the old code before it places the new groups.
 		clearOtherGroups(t.start, append(staying, l.TargetOf("")))
 	}
 	t.start.Narrow(distinct(append(staying, t.defaults, t.target)...))
@@ -134,9 +137,14 @@ func (c *Cluster) contents() (all []Content, placements []layout.Placement) {
 	return all, placements
 }
 
+// recodes reports whether a bucket goes from one placement to the other by a change of its code in place.
+func (c *Cluster) recodes(from, to layout.Placement) bool {
+	return from.IsCoded() && to.IsCoded() && from.Code != to.Code && c.Layout.Allows(feature.Capacity)
+}
+
 // lacks follows the conversion of one bucket after another, and returns the most space that a disk lacks on the way.
-// A coded bucket first gets a full copy in each default group. The groups that join receive their data before any space
-// is freed.
+// Unless it changes its code in place, a coded bucket first gets a full copy in each default group. The groups that join
+// receive their data before any space is freed.
 func (c *Cluster) lacks(now, final *layout.Model, defaults, target layout.Placement) (most float64) {
 	free := make([]float64, len(now.Disks))
 	for d, id := range now.DiskIDs {
@@ -148,12 +156,17 @@ func (c *Cluster) lacks(now, final *layout.Model, defaults, target layout.Placem
 	present := c.Layout.TargetOf("").Groups
 	copies, after := loads(now, present[:min(len(present), len(defaults.Groups))]), loads(final, target.Groups)
 	joining := loads(final, slices.DeleteFunc(slices.Clone(target.Groups), func(g foci.Group) bool { return slices.Contains(present, g) }))
+	filled := sync.OnceValue(func() *layout.Model { return fill(now, final) })
 	var from layout.Placement
 	var before []float64
 	contents, placements := c.contents()
 	for i, content := range contents {
 		if !from.Equal(placements[i]) {
 			from, before = placements[i], loads(now, placements[i].Groups)
+		}
+		if c.recodes(from, target) {
+			most = max(most, lacksInPlace(filled(), free, content, from, target))
+			continue
 		}
 		for d := range free {
 			needed := joining[d] * content.perGroup(target)
@@ -167,4 +180,30 @@ func (c *Cluster) lacks(now, final *layout.Model, defaults, target layout.Placem
 		}
 	}
 	return max(most, -slices.Min(free))
+}
+
+// fill gives disks to the groups that a conversion adds, without moving the other groups. It returns the fallback if that fails.
+func fill(now, fallback *layout.Model) *layout.Model {
+	placed, err := now.Fill()
+	if err != nil {
+		return fallback
+	}
+	m := *now
+	m.Cluster = placed
+	return &m
+}
+
+// lacksInPlace takes the space for a change of one bucket's code from free, and returns the most space that a disk then lacks.
+// Such changes run together, so no bucket can count on the space that another bucket frees.
+func lacksInPlace(m *layout.Model, free []float64, content Content, from, to layout.Placement) (most float64) {
+	before, after := loads(m, from.Groups), loads(m, to.Groups)
+	for d := range free {
+		small := max(0, after[d]-before[d]) * content.Small
+		shards := max(0, after[d]/float64(to.Sources())-before[d]/float64(from.Sources())) * (content.Bytes - content.Small)
+		free[d] -= (small + shards) / layout.ContentShare
+		if after[d] > 0 {
+			most = max(most, float64(erasure.Headroom(uint64(m.Disks[d].Size)))-free[d])
+		}
+	}
+	return most
 }

@@ -242,8 +242,11 @@ func (p *planner) checkNewGroups(target []foci.Group) *healing.Obstacle {
 	}
 }
 
-// isRegrouping reports whether the planned groups of a bucket are changing.
+// isRegrouping reports whether a bucket on planned groups is changing its groups or its code.
 func (p *planner) isRegrouping() bool {
+	if slices.ContainsFunc(p.now.RecodingBuckets(), func(name string) bool { return !p.now.IsPinned(name) }) {
+		return true
+	}
 	return p.now.Regroup != nil && slices.ContainsFunc(p.now.Regroup.Involved, p.now.IsPlannedGroup)
 }
 

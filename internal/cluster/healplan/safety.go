@@ -123,10 +123,12 @@ func (p *planner) needsOf(g foci.Group) []need {
 		}
 	}
 	for _, name := range p.now.CodedBuckets() {
-		groups, owners := p.now.ContentHolders(name)
-		isKnown := func(n need) bool { return n.isShards && n.owners == owners && slices.Equal(n.groups, groups) }
-		if slices.Contains(groups, g) && !slices.ContainsFunc(needs, isKnown) {
-			needs = append(needs, need{groups: groups, owners: owners, isShards: true})
+		for _, h := range p.now.ContentHolders(name) {
+			isKnown := func(n need) bool { return n.isShards && n.owners == h.Sources() && slices.Equal(n.groups, h.Groups) }
+			holdsStubs := p.now.SchemeOf(name).HasTwoCodes() && slices.Contains(p.now.GroupsOf(name), g)
+			if (slices.Contains(h.Groups, g) || holdsStubs) && !slices.ContainsFunc(needs, isKnown) {
+				needs = append(needs, need{groups: h.Groups, owners: h.Sources(), isShards: true})
+			}
 		}
 	}
 	p.needs[g] = needs

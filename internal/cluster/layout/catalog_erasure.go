@@ -1,20 +1,31 @@
 package layout
 
 import (
-	"slices"
-
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// CodeOf returns the code that may be needed to decode a bucket's large records. The result is zero if enough groups hold
-// full copies, as in a replicated bucket.
-func (cat *Catalog) CodeOf(bucket string) record.Code {
-	if s := cat.SchemeOf(bucket); s != nil && s.State != erasure.Growing && s.State != erasure.Leaving && sameGroups(s.Groups, cat.GroupsOf(bucket)) {
-		return s.Code
+// PlacementsOf returns the placements on which a bucket's records depend at present. The first one has all of the bucket's
+// groups. Its code is zero if enough groups hold full copies, as in a replicated bucket. Only a conversion between two
+// codes has a second placement.
+func (cat *Catalog) PlacementsOf(bucket string) []Placement {
+	all, s := Placement{Groups: cat.GroupsOf(bucket)}, cat.SchemeOf(bucket)
+	if s == nil || s.State == erasure.Growing || s.State == erasure.Leaving {
+		return []Placement{all}
 	}
-	return record.Code{}
+	own := Placement{s.Code, s.Groups}
+	switch hasAll := sameGroups(s.Groups, all.Groups); {
+	case s.IsRecoding() && hasAll:
+		return []Placement{own, Placement(*s.Other)}
+	case s.IsRecoding():
+		return []Placement{Placement(*s.Other), own}
+	case hasAll:
+		all.Code = s.Code
+	case s.HasTwoCodes():
+		return []Placement{all, own}
+	}
+	return []Placement{all}
 }
 
 // TargetOf returns the placement that a bucket will have after its running conversion or change of groups. An empty
@@ -26,6 +37,10 @@ func (cat *Catalog) TargetOf(bucket string) Placement {
 	}
 	switch {
 	case s == nil:
+	case s.IsRecoding():
+		p = Placement{s.Code, s.Groups}
+	case s.HasTwoCodes() && sameGroups(p.Groups, s.Other.Groups):
+		p.Code = s.Other.Code
 	case s.State == erasure.Expanding:
 		p.Groups = s.Keep
 	case s.State != erasure.Leaving && sameGroups(p.Groups, s.Groups):
@@ -37,23 +52,23 @@ func (cat *Catalog) TargetOf(bucket string) Placement {
 // IsChanging reports whether a bucket has yet to reach the placement that [Catalog.TargetOf] returns.
 func (cat *Catalog) IsChanging(bucket string) bool {
 	s := cat.SchemeOf(bucket)
-	return cat.RegroupOf(bucket) != nil || s != nil && !s.IsCoding()
+	return cat.RegroupOf(bucket) != nil || s != nil && !s.IsSteady()
 }
 
-// ContentHolders returns the groups on which the content of a bucket's large records depends, and how many of them a read needs.
-func (cat *Catalog) ContentHolders(bucket string) (groups []foci.Group, needed int) {
+// ContentHolders returns the groups on which the content of a bucket's large records depends, with one entry for each code
+// that a record may have. A read needs [Placement.Sources] of an entry's groups.
+func (cat *Catalog) ContentHolders(bucket string) []Placement {
 	current, scheme := cat.GroupsOf(bucket), cat.SchemeOf(bucket)
-	within := func(part, all []foci.Group) bool {
-		return !slices.ContainsFunc(part, func(g foci.Group) bool { return !slices.Contains(all, g) })
-	}
 	switch {
 	case scheme == nil:
-	case scheme.IsCoding(), scheme.State == erasure.Expanding && within(scheme.Groups, current):
-		return scheme.Groups, int(scheme.Code.Data)
-	case within(scheme.Keep, current) && within(scheme.Keep, scheme.Groups): // The other groups may have only shards.
-		return scheme.Keep, 1
+	case scheme.IsRecoding():
+		return cat.PlacementsOf(bucket)
+	case scheme.IsCoding(), scheme.State == erasure.Expanding && isSubset(scheme.Groups, current):
+		return []Placement{{scheme.Code, scheme.Groups}}
+	case isSubset(scheme.Keep, current) && isSubset(scheme.Keep, scheme.Groups): // The other groups may have only shards.
+		return []Placement{{Groups: scheme.Keep}}
 	}
-	return current, 1
+	return []Placement{{Groups: current}}
 }
 
 // NewBucket describes a bucket to create.
@@ -79,12 +94,12 @@ func (l *Layout) refuseRecoding(bucket string) error {
 	if !l.IsPinned(bucket) {
 		fix = "first restore full copies with foci bucket set " + bucket + " --erasure off --wait"
 	}
-	if !s.IsCoding() {
+	if !s.IsSteady() {
 		fix = "wait for the running conversion with foci layout groups --wait"
 	}
 	subject := "the bucket"
 	if l.Buckets[bucket].Removed {
 		subject = "the removed bucket"
 	}
-	return refuse(foci.Invalid, RegroupSubject(bucket), subject+" stores shards of erasure code "+s.Code.String()+", so it cannot get another code or other groups", fix)
+	return refuse(foci.Invalid, RegroupSubject(bucket), subject+" stores shards of erasure code "+s.Code.String()+", so it cannot get this code or these groups", fix)
 }

@@ -44,6 +44,8 @@ type fileErasure struct {
 	Done  backendIDList `json:"done"`
 
 	MinSize uint32 `json:"min_size"`
+
+	Other *filePlacement `json:"other"`
 }
 
 type filePlacement struct {
@@ -87,6 +89,7 @@ func (f *fileBucket) bucket() Bucket {
 	b.FixedReplicas = f.FixedReplicas
 	if e := f.Erasure; e != nil {
 		b.Erasure = &Erasure{Scheme: erasure.Scheme{Code: e.Code, Groups: e.Groups, State: e.State, Keep: e.Keep, MinSize: e.MinSize}, Since: e.Since, Done: e.Done}
+		b.Erasure.Other = (*erasure.Stripe)(e.Other.placement())
 	}
 	if c := f.Creating; c != nil {
 		b.Creating = &Creating{Epoch: c.Epoch, Groups: c.Groups, Retention: c.Retention, FileSystem: c.FileSystem, Erasure: c.Erasure, ErasureMinSize: c.ErasureMinSize}

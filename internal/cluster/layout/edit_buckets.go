@@ -65,6 +65,8 @@ func (ed BucketEditor) Create(n *NewBucket) (created *Layout, err error) {
 		}
 	case old == nil:
 		next.setScheme(n.Name, scheme)
+	case old.HasTwoCodes() && !p.Equal(ed.base.TargetOf(n.Name)):
+		return nil, ed.base.refuseDuringRecoding(n.Name)
 	case scheme == nil && old.IsCoding() && len(n.Groups) == 0 && !ed.base.IsPinned(n.Name):
 		next.setScheme(n.Name, old.Stop(ed.base.groupsToKeep(n.Name, len(ed.base.TargetOf("").Groups))))
 	case scheme == nil && old.IsCoding():

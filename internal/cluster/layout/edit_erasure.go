@@ -37,7 +37,7 @@ func (ed ErasureEditor) WithFailed(backends []foci.BackendID) ErasureEditor {
 // StartCoding begins to convert a bucket to an erasure code on the target groups. The absent groups are as for
 // [GroupEditor.ChangeGroups]. If the same conversion is already running, StartCoding only replaces its absent groups.
 //
-// A bucket that is expanding its shards can return to the code and groups that it had.
+// A bucket that is expanding its shards, or is changing its code, can return to the code and groups that it had.
 func (ed ErasureEditor) StartCoding(bucket string, c record.Code, target, absent []foci.Group) (*Layout, error) {
 	if err := cmp.Or(ed.base.RefuseExport(bucket), ed.checkCodable(bucket), ed.base.checkCode(c)); err != nil {
 		return nil, err
@@ -51,6 +51,12 @@ func (ed ErasureEditor) StartCoding(bucket string, c record.Code, target, absent
 		return nil, err
 	}
 	old, r := ed.base.SchemeOf(bucket), ed.base.RegroupOf(bucket)
+	if old.HasTwoCodes() {
+		return ed.steerRecoding(bucket, Placement{c, scheme.Groups}, absent)
+	}
+	if old.IsSteady() && old.Code != c {
+		return ed.startRecoding(bucket, Placement{c, scheme.Groups}, absent)
+	}
 	isSame := old != nil && old.Code == c && slices.Equal(old.Groups, scheme.Groups)
 	minSize := old.Threshold()
 	if old == nil {
@@ -93,6 +99,8 @@ func (ed ErasureEditor) StopCoding(bucket string, keep, absent []foci.Group) (*L
 	switch {
 	case old == nil:
 		return nil, refuse(foci.Invalid, where, "the bucket has no erasure coding", "no action is needed")
+	case old.HasTwoCodes():
+		return nil, ed.base.refuseDuringRecoding(bucket)
 	case r != nil && sameGroups(keep, r.Target) && !(old.State == erasure.Growing && sameGroups(keep, old.Groups)):
 		return newDraft(ed.base).redirect(keep, outage{absent, ed.failed})
 	case r != nil && sameGroups(keep, r.From):
@@ -108,14 +116,14 @@ func (ed ErasureEditor) StopCoding(bucket string, keep, absent []foci.Group) (*L
 	return next.validated()
 }
 
-// FinishExpansion records that a backend has expanded its shards of a bucket.
-func (ed ErasureEditor) FinishExpansion(bucket string, id foci.BackendID) (*Layout, error) {
+// FinishConversion records that a backend has expanded or recoded its shards of a bucket.
+func (ed ErasureEditor) FinishConversion(bucket string, id foci.BackendID) (*Layout, error) {
 	b, err := ed.base.backend(id)
 	if err != nil {
 		return nil, err
 	}
-	if !ed.base.MustExpand(bucket, b) {
-		return nil, refuse(foci.Invalid, ed.base.name(id), "the backend has no shards of bucket "+foci.Clip(bucket)+" to expand", "")
+	if !ed.base.MustConvert(bucket, b) {
+		return nil, refuse(foci.Invalid, ed.base.name(id), "the backend has no shards of bucket "+foci.Clip(bucket)+" to convert", "")
 	}
 	next := newDraft(ed.base)
 	entry := next.Buckets[bucket]
@@ -126,19 +134,19 @@ func (ed ErasureEditor) FinishExpansion(bucket string, id foci.BackendID) (*Layo
 	return next.validated()
 }
 
-// BeginLeaving begins to move a bucket to the groups that have expanded their shards. Unlike the other changes of state,
+// BeginLeaving begins to move a bucket to the groups that stay after its conversion. Unlike the other changes of state,
 // this change is not automatic, because only a node knows the absent groups and can apply the rules of compliance retention.
 func (ed ErasureEditor) BeginLeaving(bucket string, absent []foci.Group) (*Layout, error) {
 	if !ed.base.MayLeave(bucket) {
 		return nil, refuse(foci.Invalid, RegroupSubject(bucket), "the bucket is not ready to leave any group", "run foci layout groups to see the progress")
 	}
 	scheme := ed.base.nextScheme(bucket)
-	if err := ed.base.checkNewGroups(bucket, scheme.Keep, absent); err != nil {
+	if err := ed.base.checkNewGroups(bucket, scheme.Remaining(), absent); err != nil {
 		return nil, err
 	}
 	next := newDraft(ed.base)
 	next.setScheme(bucket, scheme)
-	return next.startRegroup(bucket, scheme.Keep, outage{absent, ed.failed})
+	return next.startRegroup(bucket, scheme.Remaining(), outage{absent, ed.failed})
 }
 
 // SetDefaultErasure returns a layout with another default for new buckets. A placement without a code removes the default.
@@ -199,7 +207,7 @@ func (next draft) advanceErasure() {
 			b.Erasure = &e
 			next.Buckets[name] = b
 		}
-		if s := next.nextScheme(name); s != next.SchemeOf(name) && (s == nil || s.State != erasure.Leaving) {
+		if s := next.nextScheme(name); s != next.SchemeOf(name) && s.Remaining() == nil {
 			next.setScheme(name, s)
 		}
 	}

@@ -51,6 +51,9 @@ func (ed GroupEditor) CancelRegroup(absent []foci.Group) (*Layout, error) {
 			"to reverse a finished change, change the groups again; to reverse a conversion, use foci bucket set --erasure")
 	}
 	next, r := newDraft(ed.base), ed.base.Regroup
+	if ed.base.SchemeOf(r.Bucket).HasTwoCodes() { // The code needs all of its groups, so absent groups must return too.
+		return next.redirect(r.From, outage{absent, ed.failed})
+	}
 	if r.Bucket == "" { // Healing would otherwise start the change again.
 		if err := next.wantReplicas(len(r.From)); err != nil {
 			return nil, err

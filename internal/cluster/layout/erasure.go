@@ -11,7 +11,7 @@ type Erasure struct {
 	erasure.Scheme
 	// Since is the epoch at which the current state began.
 	Since foci.Epoch `json:"since"`
-	// Done lists the backends that have expanded their shards since that epoch.
+	// Done lists the backends that have expanded or recoded their shards since that epoch.
 	Done []foci.BackendID `json:"done,omitempty"`
 }
 
@@ -26,6 +26,9 @@ func (p Placement) IsCoded() bool { return p.Code != record.Code{} }
 
 // Needed returns how many of the groups must serve for every read and write to succeed.
 func (p Placement) Needed() int { return p.Code.Needed(len(p.Groups)) }
+
+// Sources returns how many of the groups a read of a large record needs.
+func (p Placement) Sources() int { return max(1, int(p.Code.Data)) }
 
 // Equal reports whether two placements have the same code and the same groups in any order.
 func (p Placement) Equal(o Placement) bool { return p.Code == o.Code && sameGroups(p.Groups, o.Groups) }

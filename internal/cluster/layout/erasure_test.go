@@ -31,8 +31,8 @@ func conversionStep(t testing.TB, l *Layout) *Layout {
 	case l.MayLeave("named"):
 		return must(t)(l.EditErasure().BeginLeaving("named", nil))
 	}
-	i := slices.IndexFunc(l.Backends, func(b Backend) bool { return l.MustExpand("named", &b) })
-	return must(t)(l.EditErasure().FinishExpansion("named", l.Backends[i].ID))
+	i := slices.IndexFunc(l.Backends, func(b Backend) bool { return l.MustConvert("named", &b) })
+	return must(t)(l.EditErasure().FinishConversion("named", l.Backends[i].ID))
 }
 
 // conversionHistory converts the bucket "named" from three replicas to 4+2 and back, and returns every layout of these conversions.
@@ -91,7 +91,7 @@ func TestConversionPassesThroughItsStates(t *testing.T) {
 			t.Errorf("older requests stay valid when the state %s begins", stateOf(l))
 		}
 		target := l.TargetOf("named")
-		seen = append(seen, fmt.Sprintf("%s, needs %s, target %s on %s", stateOf(l), Placement{Code: l.CodeOf("named")}.Erasure(), target.Erasure(), GroupList(target.Groups)))
+		seen = append(seen, fmt.Sprintf("%s, needs %s, target %s on %s", stateOf(l), l.PlacementsOf("named")[0].Erasure(), target.Erasure(), GroupList(target.Groups)))
 	}
 	want := []string{
 		"growing, needs off, target 4+2 on 1,2,3,4,5,6",
@@ -121,7 +121,7 @@ func TestConversionIsRefused(t *testing.T) {
 	refusalWith(t, "different groups among")(coded.EditErasure().StopCoding("named", groupsOf("117"), nil))
 	refusalWith(t, "wait for the running conversion")(expanding.EditErasure().StartCoding("named", code32, groupsOf("12345"), nil))
 	refusalWith(t, "not ready to leave")(expanding.EditErasure().BeginLeaving("named", nil))
-	refusalWith(t, "no shards")(expanding.EditErasure().FinishExpansion("named", expanding.Backends[0].ID))
+	refusalWith(t, "no shards")(expanding.EditErasure().FinishConversion("named", expanding.Backends[0].ID))
 }
 
 func TestCanceledConversionExpandsBeforeItEnds(t *testing.T) {

@@ -127,7 +127,7 @@ func (l *Layout) DefaultFileSystemFormat(bucket string) int {
 func (l *Layout) PlacementFor(n *NewBucket) Placement {
 	preset := l.DefaultErasure
 	if s := l.SchemeOf(n.Name); s.IsCoding() {
-		preset = &Placement{s.Code, s.Groups}
+		preset = new(l.TargetOf(n.Name))
 	}
 	p := Placement{Groups: n.Groups}
 	switch {
@@ -212,18 +212,22 @@ func (l *Layout) NeedsGeneration(b *Backend) bool {
 	return !slices.Contains(slices.Concat(l.DefaultGroups, l.Regroup.Groups, l.Regroup.Previous), b.Group)
 }
 
-// MustExpand reports whether a bucket waits for a backend to expand its shards. A backend that gains token ranges
+// MustConvert reports whether a bucket waits for a backend to expand or recode its shards. A backend that gains token ranges
 // must do so after its move.
-func (l *Layout) MustExpand(bucket string, b *Backend) bool {
+func (l *Layout) MustConvert(bucket string, b *Backend) bool {
 	e := l.Buckets[bucket].Erasure
-	return e != nil && b != nil && e.State == erasure.Expanding && slices.Contains(e.Keep, b.Group) && !slices.Contains(e.Done, b.ID) &&
-		!l.hasMoveTo(b.ID) && !b.isIdle()
+	return e != nil && b != nil && e.Awaits(b.Group) && !slices.Contains(e.Done, b.ID) && !l.hasMoveTo(b.ID) && !b.isIdle()
 }
 
-// MayLeave reports whether a node should call [ErasureEditor.BeginLeaving]: the bucket has expanded its shards, and no move or other change blocks the step.
+// MayLeave reports whether a node should call [ErasureEditor.BeginLeaving]: the bucket has converted its shards, and no move or
+// other change blocks the step.
 func (l *Layout) MayLeave(bucket string) bool {
 	s := l.SchemeOf(bucket)
-	return s != nil && s.State == erasure.Expanding && l.nextScheme(bucket) != s && l.checkNewGroups(bucket, s.Keep, without(s.Groups, s.Keep)) == nil
+	if s == nil || s.State != erasure.Expanding && !s.IsRecoding() {
+		return false
+	}
+	target := l.TargetOf(bucket).Groups
+	return l.nextScheme(bucket) != s && l.checkNewGroups(bucket, target, without(s.Groups, target)) == nil
 }
 
 // nextScheme calls [erasure.Scheme.Advance] for a bucket that has erasure coding.

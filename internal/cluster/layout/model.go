@@ -36,7 +36,9 @@ func (l *Layout) Placements() (all []Placement) {
 		}
 	}
 	for _, name := range append([]string{""}, slices.Sorted(maps.Keys(l.Buckets))...) {
-		add(Placement{Code: l.CodeOf(name), Groups: l.GroupsOf(name)})
+		for _, p := range l.PlacementsOf(name) {
+			add(p)
+		}
 		add(l.TargetOf(name))
 		if c := l.Buckets[name].Creating; c != nil {
 			add(Placement{Code: c.Erasure, Groups: c.Groups})
@@ -78,7 +80,7 @@ func (m *Model) addSets() {
 	m.GroupIDs = slices.Compact(sortedGroups(m.GroupIDs))
 	m.Groups = make([]placement.Group, len(m.GroupIDs))
 	for _, p := range m.Placements {
-		set := placement.Set{Data: max(1, int(p.Code.Data))}
+		set := placement.Set{Data: p.Sources()}
 		for _, g := range p.Groups {
 			set.Groups = append(set.Groups, slices.Index(m.GroupIDs, g))
 		}

@@ -55,7 +55,7 @@ var reductions = [feature.Newest + 1]struct {
 	}},
 	feature.Capacity: {"foci.hidden-level-6", func(l *Layout) {
 		l.setMarks(nil)
-		l.hideWideCodes()
+		l.hideNewCodes()
 	}},
 }
 
@@ -111,14 +111,21 @@ func (cat *Catalog) hideFileSystems() {
 	cat.addMark(hiddenFileSystemsMark)
 }
 
-// hideWideCodes shows the buckets with wide codes as replicated. An older client then writes full copies, which the
-// replicas shrink, and the nodes decode for its reads.
-func (cat *Catalog) hideWideCodes() {
+// hideNewCodes shows the buckets with a wide code or with two codes as replicated. An older client then writes full copies,
+// which the replicas shrink, and the nodes decode for its reads.
+func (cat *Catalog) hideNewCodes() {
+	isHidden := func(b *Bucket) bool { return b.Erasure != nil && (b.Erasure.IsWide() || b.Erasure.HasTwoCodes()) }
+	for name, b := range cat.Buckets {
+		if isHidden(&b) && cat.isStaying(name) { // The client would move a replicated bucket with the default groups.
+			cat.hideStaying()
+			break
+		}
+	}
 	if p := cat.DefaultErasure; p != nil && p.Code.IsWide() {
 		cat.DefaultErasure = nil
 	}
 	cat.editBuckets(func(b *Bucket) {
-		if b.Erasure != nil && b.Erasure.IsWide() {
+		if isHidden(b) {
 			b.Erasure = nil
 		}
 		if c := b.Creating; c != nil && c.Erasure.IsWide() {

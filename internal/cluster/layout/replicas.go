@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
@@ -52,7 +53,7 @@ func (l *Layout) ChooseGroups(n *NewBucket) error {
 // hasPreset reports whether the bucket's own code, or else the default code, has groups that fit code c.
 func (l *Layout) hasPreset(bucket string, c record.Code) bool {
 	if s := l.SchemeOf(bucket); s.IsCoding() {
-		return len(s.Groups) == c.Shards()
+		return len(l.TargetOf(bucket).Groups) == c.Shards()
 	}
 	return l.DefaultErasure != nil && len(l.DefaultErasure.Groups) == c.Shards()
 }
@@ -64,6 +65,8 @@ func (l *Layout) ChooseTarget(bucket string, replicas int, code *record.Code) ([
 	switch {
 	case replicas != 0:
 		return l.targetForReplicas(bucket, replicas)
+	case code != nil && *code != record.Code{} && s.IsCoding() && l.Allows(feature.Capacity):
+		return l.groupsForRecoding(bucket, code.Shards())
 	case code == nil || bucket == "" || l.IsPinned(bucket):
 	case *code == record.Code{}:
 		if s.IsCoding() {

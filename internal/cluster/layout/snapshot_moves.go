@@ -218,8 +218,10 @@ func (s *Snapshot) HasEnoughSources(m *Move, usable func(foci.BackendID, []ring.
 		sets = append(sets, Placement{Groups: groups})
 	}
 	for _, name := range s.CodedBuckets() {
-		if p := (Placement{s.CodeOf(name), s.GroupsOf(name)}); p.IsCoded() && slices.Contains(p.Groups, m.Group) && !slices.ContainsFunc(sets, p.Equal) {
-			sets = append(sets, p)
+		for _, p := range s.PlacementsOf(name) {
+			if p.IsCoded() && slices.Contains(s.GroupsOf(name), m.Group) && !slices.ContainsFunc(sets, p.Equal) {
+				sets = append(sets, p)
+			}
 		}
 	}
 	for _, f := range s.Fragments(m) {

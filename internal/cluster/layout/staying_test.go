@@ -70,7 +70,7 @@ func TestStayingBucketNeverJoinsTheChange(t *testing.T) {
 
 	l = must(t)(l.EditErasure().StopCoding("named", groupsOf("123456"), nil))
 	for _, b := range l.Backends {
-		l = must(t)(l.EditErasure().FinishExpansion("named", b.ID))
+		l = must(t)(l.EditErasure().FinishConversion("named", b.ID))
 	}
 	for ; l.Regroup != nil; l = afterWork(t, l) {
 		if stateOf(l) != erasure.Expanding {

@@ -50,7 +50,7 @@ func TestRandomEditsBesideStayingBuckets(t *testing.T) {
 func randomStayingEdit(random *rand.Rand, l *Layout) (*Layout, error) {
 	name, six := walkedBuckets[random.IntN(len(walkedBuckets))], groupsOf("123456")
 	worker := slices.IndexFunc(l.Backends, func(b Backend) bool { return l.HasRegroupWork(&b) })
-	expander := slices.IndexFunc(l.Backends, func(b Backend) bool { return l.MustExpand(name, &b) })
+	expander := slices.IndexFunc(l.Backends, func(b Backend) bool { return l.MustConvert(name, &b) })
 	switch n := random.IntN(20); {
 	case n == 0:
 		return l.EditGroups().CancelRegroup(nil)
@@ -63,7 +63,7 @@ func randomStayingEdit(random *rand.Rand, l *Layout) (*Layout, error) {
 	case l.Buckets[name].Creating != nil:
 		return l.EditBuckets().DecideBucket(name, n < 16)
 	case expander >= 0:
-		return l.EditErasure().FinishExpansion(name, l.Backends[expander].ID)
+		return l.EditErasure().FinishConversion(name, l.Backends[expander].ID)
 	case worker >= 0:
 		return l.EditGroups().FinishRegroupWork(l.Backends[worker].ID)
 	}

@@ -57,6 +57,9 @@ func (l *Layout) CheckSuccessor(next *Layout) error {
 		if isKept && old.State == s.State && slices.Equal(old.Keep, s.Keep) && old.MinSize == s.MinSize {
 			continue
 		}
+		if old.HasTwoCodes() || s.HasTwoCodes() {
+			isKept = followsRecoding(old, s)
+		}
 		isNew := old == nil || isCreated
 		_, isListed := next.Buckets[name]
 		hasEnded := s == nil && isListed && (old.State == erasure.Expanding || old.State == erasure.Leaving) && sameGroups(next.GroupsOf(name), old.Keep)

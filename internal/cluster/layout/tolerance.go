@@ -95,7 +95,7 @@ func (s *Snapshot) CodedTolerance(groups []foci.Group, code record.Code, h Healt
 
 // ToleranceOn returns how many failures the objects of a bucket with this placement survive on the given ring.
 func (p Placement) ToleranceOn(r *ring.Ring, h Health) Tolerance {
-	return toleranceFor(r, p.Groups, p.Needed(), max(1, int(p.Code.Data)), h)
+	return toleranceFor(r, p.Groups, p.Needed(), p.Sources(), h)
 }
 
 // StatedTolerance returns the tolerance that Foci states for a bucket, given the tolerances of the bucket's objects and
@@ -116,18 +116,20 @@ func (bs Buckets) StatedTolerance(bucket string, objects, defaults Tolerance) To
 // The incomplete backends work, but lack some of the bucket's shards or copies. Each of these backends may lack
 // different records, so incomplete backends never make a tolerance negative.
 func (s *Snapshot) BucketTolerance(bucket string, h Health, incomplete []foci.BackendID) Tolerance {
-	holders, needed := s.ContentHolders(bucket)
-	working := toleranceFor(s.Ring, holders, needed, needed, h)
 	lacking := Health{Failed: map[foci.BackendID]bool{}, Disks: h.Disks, Places: h.Places, Merging: h.Merging}
 	maps.Copy(lacking.Failed, h.Failed)
 	for _, id := range incomplete {
 		lacking.Failed[id] = true
 	}
-	complete := toleranceFor(s.Ring, holders, needed, needed, lacking)
-	if complete.Nodes < 0 { // All counts become negative together.
-		complete = Tolerance{}
+	worst := s.Tolerance(s.GroupsOf(bucket), h)
+	for _, p := range s.ContentHolders(bucket) {
+		complete := toleranceFor(s.Ring, p.Groups, p.Sources(), p.Sources(), lacking)
+		if complete.Nodes < 0 { // All counts become negative together.
+			complete = Tolerance{}
+		}
+		worst = worst.Min(complete).Min(toleranceFor(s.Ring, p.Groups, p.Sources(), p.Sources(), h))
 	}
-	return s.Tolerance(s.GroupsOf(bucket), h).Min(working).Min(complete)
+	return worst
 }
 
 // toleranceFor counts the tolerated failures. The quorum argument is the number of groups that must remain for Nodes and Disks,

@@ -153,7 +153,7 @@ func (v *validator) checkErasure(name string, b *Bucket) error {
 func (v *validator) fitsState(name string, b *Bucket) bool {
 	e, r := b.Erasure, v.RegroupOf(name)
 	if e.Since == 0 || e.Since > v.Epoch || !slices.IsSorted(e.Groups) || !slices.Equal(slices.Compact(sortedGroups(e.Keep)), e.Keep) ||
-		len(e.Done) > 0 && e.State != erasure.Expanding {
+		len(e.Done) > 0 && e.State != erasure.Expanding && !e.IsRecoding() || e.HasTwoCodes() && !v.Allows(feature.Capacity) {
 		return false
 	}
 	movesAlone := r != nil && r.Bucket == name
@@ -166,6 +166,11 @@ func (v *validator) fitsState(name string, b *Bucket) bool {
 		return r == nil && isSubset(e.Keep, b.Groups)
 	case erasure.Leaving:
 		return movesAlone && isSubset(e.Keep, b.Groups)
+	case erasure.Regrouping:
+		return movesAlone && isSubset(e.Groups, r.Groups) && (sameGroups(r.Target, e.Groups) || sameGroups(r.Target, e.Other.Groups))
+	case erasure.Recoding:
+		_, outer := e.Nested()
+		return r == nil && sameGroups(b.Groups, outer)
 	}
 	return false
 }

@@ -33,7 +33,7 @@ func mayBalance(w *coded.Want, plan *quorum.Plan) bool {
 func (p *Peer) balanceShards(bucket string, id foci.ID) (last []foci.Group, end func()) {
 	l := p.Layout()
 	s := l.SchemeOf(bucket)
-	if !s.IsCoding() || !p.IsAlone() {
+	if !s.IsSteady() || !p.IsAlone() {
 		return nil, func() {}
 	}
 	disks := make([]foci.BackendID, len(s.Groups))

@@ -91,6 +91,11 @@ type BackendSurvey struct {
 	Codable uint64 `json:"codable,omitempty"`
 	// Coded is the part of Bytes that the backend holds only as shards or stubs.
 	Coded uint64 `json:"coded,omitempty"`
+	// Forms counts those shards and stubs, and ShardBytes is the disk space of the shards. Older releases omit both.
+	Forms      uint64 `json:"forms,omitempty"`
+	ShardBytes uint64 `json:"shard_bytes,omitempty"`
+	// History estimates the disk space of a coded bucket's replaced records that compaction must keep.
+	History uint64 `json:"history,omitempty"`
 	// Stored estimates the disk space of all buckets on the backend, by the number of their set of groups.
 	Stored map[uint32]uint64 `json:"stored,omitempty"`
 	// Content counts the users' data on the backend, with the same keys as Stored. It is nil for an older release.

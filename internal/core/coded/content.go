@@ -26,21 +26,39 @@ func (r *Read) direct() *source {
 }
 
 // codeInUse returns the code of the shards that have arrived, or else the bucket's code. It returns zero if neither is known.
-func (r *Read) codeInUse() record.Code {
+// Among several codes, it picks the code that lacks the fewest shards.
+func (r *Read) codeInUse() (best record.Code) {
+	if s := r.scheme(); s != nil {
+		best = s.Code
+	}
+	fewest := foci.MaxGroups
 	for i := range r.sources {
-		if s := r.sources[i].entry().Shard; !s.IsFull() {
-			return s.Code
+		s := r.sources[i].entry().Shard
+		if s.IsFull() || s.Code == best && fewest < foci.MaxGroups {
+			continue
+		}
+		if _, have, need := r.shardsOf(s.Code); need-have < fewest {
+			best, fewest = s.Code, need-have
 		}
 	}
-	if s := r.Config().Plan.Erasure; s != nil {
-		return s.Code
+	return best
+}
+
+// scheme returns the scheme whose code the record is expected to have.
+func (r *Read) scheme() *erasure.Scheme {
+	s := r.Config().Plan.Erasure
+	if s.IsRecoding() && r.want.IsOld {
+		return s.Reverse()
 	}
-	return record.Code{}
+	return s
 }
 
 // shards returns the shards that have arrived, by position. It also returns their number, and the number that decoding needs.
 func (r *Read) shards() (all [foci.MaxGroups][]byte, have, need int) {
-	code := r.codeInUse()
+	return r.shardsOf(r.codeInUse())
+}
+
+func (r *Read) shardsOf(code record.Code) (all [foci.MaxGroups][]byte, have, need int) {
 	for i := range r.fragments {
 		if f := &r.fragments[i]; f.complete && code == r.code {
 			all[f.position] = f.body

@@ -9,6 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/erasure"
+	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -26,6 +27,8 @@ type Want struct {
 	Shard record.Shard
 	// First lists the groups to ask first, such as those with a full copy. If it is not empty, the read begins with one request.
 	First []foci.Group
+	// IsOld reports that the record probably has the old code of a running conversion.
+	IsOld bool
 	// All waits for the shards of all groups, so that a shard with wrong content can be left out.
 	All bool
 	// SkipsDown makes the read fail if it needs a group in Down. Otherwise the read waits for such a group until the deadline.
@@ -62,6 +65,8 @@ type Read struct {
 	hedges    int          // hedges counts the extra sources that were asked because others were late.
 	skips     int          // skips counts how often hedging was postponed since the last response.
 	gate      quorum.HedgeGate
+	partial   []foci.Group // partial lists the groups that have sent a shard or stub in this round.
+	repeats   int          // repeats counts the rounds after the first round; see [Read.askAgain].
 }
 
 // fragment is the part of the wanted range that one group is asked for.
@@ -95,7 +100,7 @@ func (r *Read) Begin(now time.Duration) {
 	*r = Read{Driver: r.Driver, want: r.want}
 	plan, w := &r.Config().Plan, &r.want
 	r.copies = w.First
-	if s := plan.Erasure; s != nil && w.Shard.IsFull() && len(w.First) == 0 && !w.All {
+	if s := r.scheme(); s != nil && w.Shard.IsFull() && len(w.First) == 0 && !w.All {
 		r.askRange(s)
 	}
 	r.decoding = len(r.fragments) == 0 || slices.ContainsFunc(r.fragments, func(f fragment) bool { return f.failed })
@@ -225,6 +230,9 @@ func (r *Read) Answered(now time.Duration, q wire.Aimed, a *quorum.Answer) {
 	if fetch.Mode == wire.FetchStored && r.isDown(g) {
 		r.openDown--
 	}
+	if fetch.Mode == wire.FetchStored && (err == nil || err == errStub) {
+		r.partial = append(r.partial, g)
+	}
 	if fetch.Mode == wire.FetchLocal {
 		f := r.fragmentOf(g)
 		f.source, f.failed = got, err != nil
@@ -291,11 +299,28 @@ func (r *Read) advance(now time.Duration) {
 			Mode: wire.FetchStored, Derive: w.Shard, OfContent: w.OfContent,
 		})
 	}
-	if r.open+r.pendingFragments(false) == 0 {
+	if have < need && r.askAgain() {
+		r.advance(now)
+	} else if r.open+r.pendingFragments(false) == 0 {
 		r.end()
 	} else if hedge := r.Config().Hedge; hedge > 0 && (len(r.unasked) > 0 || r.want.All) {
 		r.WakeAt(now + hedge)
 	}
+}
+
+// maxRepeats covers the two steps of a conversion that take sources away.
+const maxRepeats = 2
+
+// askAgain begins another round if the working groups have sent too few shards during a conversion between two codes. The
+// responses may be from different steps of the record's conversion.
+func (r *Read) askAgain() bool {
+	isWaiting := r.open-r.openDown+r.pendingFragments(false) > 0
+	if isWaiting || !r.Config().Plan.Erasure.IsRecoding() || r.repeats == maxRepeats || mutant.On(mutant.TornReadFails) {
+		return false
+	}
+	r.unasked, r.partial = append(r.unasked, r.partial...), nil
+	r.repeats++
+	return true
 }
 
 // nextSource returns the index in unasked of the next group to ask, or -1. If a group's fragment was its complete shard, another request
@@ -361,7 +386,7 @@ func (r *Read) end() {
 	switch _, have, need := r.shards(); {
 	case have >= need:
 		r.Finish(nil)
-	case r.absent > 0 && r.absent+min(have, len(r.sources)) >= len(r.Config().Plan.Groups):
+	case r.absent > 0 && r.absent+min(have, len(r.sources), len(r.partial)) >= len(r.Config().Plan.Groups):
 		r.Finish(foci.Errorf(foci.NotFound, "no group has a copy of the record, and only %d have a shard", have))
 	default:
 		r.Finish(r.Explain(foci.NoQuorum, fmt.Sprintf("no full copy of the record is available, and only %d of the %d required shards are available", have, need),

@@ -40,8 +40,9 @@ type Survey struct {
 	*quorum.Driver
 	subject Subject
 	sums    bool
-	open    int
+	open    []foci.Group // open lists the groups that have yet to respond in this round.
 	census  erasure.Census
+	earlier []erasure.Report // earlier holds the reports of the previous round.
 }
 
 // NewSurvey returns the machine for one census. If sums is true, the reports include the checksums of shards.
@@ -57,20 +58,26 @@ func (m *Survey) Result() *erasure.Census { return &m.census }
 // Begin implements [quorum.Steps].
 func (m *Survey) Begin(time.Duration) {
 	plan := &m.Config().Plan
-	m.open, m.census = 0, erasure.Census{Epoch: plan.Epoch, Scheme: plan.Erasure, Groups: plan.Groups}
-	for _, g := range plan.Groups {
-		if !slices.Contains(m.subject.Down, g) {
-			m.open++
-			m.Send(g, &wire.Inspect{Target: wire.Target{Backend: m.subject.backendIn(g)}, ID: m.subject.ID, Version: m.subject.Version, Sum: m.sums})
-		}
+	m.census = erasure.Census{Epoch: plan.Epoch, Scheme: plan.Erasure, Groups: plan.Groups}
+	m.beginRound(filter(plan.Groups, func(g foci.Group) bool { return !slices.Contains(m.subject.Down, g) }))
+}
+
+func (m *Survey) beginRound(groups []foci.Group) {
+	m.open, m.earlier, m.census.Reports = groups, m.census.Reports, nil
+	for _, g := range groups {
+		m.Send(g, &wire.Inspect{Target: wire.Target{Backend: m.subject.backendIn(g)}, ID: m.subject.ID, Version: m.subject.Version, Sum: m.sums})
 	}
-	if m.open == 0 {
+	if len(groups) == 0 {
 		m.Finish(nil)
 	}
 }
 
 // Answered implements [quorum.Steps].
 func (m *Survey) Answered(now time.Duration, q wire.Aimed, a *quorum.Answer) {
+	at := slices.Index(m.open, q.Aim().Group)
+	if at < 0 { // The response belongs to an earlier round.
+		return
+	}
 	reply, ok := a.Msg.(*wire.Inspected)
 	if ok && a.Err == nil && reply.Epoch == m.census.Epoch {
 		if reply.Held && m.subject.Hash != (record.Hash{}) && reply.Hash != m.subject.Hash {
@@ -78,11 +85,25 @@ func (m *Survey) Answered(now time.Duration, q wire.Aimed, a *quorum.Answer) {
 		}
 		m.census.Reports = append(m.census.Reports, erasure.Report{Group: q.Aim().Group, Backend: q.Aim().Backend, Inspected: *reply})
 	}
-	if m.open--; m.open == 0 {
-		m.Finish(nil)
+	m.open = slices.Delete(m.open, at, at+1)
+	if len(m.open) == 0 {
+		m.Woken(now, false)
 	}
 	m.WakeAt(now + surveyPatience)
 }
 
-// Woken implements [quorum.Steps].
-func (m *Survey) Woken(time.Duration, bool) { m.Finish(nil) }
+// Woken implements [quorum.Steps]. It ends the round, and asks the same replicas again if [erasure.Census.MayBeTorn] demands it.
+func (m *Survey) Woken(_ time.Duration, expired bool) {
+	hasChanged := func(r erasure.Report) bool { return !slices.Contains(m.earlier, r) }
+	if !m.census.MayBeTorn() || !slices.ContainsFunc(m.census.Reports, hasChanged) {
+		m.Finish(nil)
+		return
+	}
+	var again []foci.Group
+	if !expired { // Otherwise the census ends without reports, and so proves nothing.
+		for _, r := range m.census.Reports {
+			again = append(again, r.Group)
+		}
+	}
+	m.beginRound(again)
+}

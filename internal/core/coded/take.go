@@ -7,16 +7,18 @@ import (
 	"github.com/foci-store/foci/internal/core/erasure"
 )
 
-// Take returns the [Want] with which a replica in group g carries out the action TakeShard or TakeFull. It picks the sources from
+// Take returns the [Want] with which a replica in group g reads the form that an action needs. It picks the sources from
 // the action's census: first a replica that has the shard, then the full copies, and then the other shards.
 func Take(s Subject, g foci.Group, a erasure.Action, c *erasure.Census) Want {
-	w := Want{Subject: s, Length: uint32(s.Size)}
-	if a == erasure.TakeShard {
-		w.Shard = c.Scheme.ShardOf(g)
-	}
+	w := Want{Subject: s, Length: uint32(s.Size), Shard: a.Form(c.Scheme, g), IsOld: c.Scheme.IsRecoding() && a != erasure.TakeShard}
+	// A conversion overwrites every replica, and a client can forge one replica's full copy.
+	avoidsCopies := a == erasure.Recode && c.Spare() >= c.Fulls()
 	w.Down = slices.Clone(c.Groups)
 	for i := range c.Reports {
 		r := &c.Reports[i]
+		if r.HasFull() && avoidsCopies {
+			continue
+		}
 		if r.HasFull() || r.HasShard() {
 			w.Down = slices.DeleteFunc(w.Down, func(g foci.Group) bool { return g == r.Group })
 		}

@@ -113,7 +113,7 @@ func (w *shardWrite) Begin(now time.Duration) {
 	}
 	for _, g := range plan.Groups {
 		if w.outage == nil || !slices.Contains(w.outage.asked, g) {
-			w.store(g, w.shards[slices.Index(s.Groups, g)])
+			w.store(g, erasure.Select(w.shards, s.ShardOf(g)))
 		}
 	}
 }
@@ -141,8 +141,8 @@ func (w *shardWrite) Answered(now time.Duration, q wire.Aimed, a *quorum.Answer)
 	if q.(*wire.Store).Record.Shard.IsFull() {
 		w.outage.holders = append(w.outage.holders, g)
 	}
-	switch majority := foci.Quorum.Need(len(w.shards)); {
-	case len(w.acked) == len(w.shards), len(w.acked) == majority && mutant.On(mutant.ShardsAckedByQuorum):
+	switch majority := foci.Quorum.Need(len(plan.Groups)); {
+	case len(w.acked) == len(plan.Groups), len(w.acked) == majority && mutant.On(mutant.ShardsAckedByQuorum):
 		w.Finish(nil)
 	case w.outage != nil:
 		w.advanceOutage(now)

@@ -42,7 +42,8 @@ func (w *shardWrite) neededAcks() int {
 	if mutant.On(mutant.WideAckedByMinority) {
 		return 1
 	}
-	return max(foci.Quorum.Need(len(w.shards)), w.Config().Level.Need(len(w.shards)))
+	n := len(w.Config().Plan.Groups)
+	return max(foci.Quorum.Need(n), w.Config().Level.Need(n))
 }
 
 func (w *shardWrite) hasSpareCopies() bool {
@@ -82,7 +83,7 @@ func (w *shardWrite) advanceOutage(now time.Duration) {
 	case w.hasSpareCopies() && len(w.acked) >= w.neededAcks():
 		w.Finish(nil)
 		w.hintMissed()
-	case len(filter(groups, canAck)) < w.neededAcks(), len(filter(groups, canHold)) < w.neededCopies():
+	case len(filter(groups, canAck)) < w.neededAcks(), len(filter(w.Config().Plan.Erasure.Groups, canHold)) < w.neededCopies():
 		w.Finish(errNotCoded)
 	case w.hasSpareCopies(): // Only shards are missing.
 		w.WakeAt(0)

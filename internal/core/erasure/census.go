@@ -100,7 +100,11 @@ func (c *Census) rulesOutFulls() bool {
 		}
 	}
 	needed := foci.Quorum.Need(len(c.Groups))
-	if c.Scheme.IsWide() && !mutant.On(mutant.FullsRuledOutByQuorum) {
+	if c.Scheme.HasTwoCodes() {
+		if !c.hasEnoughPositions() || c.Scheme.IsRecoding() && !c.underOldCode().hasEnoughPositions() && !mutant.On(mutant.OldCopiesRuledOut) {
+			return false
+		}
+	} else if c.Scheme.IsWide() && !mutant.On(mutant.FullsRuledOutByQuorum) {
 		needed = max(needed, len(c.Groups)-int(c.Scheme.Code.Parity))
 	}
 	return len(c.Reports) >= needed && c.count(func(r *Report) bool { return r.Held && r.Shard.IsFull() }) == 0
@@ -109,8 +113,7 @@ func (c *Census) rulesOutFulls() bool {
 // IsUnneeded reports whether no reader can need a record that cannot be decoded. That is true of a chunk that was freed or never
 // acknowledged, and of an object's record that has been replaced and partly dropped. The entry is a shard or stub of the record.
 func (c *Census) IsUnneeded(e *record.Entry) bool {
-	// Shards replace the last full copies only after every position has stored the record. One position that never stored it rules that out.
-	incomplete := !c.Scheme.reliesOnShards(e.Shard.Code) || c.count(c.neverStored) > 0
+	incomplete := c.isIncomplete(e.Shard.Code)
 	if e.Op == record.OpChunk {
 		return c.count(func(r *Report) bool { return r.Replaced }) > 0 || incomplete && c.rulesOutFulls()
 	}
@@ -118,9 +121,28 @@ func (c *Census) IsUnneeded(e *record.Entry) bool {
 	return incomplete && c.rulesOutFulls() && c.count(func(r *Report) bool { return r.Replaced || r.Unknown }) > n-foci.Quorum.Need(n)
 }
 
+// isIncomplete reports whether the record's shards cannot have replaced its last full copies. That step needs every position, so
+// one position that never stored the record rules the step out. The argument is the code of the replica's own shard or stub.
+func (c *Census) isIncomplete(own record.Code) bool {
+	switch s := c.Scheme; {
+	case !s.reliesOnShards():
+		return true
+	case s.IsRecoding():
+		return c.hasGap() && (c.underOldCode().hasGap() || mutant.On(mutant.OldCodeForgotten))
+	default:
+		return c.hasGap() || own != s.Code && c.positions(s.Code) == 0
+	}
+}
+
+// hasGap reports whether a position has never stored the record in the scheme's code.
+func (c *Census) hasGap() bool { return c.count(c.neverStored) > 0 }
+
 // neverStored reports whether a replica shows that its position has never stored the record. A shard of another position also
 // shows that, because such a shard is left over from an earlier coding of the bucket.
 func (c *Census) neverStored(r *Report) bool {
+	if c.Scheme.ShardOf(r.Group).Form.IsStub() && !mutant.On(mutant.StubTakenAsGap) { // The group has no position.
+		return false
+	}
 	return !r.Held || r.Shard.Form == record.FormUnwritten || r.HasShard() && r.Shard != c.Scheme.ShardOf(r.Group)
 }
 

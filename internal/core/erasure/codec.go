@@ -54,8 +54,19 @@ func Encode(full *record.Record, c record.Code, alloc Alloc) []record.Record {
 	return shards
 }
 
-// Derive returns one shard of a full copy.
+// Select returns the shard or stub s, given the result of [Encode].
+func Select(shards []record.Record, s record.Shard) record.Record {
+	if s.Form.IsStub() {
+		return Derive(&shards[0], s)
+	}
+	return shards[s.Position]
+}
+
+// Derive returns one shard of a full copy. If s describes a stub, the record may have any form.
 func Derive(full *record.Record, s record.Shard) record.Record {
+	if s.Form.IsStub() {
+		return full.InForm(s, make([]byte, record.ShardSumSize))
+	}
 	if s.Position >= s.Code.Data {
 		return Encode(full, s.Code, nil)[s.Position]
 	}

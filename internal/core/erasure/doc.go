@@ -9,12 +9,15 @@
 // A bucket codes the records above its [Scheme.Threshold]. If the threshold falls, the replicas shrink their copies by the
 // usual rule. If it rises, they replace their shards by full copies, which never lowers the tolerance.
 //
+// A bucket can change its code in place. two_codes.go has the states of that conversion, and recode.go has the steps for one record.
+//
 // # Invariants
 //
 //  1. Unless disks have failed, an acknowledged record has n−max(q, k)+1 full copies, or every position has a shard or a full copy.
 //     A bucket that grows into its code keeps at least the full copies that it had.
 //  2. A quorum holds each acknowledged record in some form. Any max(q, k) groups can decode the record.
-//  3. A full copy replaces a shard, and a shard replaces a stub. Only the replica itself replaces a form by a smaller one.
+//  3. A full copy replaces a shard, and a shard replaces a stub. Only the replica itself, or a change of the code,
+//     replaces a form by a smaller one.
 //  4. A replica refuses the shard of another position. Repairs and transfers between groups copy a stub instead.
 //  5. Decoded content is checked against the record's hash before it is returned or stored.
 //  6. A replica keeps its shard even if the record cannot be decoded.
@@ -24,7 +27,7 @@
 //
 // A replica stores a record as follows:
 //
-//  1. Refuse the record if [Scheme.Admit] fails.
+//  1. Refuse the record if [Scheme.Admit] or [CheckReplacement] fails.
 //  2. If the log has the record already, call [Replaces] to learn whether to store the new form.
 //
 // A replica answers a pull by calling [Scheme.ForPull] for each record. In the background, it does the following for each

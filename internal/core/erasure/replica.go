@@ -34,7 +34,22 @@ const (
 	Abandon
 	// Ignore means that the record is in the wrong form, but cannot be decoded and is not needed.
 	Ignore
+	// TakeOldShard is like TakeShard, for a record that still has the old code of a conversion.
+	TakeOldShard
+	// Recode gets a full copy, and converts the record on all replicas; see [Census.RecodeSteps].
+	Recode
 )
+
+// Form returns the form that a replica in group g needs for the action. The replica can make a stub without a read.
+func (a Action) Form(s *Scheme, g foci.Group) record.Shard {
+	switch a {
+	case Shrink, TakeShard:
+		return s.ShardOf(g)
+	case TakeOldShard:
+		return s.Reverse().ShardOf(g)
+	}
+	return record.Shard{}
+}
 
 // Blocks reports whether a move, a stage or an expansion must wait while a record needs this action.
 func (a Action) Blocks() bool { return a != Keep && a != Ignore }
@@ -44,14 +59,14 @@ func (r *Replica) HasWork(s *Scheme) bool {
 	switch held := r.Entry.Shard; {
 	case held.IsFull():
 		return s.Codes(&r.Entry) && s.IsCoding() && s.keepsShards(r.Group) && !r.Merging
-	case held.Form.IsStub():
+	case held.Form.IsStub() && !r.fits(s):
 		return !r.Merging || !mutant.On(mutant.MovedWithStubs)
 	default:
 		return !r.fits(s) || s.wantsCopies(&r.Entry) || r.Merging && !mutant.On(mutant.MovedShardTrusted)
 	}
 }
 
-// fits reports whether the replica holds a shard that it may keep.
+// fits reports whether the replica holds a shard or stub that it may keep.
 func (r *Replica) fits(s *Scheme) bool {
 	return s.keepsShards(r.Group) && r.Entry.Shard == s.ShardOf(r.Group)
 }
@@ -66,6 +81,8 @@ func (r *Replica) Decide(c *Census) Action {
 		return Shrink
 	case held.IsFull():
 		return Wait
+	case s.IsRecoding() && !mutant.On(mutant.RecodedOneByOne):
+		return r.decideRecoding(c)
 	case r.fits(s) && r.Merging: // A move does not wait for the expansion of a small record.
 		return r.verifyMoved(c)
 	case c.Spare() < 0 && !r.formerHas(c):
@@ -81,7 +98,7 @@ func (r *Replica) Decide(c *Census) Action {
 // formerHas reports whether the former owner holds the shard that the replica needs.
 func (r *Replica) formerHas(c *Census) bool {
 	return c.Scheme.keepsShards(r.Group) && c.count(func(f *Report) bool {
-		return !f.Backend.IsZero() && f.HasShard() && f.Shard == c.Scheme.ShardOf(r.Group)
+		return !f.Backend.IsZero() && f.Held && !f.Damaged && f.Shard == c.Scheme.ShardOf(r.Group)
 	}) > 0
 }
 
@@ -134,5 +151,5 @@ func (r *Replica) Shrink(full *record.Record, c *Census) (shard record.Record, w
 			wrong = append(wrong, other.Group)
 		}
 	}
-	return shards[own.Position], wrong
+	return Select(shards, own), wrong
 }

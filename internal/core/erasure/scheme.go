@@ -1,6 +1,7 @@
 package erasure
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -23,6 +24,11 @@ const (
 	Expanding State = "expanding"
 	// Leaving means that the bucket is moving to the groups in [Scheme.Keep], which have expanded their shards.
 	Leaving State = "leaving"
+	// Regrouping means that the further groups of the larger code [Scheme.Other] are joining or leaving. No record depends
+	// on that code. Writers store shards.
+	Regrouping State = "regrouping"
+	// Recoding means that the replicas convert their records from the code [Scheme.Other]. Writers store shards.
+	Recoding State = "recoding"
 )
 
 // Scheme is the erasure coding of a bucket. It is immutable. A nil Scheme stands for a replicated bucket, and is valid
@@ -36,6 +42,8 @@ type Scheme struct {
 	Keep []foci.Group `json:"keep,omitempty"`
 	// MinSize replaces [record.MinCoded] unless it is zero. Use [Scheme.Threshold] to read it.
 	MinSize uint32 `json:"min_size,omitempty"`
+	// Other is the second code of a conversion between two codes. It is set only in the states Regrouping and Recoding.
+	Other *Stripe `json:"other,omitempty"`
 }
 
 // Start returns the scheme that codes a bucket on the target groups. If its state is Growing, the caller must begin to
@@ -55,15 +63,17 @@ func (s *Scheme) Stop(keep []foci.Group) *Scheme {
 }
 
 // Advance returns the next scheme, which is s itself if the state is not complete, or nil if the bucket is replicated again.
-// If the result enters the state Leaving, the caller must begin to move the bucket to the groups in Keep.
+// If [Scheme.Remaining] lists groups for a new state, the caller must begin to move the bucket to those groups.
 //
 // The moving argument reports whether the bucket's groups are changing. The expanded function reports whether all
-// backends of a group have expanded their shards since the state began.
+// backends of a group have expanded or recoded their shards since the state began.
 func (s *Scheme) Advance(current []foci.Group, moving bool, expanded func(foci.Group) bool) *Scheme {
 	current = sorted(current)
 	switch {
 	case s.State == Coding || moving:
 		return s
+	case s.HasTwoCodes():
+		return s.advanceRecoding(current, expanded)
 	case s.State == Growing && slices.Equal(current, s.Groups):
 		return &Scheme{Code: s.Code, Groups: s.Groups, State: Coding, MinSize: s.MinSize}
 	case s.State == Leaving && slices.Equal(current, s.Keep):
@@ -78,6 +88,23 @@ func (s *Scheme) Advance(current []foci.Group, moving bool, expanded func(foci.G
 	return &Scheme{Code: s.Code, Groups: s.Groups, State: Leaving, Keep: s.Keep, MinSize: s.MinSize}
 }
 
+// Remaining returns the groups that stay when [Scheme.Advance] enters the state of s. It returns nil if no group leaves.
+func (s *Scheme) Remaining() []foci.Group {
+	switch {
+	case s == nil:
+	case s.State == Leaving:
+		return s.Keep
+	case s.State == Regrouping:
+		return s.Groups
+	}
+	return nil
+}
+
+// Awaits reports whether the state lasts until the backends of group g have converted their shards.
+func (s *Scheme) Awaits(g foci.Group) bool {
+	return s != nil && (s.State == Expanding && slices.Contains(s.Keep, g) || s.State == Recoding && s.keepsShards(g))
+}
+
 // Check validates the scheme.
 func (s *Scheme) Check() error {
 	switch err := s.Code.Check(); {
@@ -88,21 +115,30 @@ func (s *Scheme) Check() error {
 			Kind: foci.Invalid, Msg: fmt.Sprintf("erasure code %v needs %d different groups, not %d", s.Code, s.Code.Shards(), len(slices.Compact(sorted(s.Groups)))),
 			Fix: "give one group for each data shard and each parity shard",
 		}
-	case !slices.Contains([]State{Growing, Coding, Expanding, Leaving}, s.State) || (s.State == Coding) != (len(s.Keep) == 0):
+	case !slices.Contains([]State{Growing, Coding, Expanding, Leaving, Regrouping, Recoding}, s.State),
+		s.IsCoding() != (len(s.Keep) == 0), s.HasTwoCodes() != (s.Other != nil):
 		return foci.Errorf(foci.Invalid, "the erasure coding has the invalid state %q", foci.Clip(string(s.State)))
 	}
-	return CheckMinSize(int64(s.Threshold()))
+	return cmp.Or(s.checkOther(), CheckMinSize(int64(s.Threshold())))
 }
 
 // IsCoding reports whether writers store shards.
-func (s *Scheme) IsCoding() bool { return s != nil && s.State == Coding }
+func (s *Scheme) IsCoding() bool { return s.IsSteady() || s.HasTwoCodes() }
 
-// ShardOf returns the shard of a group's position. The result is a full copy if the group has no position.
+// IsSteady reports whether the bucket has a code, and is not being converted.
+func (s *Scheme) IsSteady() bool { return s != nil && s.State == Coding }
+
+// ShardOf returns the shard of a group's position. The result is an unwritten stub if only [Scheme.Other] has a position for
+// the group, and a full copy if the group has no position at all.
 func (s *Scheme) ShardOf(g foci.Group) record.Shard {
-	if s == nil || !slices.Contains(s.Groups, g) {
-		return record.Shard{}
+	switch {
+	case s == nil:
+	case slices.Contains(s.Groups, g):
+		return ShardAt(s.Code, slices.Index(s.Groups, g))
+	case s.Other != nil && slices.Contains(s.Other.Groups, g):
+		return record.Shard{Form: record.FormUnwritten, Code: s.Code}
 	}
-	return ShardAt(s.Code, slices.Index(s.Groups, g))
+	return record.Shard{}
 }
 
 // ExpectsFullCopies reports whether a group holds a full copy of every record that it has received completely. That is true
@@ -119,6 +155,9 @@ func (s *Scheme) keepsShards(g foci.Group) bool {
 // growsByShards reports whether a joining group may take a shard instead of a full copy. The result is false if one of the
 // original groups is going to leave with its full copies.
 func (s *Scheme) growsByShards(g foci.Group) bool {
+	if s.HasTwoCodes() {
+		return s.ShardOf(g).Form.IsStub()
+	}
 	return s.keepsShards(g) && s.State == Growing && !slices.ContainsFunc(s.Keep, func(old foci.Group) bool { return !slices.Contains(s.Groups, old) })
 }
 
@@ -129,14 +168,15 @@ func (s *Scheme) MayGrowBy(c *Census) bool { return s.mayGrowWithout(0, c) }
 
 // mayGrowWithout is like [Scheme.MayGrowBy], but ignores group g, whose owner is being replaced.
 func (s *Scheme) mayGrowWithout(g foci.Group, c *Census) bool {
+	if s.HasTwoCodes() { // The group takes a stub, so the positions must hold the content.
+		return c.IsCovered(g)
+	}
 	n, fulls := len(s.Groups), c.count(func(r *Report) bool { return r.Group != g && r.HasFull() })
 	return fulls > n-foci.Quorum.Need(n) || fulls >= len(s.Keep) && c.covers(c.Groups, g) || mutant.On(mutant.GrownByShards)
 }
 
-// reliesOnShards reports whether an acknowledged record may exist only as shards of the given code.
-func (s *Scheme) reliesOnShards(c record.Code) bool {
-	return s != nil && s.Code == c && (s.State == Coding || s.State == Expanding)
-}
+// reliesOnShards reports whether an acknowledged record may exist only as shards.
+func (s *Scheme) reliesOnShards() bool { return s.IsCoding() || s != nil && s.State == Expanding }
 
 // Admit returns an error if a replica in group g must refuse a form that another node has sent.
 func (s *Scheme) Admit(g foci.Group, sent record.Shard) error {
@@ -151,7 +191,7 @@ func (s *Scheme) Admit(g foci.Group, sent record.Shard) error {
 func Replaces(held record.Shard, s *wire.Store) bool {
 	sent := s.Record.Shard
 	switch {
-	case s.Reform:
+	case s.Reform, s.Recode:
 		return held == s.From && held != sent
 	case mutant.On(mutant.LateShardReplaces) && sent.Form == record.FormShard:
 		return held != sent

@@ -59,5 +59,9 @@ func (r *Replica) followsCopies(s *Scheme, hasFull func(foci.Group) bool) bool {
 // acknowledged write depends on a full copy in this group.
 func (r *Replica) missedWrite(s *Scheme) bool {
 	form := r.Entry.Shard.Form
-	return s.IsWide() && s.IsCoding() && (form == record.FormUnwritten || form == record.FormMissing && mutant.On(mutant.MissingTakenAsUnwritten))
+	if s.HasTwoCodes() && r.Merging { // A restored disk may bring back a stub that a conversion has replaced by a full copy.
+		return false
+	}
+	return s.IsWide() && s.IsCoding() && r.Entry.Shard.Code == s.Code &&
+		(form == record.FormUnwritten || form == record.FormMissing && mutant.On(mutant.MissingTakenAsUnwritten))
 }

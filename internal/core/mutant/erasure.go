@@ -45,3 +45,37 @@ const (
 	// MissingTakenAsUnwritten replaces a stub by a shard although the group may have lost a full copy.
 	MissingTakenAsUnwritten Name = "missing-taken-as-unwritten"
 )
+
+// These mutants break the rules of a conversion between two codes.
+const (
+	// RecodedOneByOne lets each replica replace its shard of the old code by itself.
+	RecodedOneByOne Name = "recoded-one-by-one"
+	// RecodedWithFewerCopies replaces the shards beside only as many full copies as parity shards.
+	RecodedWithFewerCopies Name = "recoded-with-fewer-copies"
+	// RecodedOutOfStep begins the next step when the first write of a step is durable.
+	RecodedOutOfStep Name = "recoded-out-of-step"
+	// RecodedAcrossEpochs continues the conversion of a record under a newer layout.
+	RecodedAcrossEpochs Name = "recoded-across-epochs"
+	// RecodedCopiesShrunkEarly replaces the full copies although a position lacks the record.
+	RecodedCopiesShrunkEarly Name = "recoded-copies-shrunk-early"
+	// RecodeIgnoresMismatch acknowledges a write of a conversion although the replica has kept another form.
+	RecodeIgnoresMismatch Name = "recode-ignores-mismatch"
+	// RecodingEndsEarly ends the conversion before all groups have finished.
+	RecodingEndsEarly Name = "recoding-ends-early"
+	// RebuiltInNewCode rebuilds a shard in the new code although the other shards have the old code.
+	RebuiltInNewCode Name = "rebuilt-in-new-code"
+	// WriteMixesCodes lets a repeated write of a chunk replace a shard of the old code.
+	WriteMixesCodes Name = "write-mixes-codes"
+	// OldCodeForgotten treats a record that lacks a shard of the new code as never acknowledged.
+	OldCodeForgotten Name = "old-code-forgotten"
+	// OldCopiesRuledOut rules out full copies although too few positions of the old code have responded.
+	OldCopiesRuledOut Name = "old-copies-ruled-out"
+	// StubTakenAsGap treats a record as never acknowledged because a group without a position has only a stub.
+	StubTakenAsGap Name = "stub-taken-as-gap"
+	// MergedAsMissing makes a complete replica store a missing stub for a record that it has never had.
+	MergedAsMissing Name = "merged-as-missing"
+	// TornCensusTrusted trusts a census during which the record may have changed its code.
+	TornCensusTrusted Name = "torn-census-trusted"
+	// TornReadFails fails a read during which the record has changed its code.
+	TornReadFails Name = "torn-read-fails"
+)

@@ -52,11 +52,7 @@ func (v *converter) carryOut(ctx context.Context, tasks []*task) {
 func nextBatch(tasks []*task, maxBytes int64) []*task {
 	var bytes int64
 	for i, t := range tasks {
-		if t.action == erasure.TakeFull {
-			bytes += int64(t.Entry.StoredSize())
-		} else {
-			bytes += int64(t.census.Scheme.ShardOf(t.replica.Group).Length(t.Entry.StoredSize()))
-		}
+		bytes += int64(t.form().Length(t.Entry.StoredSize()))
 		isFull := i == maxBatchRecords || i > 0 && bytes > maxBytes+maxBytes/32 // The margin covers the shards' checksums.
 		if isFull || (t.action == erasure.Shrink) != (tasks[0].action == erasure.Shrink) {
 			return tasks[:i]
@@ -157,7 +153,7 @@ func (v *converter) takeAll(ctx context.Context, batch []*task) {
 
 // take computes the new form for any action but Shrink. Unless it fails, it sets the task's result or ends the task.
 func (v *converter) take(ctx context.Context, t *task) (err error) {
-	if t.action == erasure.TakeShard || t.action == erasure.TakeFull {
+	if !t.form().Form.IsStub() {
 		t.result, err = v.c.read(ctx, t.Bucket, coded.Take(t.subject, t.replica.Group, t.action, t.census))
 		if !errors.Is(err, erasure.ErrUndecodable) {
 			return err
@@ -167,19 +163,24 @@ func (v *converter) take(ctx context.Context, t *task) (err error) {
 		}
 		_ = v.pace.Charge(ctx, int64(t.Entry.StoredSize())) // The read was wasted.
 	}
-	if t.action == erasure.Abandon {
-		rec, err := v.b.Forms().Read(t.ID, t.Entry.Version)
-		if err != nil {
-			return err
-		}
-		if rec.Shard.Form == record.FormMissing {
-			stub := rec.Stub(record.FormUnwritten)
-			t.result = &stub
-			return nil
-		}
+	if t.action == erasure.Ignore {
+		t.end(ignored)
+		return nil
 	}
-	t.end(ignored)
-	return nil
+	rec, err := v.b.Forms().Read(t.ID, t.Entry.Version)
+	if err == nil {
+		rec.Meta = bytes.Clone(rec.Meta) // The metadata may share its memory with a shard.
+		t.result = new(erasure.Derive(rec, t.form()))
+	}
+	return err
+}
+
+// form returns the form that the task's action needs.
+func (t *task) form() record.Shard {
+	if t.action == erasure.Abandon {
+		return record.Shard{Form: record.FormUnwritten, Code: t.Entry.Shard.Code}
+	}
+	return t.action.Form(t.census.Scheme, t.replica.Group)
 }
 
 // storeAll stores the results of a batch in one turn, and ends their tasks.
@@ -208,7 +209,7 @@ func (v *converter) storeAll(ctx context.Context, batch []*task) {
 	notBegun := v.pace.Do(ctx, func() (bytes int64, _ error) {
 		results = v.put(ready)
 		for i, t := range ready {
-			if results[i].Err == nil && t.action == erasure.Shrink {
+			if results[i].Err == nil && (t.action == erasure.Shrink || t.result.Shard.Form.IsStub()) {
 				bytes += int64(t.result.Length)
 			} else if results[i].Err == nil {
 				bytes += int64(t.Entry.StoredSize())
@@ -256,6 +257,7 @@ func (v *converter) stored(ctx context.Context, t *task, err error) {
 		return
 	case t.action == erasure.Shrink:
 		v.c.shrunk.Add(1)
+	case t.form().Form.IsStub(): // The group has no position in the record's code.
 	case t.Entry.Shard.Form.IsStub():
 		v.c.rebuilt.Add(1)
 	default:

@@ -40,7 +40,8 @@ type Coder struct {
 
 	shrunk, expanded, rebuilt, decoded, codedWrites, fallbackWrites atomic.Uint64
 
-	spreading atomic.Int64 // spreading counts the running calls of Spread.
+	spreading atomic.Int64  // spreading counts the running calls of Spread.
+	recoding  chan struct{} // recoding has an element for each batch that a recoder is converting.
 
 	mu      sync.Mutex
 	workers map[foci.BackendID]*worker // guarded by mu
@@ -58,7 +59,7 @@ type Totals struct {
 // Backlog describes the work that a backend has left in one bucket.
 type Backlog struct {
 	Scanning       bool  // Scanning reports that the other fields are incomplete.
-	Records, Bytes int64 // Records counts the full copies to shrink or the shards to expand, and Bytes is their size after compression.
+	Records, Bytes int64 // Records counts the full copies to shrink or the shards to convert, and Bytes is their size after compression.
 	Lost           int64 // Lost counts the records that are needed and cannot be decoded at the moment.
 	// Missing counts the missing stubs that the coder has to replace, including those of lost records. The backend may
 	// have further stubs that no reader needs, such as those of freed chunks, until compaction drops them.
@@ -82,7 +83,10 @@ func MissingShards(stubs int64, backlogs ...Backlog) int64 {
 
 // New returns a Coder that does nothing until Run is called.
 func New(host Host, log *slog.Logger) *Coder {
-	return &Coder{host: host, log: log, workers: map[foci.BackendID]*worker{}, stalls: map[foci.BackendID]*stalls{}}
+	return &Coder{
+		host: host, log: log, recoding: make(chan struct{}, maxRecodeBatches),
+		workers: map[foci.BackendID]*worker{}, stalls: map[foci.BackendID]*stalls{},
+	}
 }
 
 // Totals returns the node's counters.
@@ -102,13 +106,18 @@ func (c *Coder) Backlog(id foci.BackendID) map[string]Backlog {
 	all, scanned := map[string]Backlog{}, false
 	isPartial := l.MoveTo(id) != nil
 	if w != nil {
-		all, scanned = w.queue.backlog(stampOf(l, id))
+		all, scanned = w.queue.backlog(stampOf(l, id, l.CodedBuckets()))
 		isPartial = isPartial || w.queue.hasUnreadableStubs()
 	}
 	for _, name := range l.CodedBuckets() {
 		backlog := all[name]
 		backlog.Scanning, backlog.isPartial = !scanned, isPartial
 		all[name] = backlog
+	}
+	if w != nil {
+		if r := w.recoder.Load(); r != nil {
+			r.addBacklog(all)
+		}
 	}
 	return all
 }

@@ -98,6 +98,10 @@ func (p *completion) pass(ctx context.Context, maxSpare int, checksShards bool) 
 // as within a change of groups.
 func (p *completion) covers(r *store.HeldRecord) bool {
 	if p.move == nil {
+		change, lb := p.layout.Regroup, p.layout.Backend(p.b.ID())
+		if change != nil && lb != nil && r.Entry.Shard == p.layout.SchemeOf(change.Bucket).ShardOf(lb.Group) {
+			return false // A group without a position has such a stub for every record.
+		}
 		return r.Bucket == "" || p.layout.RegroupOf(r.Bucket) != nil
 	}
 	return p.fragmentOf(r.ID) >= 0

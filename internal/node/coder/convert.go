@@ -47,11 +47,13 @@ const (
 // task is one attempt to convert a record.
 type task struct {
 	store.HeldRecord
-	merging bool          // merging is the value of [erasure.Replica.Merging].
-	former  wire.Target   // former is the previous owner of a merging record, or zero.
-	ended   func(outcome) // ended is called once, on any goroutine.
+	merging   bool          // merging is the value of [erasure.Replica.Merging].
+	former    wire.Target   // former is the previous owner of a merging record, or zero.
+	mayRecode bool          // mayRecode reports that the task belongs to a recoder, which limits the space of the full copies.
+	ended     func(outcome) // ended is called once, on any goroutine.
 
 	isOptional bool // isOptional turns the outcome waiting into optional.
+	isBlocked  bool // isBlocked reports that the attempt has lacked a disk or space.
 	replica    erasure.Replica
 	subject    coded.Subject
 	census     *erasure.Census
@@ -91,7 +93,16 @@ func (v *converter) convert(ctx context.Context, tasks []*task, maxSpare int) {
 	})
 	tasks = slices.DeleteFunc(slices.Clone(tasks), func(t *task) bool { return t.census == nil })
 	slices.SortStableFunc(tasks, func(a, b *task) int { return cmp.Compare(a.census.Spare(), b.census.Spare()) })
-	v.carryOut(ctx, tasks)
+	var recodes, others []*task
+	for _, t := range tasks {
+		if t.action == erasure.Recode {
+			recodes = append(recodes, t)
+		} else {
+			others = append(others, t)
+		}
+	}
+	v.carryOut(ctx, others)
+	v.recodeAll(ctx, recodes)
 }
 
 // nextCensus returns as many leading tasks as may have their censuses taken together.
@@ -131,9 +142,12 @@ func (v *converter) decide(ctx context.Context, t *task) (o outcome, acts bool) 
 	isGarbage, isUndecided := v.classify(t, &held)
 	t.isOptional = held.Shard.IsFull() && (isUndecided || held.Damaged)
 	switch {
-	case isGarbage:
+	case isGarbage, !t.mayRecode && !t.merging && l.SchemeOf(t.Bucket).IsOutdated(held.Shard):
 		return done, false
-	case held.Shard.IsFull() && held.Damaged, v.stalls.of(t).isActive(time.Now()): // A damaged copy waits for its repair.
+	case held.Damaged && (held.Shard.IsFull() || t.mayRecode): // The record waits for its repair.
+		return waiting, false
+	case v.stalls.of(t).isActive(time.Now()):
+		t.isBlocked = true
 		return waiting, false
 	}
 	t.subject = v.c.subjectOf(t.Bucket, t.ID, &t.Entry)
@@ -149,6 +163,7 @@ func (v *converter) decide(ctx context.Context, t *task) (o outcome, acts bool) 
 	if t.census, err = v.c.survey(ctx, t.Bucket, t.subject, held.Shard.IsFull()); err != nil {
 		return waiting, false
 	}
+	t.isBlocked = !t.census.IsComplete()
 	switch t.action = t.replica.Decide(t.census); {
 	case t.action == erasure.Keep:
 		return done, false

@@ -12,8 +12,11 @@
 // write may run. The rate limit applies to failed attempts too.
 // If a backend's disk refuses a result, the backend pauses all conversions of that kind.
 //
+// While a bucket changes its code, a recoder converts the records of the old code beside the queue; see recode.go.
+//
 // A backend that takes over token ranges or joins a bucket calls [Coder.Complete] before it reports the end of its work.
 //
-// Goroutines: [Coder.Run] starts one for each backend. That goroutine, like a caller of [Coder.Complete], waits for the
-// bounded number of goroutines that it starts. Coder.mu, queue.mu and stall.mu are never held together.
+// Goroutines: [Coder.Run] starts one for each backend, which starts another for its recoder. Like a caller of
+// [Coder.Complete], each waits for the bounded number of goroutines that it starts. Coder.mu, queue.mu, recoder.mu and stall.mu
+// are never held together.
 package coder

@@ -30,6 +30,10 @@ type worker struct {
 	sweeper sweeper
 	woken   chan struct{}
 	hurry   atomic.Bool // hurry ends the delays of all waiting records.
+
+	recoder atomic.Pointer[recoder] // recoder is nil unless the backend is converting buckets to another code.
+	// spaceChecked is when [worker.makeRoom] last looked at the disk. It is zero unless a bucket is changing its code.
+	spaceChecked time.Time
 }
 
 // newWorker returns the worker of a backend. The caller must hold c.mu.
@@ -48,13 +52,15 @@ func (w *worker) signal() {
 	}
 }
 
-// stampOf summarizes the parts of a layout that decide which records of a backend have work. The backend's token ranges
-// are one part, because a backend regains ranges without a move when healing undoes a switch.
-func stampOf(l *layout.Snapshot, id foci.BackendID) string {
+// stampOf summarizes the parts of a layout that decide which of a backend's records in some buckets have work. The backend's
+// token ranges are one part, because a backend regains ranges without a move when healing undoes a switch.
+func stampOf(l *layout.Snapshot, id foci.BackendID, buckets []string) string {
 	var s strings.Builder
 	fmt.Fprint(&s, l.MoveTo(id) != nil)
-	for _, name := range l.CodedBuckets() {
-		fmt.Fprint(&s, " ", name, " ", l.Buckets[name].Erasure.Since)
+	for _, name := range buckets {
+		if e := l.Buckets[name].Erasure; e != nil {
+			fmt.Fprint(&s, " ", name, " ", e.Since)
+		}
 	}
 	if m := l.MoveTo(id); m != nil {
 		fmt.Fprint(&s, " ", m.Began)
@@ -72,6 +78,7 @@ func (w *worker) run(ctx context.Context) {
 			w.signal()
 		}
 	})
+	defer w.stopRecoder()
 	for w.c.isCurrent(w) {
 		next := w.round(ctx)
 		if next.IsZero() && ctx.Err() == nil {
@@ -97,13 +104,15 @@ func (w *worker) round(ctx context.Context) (next time.Time) {
 	l, id, trusted := w.c.host.Layout(), w.b.ID(), false
 	if !l.HasErasure() && !w.b.Forms().HasShards() {
 		w.sweeper.reset()
+		w.stopRecoder()
 		return time.Now().Add(maxDelay)
 	}
 	w.c.host.Own(func(_ *layout.Backend, b *store.Backend) { trusted = trusted || b == w.b })
 	if !trusted || w.c.host.Lost(id) != nil {
+		w.stopRecoder()
 		return time.Now().Add(pollEvery)
 	}
-	stamp := stampOf(l, id)
+	stamp, isRecoding := stampOf(l, id, l.CodedBuckets()), w.followRecoding(ctx, l)
 	if err := w.sweep(ctx, l, stamp); err != nil {
 		w.c.log.Debug("cannot list the records to convert", "backend", id.Short(), "err", err)
 		return time.Now().Add(roundTime)
@@ -113,7 +122,7 @@ func (w *worker) round(ctx context.Context) (next time.Time) {
 	switch untried, hasDropped := w.queue.state(); {
 	case w.sweeper.sweep != nil || untried > 0:
 		return time.Time{}
-	case !w.reportExpansions(ctx, stamp) || len(due) > 0 || hasDropped:
+	case !w.reportExpansions(ctx, l, stamp) || len(due) > 0 || hasDropped || isRecoding:
 		return time.Now().Add(pollEvery / 2)
 	}
 	return next
@@ -142,7 +151,7 @@ func (w *worker) convertDue(ctx context.Context, due []*queued) {
 // taking over a record converts it in [Coder.Complete].
 func (w *worker) hasWork(l *layout.Snapshot, r *store.HeldRecord) bool {
 	s := l.SchemeOf(r.Bucket)
-	if s == nil && r.Entry.Shard.IsFull() {
+	if s == nil && r.Entry.Shard.IsFull() || s.IsOutdated(r.Entry.Shard) { // The recoder handles the old code.
 		return false
 	}
 	lb := l.Backend(w.b.ID())
@@ -163,7 +172,7 @@ func (w *worker) sweep(ctx context.Context, l *layout.Snapshot, stamp string) er
 	if !w.sweeper.isDue(stamp, time.Now()) {
 		return w.sweeper.advance(ctx)
 	}
-	if err := w.b.Adopt(l.Epoch, l.OwnedSince); err != nil && foci.KindOf(err) != foci.ReadOnly { // Adopt waits for the writes of older layouts.
+	if err := w.adopt(l); err != nil {
 		return err
 	}
 	lb := l.Backend(w.b.ID())
@@ -192,6 +201,9 @@ func mayHaveWork(l *layout.Snapshot, g foci.Group) func(*record.Entry) bool {
 			continue
 		}
 		expands, fitting[s.ShardOf(g)] = expands || len(s.Keep) > 0, true
+		if s.IsRecoding() {
+			fitting[s.Reverse().ShardOf(g)] = true
+		}
 		if s.IsCoding() && !s.ShardOf(g).IsFull() {
 			lowest, highest = min(cmp.Or(lowest, s.Threshold()), s.Threshold()), max(highest, s.Threshold())
 		}
@@ -205,22 +217,39 @@ func mayHaveWork(l *layout.Snapshot, g foci.Group) func(*record.Entry) bool {
 }
 
 // reportExpansions records in the layout which buckets the backend has expanded. It returns false if a proposal has failed.
-func (w *worker) reportExpansions(ctx context.Context, stamp string) bool {
-	l, id := w.c.host.Layout(), w.b.ID()
-	for name, b := range l.Buckets {
-		if b.Erasure == nil || !l.MustExpand(name, l.Backend(id)) || stampOf(l, id) != stamp || !w.queue.isExpanded(name, stamp) {
+func (w *worker) reportExpansions(ctx context.Context, l *layout.Snapshot, stamp string) bool {
+	expanded := slices.DeleteFunc(l.CodedBuckets(), func(name string) bool {
+		return l.SchemeOf(name).State != erasure.Expanding || !w.queue.isExpanded(name, stamp)
+	})
+	return w.report(ctx, expanded, func(l *layout.Snapshot) bool { return stampOf(l, w.b.ID(), l.CodedBuckets()) == stamp })
+}
+
+// report records in the layout that the backend has converted its shards of some buckets. It stops at a layout for which that
+// result is not current. It returns false if a proposal has failed.
+func (v *converter) report(ctx context.Context, buckets []string, isCurrent func(*layout.Snapshot) bool) bool {
+	for _, name := range buckets {
+		l, id := v.c.host.Layout(), v.b.ID()
+		if !l.MustConvert(name, l.Backend(id)) || !isCurrent(l) {
 			continue
 		}
-		next, err := l.EditErasure().FinishExpansion(name, id)
+		next, err := l.EditErasure().FinishConversion(name, id)
 		if err == nil {
 			ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
-			err = w.c.host.Propose(ctx, next)
+			err = v.c.host.Propose(ctx, next)
 			cancel()
 		}
 		if err != nil {
-			w.c.log.Debug("cannot record the end of an expansion yet", "backend", id.Short(), "bucket", name, "err", err)
+			v.c.log.Debug("cannot record the end of a conversion yet", "backend", id.Short(), "bucket", name, "err", err)
+			return false
 		}
-		return err == nil // A new layout starts another round.
 	}
 	return true
+}
+
+// adopt waits for the writes of older layouts, so that a sweep sees them.
+func (v *converter) adopt(l *layout.Snapshot) error {
+	if err := v.b.Adopt(l.Epoch, l.OwnedSince); err != nil && foci.KindOf(err) != foci.ReadOnly {
+		return err
+	}
+	return nil
 }

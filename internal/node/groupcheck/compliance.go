@@ -112,7 +112,11 @@ func CheckHealing(ctx context.Context, c Cluster, l *layout.Snapshot, next *layo
 // their copies to shards. A return to the original groups is exempt, because it is the remedy for a refused step.
 func checkRemoval(ctx context.Context, c Cluster, l *layout.Snapshot, next *layout.Layout) error {
 	r := l.Regroup
-	if r == nil || len(without(r.Groups, next.GroupsOf(r.Bucket))) == 0 && !next.SchemeOf(r.Bucket).IsCoding() {
+	if r == nil {
+		return nil
+	}
+	shrinksCopies := next.SchemeOf(r.Bucket).IsCoding() && next.Regroup == nil
+	if len(without(r.Groups, next.GroupsOf(r.Bucket))) == 0 && !shrinksCopies {
 		return nil
 	}
 	locked := lockedBuckets(l, r.Bucket)

@@ -41,7 +41,7 @@ func requested(l *layout.Snapshot, q *status.GroupsRequest) (layout.Placement, e
 	p, planned := layout.Placement{Code: *code, Groups: q.Target}, l.TargetOf(q.Bucket)
 	switch s, preset := l.SchemeOf(q.Bucket), l.DefaultErasure; {
 	case len(p.Groups) > 0:
-	case s != nil && p.IsCoded():
+	case s != nil && p.IsCoded() && (!s.IsSteady() || code.Shards() <= len(s.Groups)):
 		p.Groups = s.Groups
 	case s != nil && !s.IsCoding():
 		p.Groups = s.Keep
@@ -67,7 +67,7 @@ func convert(l *layout.Snapshot, q *status.GroupsRequest, want layout.Placement,
 		return coding.WithMinSize(q.ErasureMinSize).StartCoding(q.Bucket, want.Code, want.Groups, absent)
 	case q.Erasure == "" || s == nil:
 		return l.EditGroups().WithFailed(failed).ChangeGroups(q.Bucket, want.Groups, absent)
-	case l.MayLeave(q.Bucket) && slices.Equal(s.Keep, want.Groups):
+	case l.MayLeave(q.Bucket) && len(s.Keep) > 0 && slices.Equal(s.Keep, want.Groups):
 		return coding.BeginLeaving(q.Bucket, absent)
 	}
 	return coding.StopCoding(q.Bucket, want.Groups, absent)
@@ -87,8 +87,12 @@ func awaitedGroups(next *layout.Layout, bucket string, survey status.Survey) []f
 // originOf returns the placement from which the running change of groups started.
 func originOf(l *layout.Snapshot) layout.Placement {
 	r := l.Regroup
-	if s := l.SchemeOf(r.Bucket); s != nil && slices.Equal(s.Groups, r.From) {
+	switch s := l.SchemeOf(r.Bucket); {
+	case s == nil:
+	case slices.Equal(s.Groups, r.From):
 		return layout.Placement{Code: s.Code, Groups: r.From}
+	case s.HasTwoCodes():
+		return layout.Placement(*s.Other)
 	}
 	return layout.Placement{Groups: r.From}
 }

@@ -105,7 +105,7 @@ func TestCanceledConversionNamesAwaitedGroups(t *testing.T) {
 	c.convert("4+2", "123456", "")
 	c.stop("36")
 	p := c.request(status.GroupsRequest{Cancel: true, AcceptLower: true}, "")
-	if !slices.Equal(p.Absent, groups("36")) || !slices.Equal(p.Awaited, groups("3")) || !c.l.MustExpand("vault", &c.l.Backends[4]) {
+	if !slices.Equal(p.Absent, groups("36")) || !slices.Equal(p.Awaited, groups("3")) || !c.l.MustConvert("vault", &c.l.Backends[4]) {
 		t.Errorf("got %+v", p)
 	}
 

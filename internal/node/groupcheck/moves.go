@@ -88,7 +88,7 @@ func checkLockedSets(ctx context.Context, c Cluster, l *layout.Snapshot, fix str
 		if !l.IsLocked(name) {
 			continue
 		}
-		for _, p := range []layout.Placement{{Code: l.CodeOf(name), Groups: l.GroupsOf(name)}, l.TargetOf(name)} {
+		for _, p := range append(l.PlacementsOf(name), l.TargetOf(name)) {
 			var err error
 			key := layout.DescribeErasure(p.Erasure(), p.Groups)
 			if _, known := harms[key]; !known {

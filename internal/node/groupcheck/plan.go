@@ -81,7 +81,9 @@ func planMove(ctx context.Context, c Cluster, l *layout.Snapshot, q *status.Grou
 	if own := l.RegroupOf(p.Bucket); p.Running && (own != nil && hasSameOutage(own, next.Regroup, p) || own == nil && !l.MayLeave(p.Bucket)) {
 		return nil, p, nil // A new layout would restart the current stage.
 	}
-	if !p.Running {
+	if !p.Running && (next.SchemeOf(p.Bucket).HasTwoCodes() || l.SchemeOf(p.Bucket).HasTwoCodes()) {
+		addRecoding(l, next, p, survey)
+	} else if !p.Running {
 		addCopies(l, next, p, survey)
 	}
 	return next, p, checkRedundancy(ctx, c, l, next, q, p, health)
@@ -118,8 +120,9 @@ func checkRedundancy(ctx context.Context, c Cluster, l *layout.Snapshot, next *l
 	}
 	if !p.Running {
 		p.LowersRedundancy = actual.lowers() || nominal.lowers() || len(p.Target) < replicas && l.SchemeOf(p.Bucket) == nil || layout.RiskOf(want.Code) != ""
-		// Only a wide code needs a confirmation for machines and zones, because released programs request other placements without one.
-		p.LowersRedundancy = p.LowersRedundancy || want.Code.IsWide() && isLower(actual.after, actual.before)
+		// Other requests need no confirmation for machines and zones, because released programs make them without one.
+		isNewRequest := want.Code.IsWide() || next.SchemeOf(p.Bucket).HasTwoCodes()
+		p.LowersRedundancy = p.LowersRedundancy || isNewRequest && isLower(actual.after, actual.before)
 	}
 	harm, fix := harmOf(actual, nominal), keepRedundancy
 	switch {
@@ -207,7 +210,9 @@ func apply(l *layout.Snapshot, q *status.GroupsRequest, want layout.Placement, p
 		blocked.Fix = replaceOrCancel // A running change cannot get other groups.
 	}
 	isRepeated := want.Equal(l.TargetOf(p.Bucket)) && !l.MayLeave(p.Bucket)
-	if err == nil && r == nil && !isRepeated && !next.SchemeOf(p.Bucket).IsCoding() { // A conversion that only shrinks copies can start while backends are down.
+	// A conversion that only shrinks copies can start while backends are down, and so can the reversal of a change of the code.
+	needsNoDisk := err == nil && next.SchemeOf(p.Bucket).IsSteady() || l.SchemeOf(p.Bucket).IsRecoding()
+	if err == nil && r == nil && !isRepeated && !needsNoDisk {
 		err = requireWorking(l, p, survey)
 	}
 	return next, err

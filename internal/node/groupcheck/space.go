@@ -85,6 +85,46 @@ func addCopies(l *layout.Snapshot, next *layout.Layout, p *report.GroupPlan, sur
 	p.Fits = fitCopies(p.Copies, survey)
 }
 
+// addRecoding is like [addCopies] for a conversion between two codes. A disk needs the headroom of the conversion, room for the
+// heads, small objects and stubs of its joining groups, and room for any growth of its shards.
+// Garbage counts as used space, and history counts as data, because the conversion keeps it.
+func addRecoding(l *layout.Snapshot, next *layout.Layout, p *report.GroupPlan, survey status.Survey) {
+	s, want := l.SchemeOf(p.Bucket), next.TargetOf(p.Bucket)
+	if !s.IsRecoding() && want.Code == s.Code { // No record has the other code, so groups only leave.
+		return
+	}
+	shards := func(b status.BackendSurvey) uint64 { return b.ShardBytes + b.History }
+	coded := func(b status.BackendSurvey) uint64 { return min(b.Bytes, max(b.Codable, b.Coded)) }
+	whole := replicaSize(l, s.Groups, survey, func(b status.BackendSurvey) uint64 { return b.Bytes - coded(b) + b.Forms*recordOverhead })
+	content := replicaSize(l, s.Groups, survey, func(b status.BackendSurvey) uint64 { return coded(b) + b.History*uint64(s.Code.Data) })
+	p.FromErasure = next.RecodedFrom(p.Bucket).Erasure()
+	p.BytesPerGroup = whole + content/uint64(want.Code.Data)
+	joins, growth, first := map[uint64]float64{}, map[uint64]float64{}, map[uint64]foci.BackendID{}
+	for _, g := range slices.Concat(p.From, without(p.Target, p.From)) {
+		for o, share := range l.Ring.Shares(g) {
+			b := survey[o.Backend]
+			if !isNeeded(l.Backend(o.Backend)) {
+				continue
+			}
+			if !slices.Contains(p.From, g) {
+				joins[b.Pool()] += share * float64(whole)
+			}
+			if slices.Contains(p.Target, g) {
+				growth[b.Pool()] += share * float64(content) / float64(want.Code.Data)
+				first[b.Pool()] = cmp.Or(first[b.Pool()], o.Backend)
+			}
+			growth[b.Pool()] -= float64(shards(b))
+		}
+	}
+	for _, b := range l.Backends {
+		if pool := survey[b.ID].Pool(); first[pool] == b.ID {
+			bytes := uint64(joins[pool]+max(0, growth[pool])) + erasure.Headroom(survey[b.ID].Disk.Total)
+			p.Copies = append(p.Copies, report.GroupCopy{Backend: b.ID, Node: l.NodeName(b.Node), Group: b.Group, Bytes: bytes})
+		}
+	}
+	p.Fits = fitCopies(p.Copies, survey)
+}
+
 // fitCopies sets the fields DiskBytes, Free and Fits of the copies, and reports whether all copies fit.
 func fitCopies(copies []report.GroupCopy, survey status.Survey) bool {
 	perDisk, allFit := make(map[uint64]uint64), true
@@ -105,12 +145,17 @@ func fitCopies(copies []report.GroupCopy, survey status.Survey) bool {
 // spaceOf estimates the disk space of the subject's buckets now, and once they have reached the placement of the next layout.
 func spaceOf(l *layout.Snapshot, next *layout.Layout, subject string, survey status.Survey) *report.GroupSpace {
 	want := next.TargetOf(subject)
-	now := layout.Placement{Code: l.CodeOf(subject), Groups: l.GroupsOf(subject)}
+	now := l.PlacementsOf(subject)[0]
 	dataShards := uint64(1)
 	if s := l.SchemeOf(subject); s != nil {
 		dataShards = uint64(s.Code.Data)
 	}
-	held := func(b status.BackendSurvey) uint64 { return b.Bytes - b.Coded + b.Coded/dataShards }
+	held := func(b status.BackendSurvey) uint64 {
+		if l.SchemeOf(subject).HasTwoCodes() {
+			return b.Bytes - b.Coded + b.ShardBytes
+		}
+		return b.Bytes - b.Coded + b.Coded/dataShards
+	}
 	wanted := replicaSize(l, now.Groups, survey, func(b status.BackendSurvey) uint64 {
 		codable := min(b.Bytes, max(b.Codable, b.Coded))
 		if raisesMinSize(l, next, subject) {

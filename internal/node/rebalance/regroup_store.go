@@ -5,12 +5,16 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // storeLogs stores the pulled logs: first their content, and then their history.
 func (m *merger) storeLogs(ctx context.Context, logs [][]*wire.Store) error {
+	if err := m.markUnwritten(ctx, slices.Concat(logs...)); err != nil {
+		return err
+	}
 	var content, history []*wire.Store
 	for _, log := range logs {
 		base := 0
@@ -31,6 +35,22 @@ func (m *merger) storeLogs(ctx context.Context, logs [][]*wire.Store) error {
 		return err
 	}
 	return store(ctx, history)
+}
+
+// markUnwritten applies [erasure.Scheme.StaysComplete] to pulled records.
+func (m *merger) markUnwritten(ctx context.Context, stores []*wire.Store) error {
+	stubs := slices.DeleteFunc(stores, func(s *wire.Store) bool {
+		return s.Record.Shard.Form != record.FormMissing || !m.layout.SchemeOf(s.Record.Name.Bucket).StaysComplete(m.group)
+	})
+	for _, s := range stubs {
+		// The backend refuses this request if its directory is lost or rolled back.
+		q := wire.Inspect{Target: wire.Target{Epoch: m.epoch, Group: m.group, Backend: m.to.ID()}, ID: s.Record.ID, Version: s.Record.Version}
+		if _, _, err := ask[wire.Inspected](ctx, m.puller, &q); err != nil {
+			return err
+		}
+		erasure.MarkUnwritten(&s.Record)
+	}
+	return nil
 }
 
 // storeServing stores records on a backend that is in quorum. A compare-and-set may have ruled out any of them,

@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/core/versioning"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -75,20 +76,24 @@ func versionID(v *versioning.Version) client.VersionID {
 
 func (o *object) result(id client.VersionID, latest bool, size uint64, spare int) Result {
 	res := Result{Key: o.name.Key, Version: id, Latest: latest, Size: size, Lacking: o.lacking}
-	res.State, res.Spare = classify(spare, o.responded, len(o.groups), o.peer.Layout().CodeOf(o.bucket))
+	res.State, res.Spare = classify(spare, o.responded, len(o.groups), o.peer.Layout().PlacementsOf(o.bucket))
 	return res
 }
 
 // classify returns the state and the spare of a version, given the spare of its content and the number of groups that
-// respond about its key. The code is zero for a replicated bucket.
-func classify(content, responded, groups int, code record.Code) (State, int) {
+// respond about its key.
+func classify(content, responded, groups int, placements []layout.Placement) (State, int) {
 	quorum := foci.Quorum.Need(groups)
+	normal := groups - quorum
+	for _, p := range placements {
+		normal = min(normal, len(p.Groups)-p.Needed())
+	}
 	switch spare := min(content, responded-quorum); {
 	case content < 0:
 		return Unreadable, spare
 	case spare < 0:
 		return NoQuorum, spare
-	case spare < groups-code.Needed(groups):
+	case spare < normal:
 		return Reduced, spare
 	default:
 		return Healthy, spare
@@ -255,22 +260,29 @@ func isReplaced(c *erasure.Census) bool {
 
 // census asks the groups for the form of a record. Unlike coded.Survey, it waits for slow backends and remembers failed ones.
 func (o *object) census(ctx context.Context, id foci.ID, v foci.Version, scope wire.Scope) (*erasure.Census, error) {
-	replies, err := askGroups[*wire.Inspected](ctx, o.replicas, o.groups, func() wire.Aimed { return &wire.Inspect{ID: id, Version: v, Scope: scope} })
-	c := &erasure.Census{Groups: o.groups}
-	for i, reply := range replies {
-		if reply != nil {
-			c.Reports = append(c.Reports, erasure.Report{Group: o.groups[i], Inspected: *reply})
+	var earlier []erasure.Report
+	for {
+		replies, err := askGroups[*wire.Inspected](ctx, o.replicas, o.groups, func() wire.Aimed { return &wire.Inspect{ID: id, Version: v, Scope: scope} })
+		c := &erasure.Census{Groups: o.groups, Scheme: o.peer.Layout().SchemeOf(o.bucket)}
+		for i, reply := range replies {
+			if reply != nil {
+				c.Reports = append(c.Reports, erasure.Report{Group: o.groups[i], Inspected: *reply})
+			}
 		}
+		// While the bucket changes its code, the reports may be from different steps of the record's conversion.
+		if err != nil || !c.Scheme.IsRecoding() || slices.Equal(earlier, c.Reports) {
+			o.noteLacking(c)
+			return c, err
+		}
+		earlier = c.Reports
 	}
-	o.noteLacking(c)
-	return c, err
 }
 
 // noteLacking counts the groups that have neither a copy nor a shard of a record.
 func (o *object) noteLacking(c *erasure.Census) {
 	lacking := len(o.groups)
 	for i := range c.Reports {
-		if r := &c.Reports[i]; r.HasFull() || r.HasShard() {
+		if r := &c.Reports[i]; r.HasFull() || r.HasShard() || r.Held && c.Scheme.ExpectsStub(r.Group, r.Shard) {
 			lacking--
 		}
 	}

@@ -52,8 +52,9 @@ func (c *stopCheck) access(bucket string) Access {
 		}
 		return c.Layout.BucketTolerance(bucket, c.without(fault|unavailable|merging), nil).Nodes < 0
 	}
+	pauses := func(p layout.Placement) bool { return isPaused(c.Layout, p.Groups, p.Needed()) }
 	switch {
-	case fails(unavailable), isPaused(c.Layout, groups, c.Layout.CodeOf(bucket).Needed(len(groups))):
+	case fails(unavailable), slices.ContainsFunc(c.Layout.PlacementsOf(bucket), pauses):
 		return Unavailable
 	case fails(keyless):
 		return Keyless

@@ -15,6 +15,8 @@ type GroupPlan struct {
 	Staying int `json:"staying,omitempty"`
 	// Erasure is the code that the bucket will have, or "off". It is empty unless the change involves erasure coding.
 	Erasure string `json:"erasure,omitempty"`
+	// FromErasure is the code that the bucket is leaving. It is set only if the request starts a change of the code in place.
+	FromErasure string `json:"from_erasure,omitempty"`
 	// Automatic reports that Foci has chosen the groups, so that only their number matters.
 	Automatic bool `json:"automatic,omitempty"`
 	// Unchanged reports that the groups already equal the target, and that no change is needed.

@@ -46,6 +46,10 @@ type Store struct {
 	// Ballot is set on a repair if every owner has promised this ballot to the sender. A replica accepts such a record
 	// unless it has promised a newer ballot since. Ballot is omitted when zero, and replicas of release 0.5.0 ignore it.
 	Ballot foci.Version
+	// Recode marks a repair that converts a record to another erasure code. It acts like Reform, but fails unless the replica
+	// ends up with a form that satisfies the sent form. It needs feature level 6. Recode and From are omitted if Recode is false.
+	Recode bool
+	From   record.Shard
 	// LockOptions is omitted from the encoding when zero.
 	LockOptions
 
@@ -64,9 +68,8 @@ type Store struct {
 	// Witnessed reports that this process has raised the record's witness. It is not encoded.
 	Witnessed bool
 	// Reform replaces the form of a stored record, even by a form that holds less. The replica stores nothing unless it
-	// holds the record in the form From. Neither field is encoded.
+	// holds the record in the form From. Reform is not encoded.
 	Reform bool
-	From   record.Shard
 }
 
 // Append appends the binary encoding to b.
@@ -75,7 +78,7 @@ func (s *Store) Append(b []byte) []byte {
 	b = s.Watermark.Append(codec.AppendBool(b, s.Repair))
 	b = codec.AppendBool(codec.AppendBool(s.Record.Append(b), s.Held), s.Shared)
 	// An optional field is encoded if that field or a later field is set.
-	ballot := !s.Ballot.IsZero()
+	ballot := !s.Ballot.IsZero() || s.Recode
 	adds := s.Adds || ballot
 	spread := s.Spread || adds
 	guessed := s.Guessed || spread
@@ -100,6 +103,9 @@ func (s *Store) Append(b []byte) []byte {
 	}
 	if ballot {
 		b = codec.AppendVersion(codec.AppendBool(b, true), s.Ballot)
+	}
+	if s.Recode {
+		b = s.From.Append(codec.AppendBool(b, true))
 	}
 	return b
 }
@@ -128,7 +134,7 @@ func (s *Store) Decode(r *codec.Reader) {
 			s.Access = a
 		}
 	}
-	s.Ballot = foci.Version{}
+	s.Ballot, s.Recode, s.From = foci.Version{}, false, record.Shard{}
 	if s.LockOptions, s.Guessed, s.Spread, s.Level, s.Adds = (LockOptions{}), false, false, 0, false; r.More() && r.U8() == 1 {
 		s.Lock.Decode(r)
 		s.Bypass = r.Bool()
@@ -141,6 +147,9 @@ func (s *Store) Decode(r *codec.Reader) {
 		s.Adds = readOptional(r)
 		if readOptional(r) {
 			s.Ballot = r.Version()
+		}
+		if s.Recode = readOptional(r); s.Recode {
+			s.From.Decode(r)
 		}
 	}
 	s.Checked, s.Inherited, s.Witnessed, s.Reform = false, false, false, false

@@ -66,6 +66,9 @@ func (c *committer) admitWrite(batch *commitBatch, it *Item) {
 			err = c.promises.CheckAcknowledgeable(r.ID, r.Op, r.Version)
 		}
 	}
+	if err == nil {
+		err = erasure.CheckReplacement(at.Entry.Shard, found, it.Store)
+	}
 	if err != nil {
 		c.refuse(it, err)
 		return

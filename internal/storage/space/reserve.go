@@ -58,7 +58,7 @@ func (d *Disk) ToLeave(s *wire.Store, bytes int64) int64 {
 
 // shrinks reports whether a write can only replace a form of its record by a smaller form.
 func shrinks(s *wire.Store) bool {
-	return s.Reform && s.Record.Length < s.From.Length(s.Record.StoredSize())
+	return (s.Reform || s.Recode) && s.Record.Length < s.From.Length(s.Record.StoredSize())
 }
 
 // helpsDeleting reports whether a deletion or garbage collection may depend on the record.

@@ -129,6 +129,7 @@ func newCluster(seed uint64, v Mutant) *cluster {
 	}
 	c.coding.resizes = c.codes && seed%Swaps >= MinSizes
 	c.coding.isWide = c.codes && seed%MinSizes >= Wide
+	c.coding.recodes = c.codes && seed%Wide >= Recodes
 	first := c.firstLayout()
 	c.layouts = map[foci.Epoch]*layout{1: first}
 	c.drawRates()

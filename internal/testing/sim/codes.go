@@ -101,6 +101,7 @@ type codeState struct {
 	flips     bool                 // flips reports that writers produce wrong shards in this run.
 	resizes   bool                 // resizes reports that the seed includes [MinSizes].
 	isWide    bool                 // isWide reports that the seed includes [Wide].
+	recodes   bool                 // recodes reports that the seed includes [Recodes].
 	stopped   bool                 // stopped reports that the background work has ended.
 	err       error                // err is the first violation.
 }
@@ -139,7 +140,7 @@ func (c *cluster) drawMinSize(s *erasure.Scheme) *erasure.Scheme {
 
 // resize changes the minimum size of a bucket that is coding.
 func (c *cluster) resize() {
-	if s := c.layouts[c.epoch].coding.scheme; s.IsCoding() && !c.faultsEnded && c.Now >= c.keepersDownUntil {
+	if s := c.layouts[c.epoch].coding.scheme; s.IsSteady() && !c.faultsEnded && c.Now >= c.keepersDownUntil {
 		c.Code.Resized++
 		c.setScheme(c.drawMinSize(s))
 	}
@@ -167,7 +168,7 @@ func (c *cluster) drawScheme(current []foci.Group) *erasure.Scheme {
 // firstCoding makes most coded runs begin with a coded bucket.
 func (c *cluster) firstCoding(l *layout) {
 	c.coding.originals, c.coding.flips = map[recordKey][]byte{}, c.Chance(0.15)
-	if c.Chance(0.6) {
+	if c.coding.recodes || c.Chance(0.6) {
 		s := c.drawScheme(nil)
 		l.set, l.coding.scheme = s.Groups, &erasure.Scheme{Code: s.Code, Groups: s.Groups, State: erasure.Coding, MinSize: s.MinSize}
 	}
@@ -225,6 +226,8 @@ func (c *cluster) administerCoding() {
 		if k == 5 {
 			c.cancelChange()
 		}
+	case c.coding.recodes:
+		c.administerRecoding(s)
 	case s == nil && k < 5:
 		c.changeGroups(c.drawSet(), c.regrouping.dead)
 	case s == nil && len(c.regrouping.dead) == 0:
@@ -258,11 +261,13 @@ func (c *cluster) abandonGroup(g foci.Group) {
 // setScheme commits a new scheme, and begins the change of groups that the scheme needs. It does nothing if that change cannot begin.
 func (c *cluster) setScheme(s *erasure.Scheme) {
 	c.apply(func(next *layout, e foci.Epoch) bool {
-		if s != nil && (s.State == erasure.Growing || s.State == erasure.Leaving) {
-			target := s.Groups
-			if s.State == erasure.Leaving {
-				target = s.Keep
-			}
+		target := s.Remaining()
+		if s != nil && s.State == erasure.Growing {
+			target = s.Groups
+		} else if s.HasTwoCodes() && slices.Equal(target, next.set) {
+			target = s.Other.Groups
+		}
+		if target != nil {
 			state, err := regroup.Start(next.set, target, c.regrouping.dead, nil)
 			if err != nil || len(next.moves) > 0 || c.lostDirectories() > 0 {
 				return false
@@ -275,6 +280,7 @@ func (c *cluster) setScheme(s *erasure.Scheme) {
 		} else if s.IsCoding() {
 			c.Code.Encoded++
 		}
+		c.noteScheme(next.coding.scheme, s)
 		next.coding = coding{scheme: s, since: e, canceledKeep: next.coding.canceledKeepFor(s)}
 		next.changeAll(e)
 		return true

@@ -21,13 +21,19 @@ func (c *cluster) violate(id foci.ID, format string, args ...any) {
 	l, what := c.layouts[c.epoch], &strings.Builder{}
 	fmt.Fprintf(what, "at %v, %s\nepoch %d, groups %d, coding %+v, change %+v, moves %+v, dead groups %d",
 		c.Now, fmt.Sprintf(format, args...), c.epoch, l.set, l.coding.scheme, l.regroup, l.moves, c.regrouping.dead)
+	c.describeForms(what, id)
+	c.coding.err = &check.Broken{Promise: "D", Key: c.keys[slices.IndexFunc(c.keys, func(key string) bool { return objectID(key) == id })], What: what.String()}
+}
+
+// describeForms lists the records with an ID on all nodes.
+func (c *cluster) describeForms(what *strings.Builder, id foci.ID) {
+	l := c.layouts[c.epoch]
 	for _, n := range c.nodes {
 		fmt.Fprintf(what, "\nnode %d, group %d, up %t, lost %t:", n.at, l.groupOf(n.at, rangeOf(id)), n.up, n.directoryLost())
 		for _, r := range n.disk.log(id).From(foci.Version{}) {
 			fmt.Fprintf(what, " %v %v %s;", r.Op, r.Version, [...]string{"full", fmt.Sprint("shard ", r.Shard.Position, " of ", r.Shard.Code), "missing", "unwritten"}[r.Shard.Form])
 		}
 	}
-	c.coding.err = &check.Broken{Promise: "D", Key: c.keys[slices.IndexFunc(c.keys, func(key string) bool { return objectID(key) == id })], What: what.String()}
 }
 
 // needRecord adds the record of an acknowledged write to the needed records, and removes the records that the write has replaced.
@@ -64,7 +70,11 @@ func (c *cluster) checkDecodable(only foci.ID) {
 
 // codedTolerance returns how many failures the bucket survives on the given number of groups.
 func (c *cluster) codedTolerance(groups int) int {
-	if s := c.layouts[c.epoch].coding.scheme; s != nil {
+	switch s := c.layouts[c.epoch].coding.scheme; {
+	case s.HasTwoCodes():
+		inner, _ := s.Nested()
+		return min((len(inner)-1)/2, int(s.Code.Parity), int(s.Other.Code.Parity))
+	case s != nil:
 		return min((groups-1)/2, int(s.Code.Parity))
 	}
 	return (groups - 1) / 2
@@ -72,7 +82,7 @@ func (c *cluster) codedTolerance(groups int) int {
 
 // spare returns how many more groups may fail before a record is lost. A replica with a newer base counts as a full copy.
 func (c *cluster) spare(k recordKey) int {
-	l, fulls, need := c.layouts[c.epoch], 0, foci.MaxGroups
+	l, fulls, ofShards := c.layouts[c.epoch], 0, 0
 	var positions []record.Shard
 	for _, g := range l.set {
 		n := c.nodes[l.owners[rangeOf(k.id)][g]]
@@ -86,10 +96,12 @@ func (c *cluster) spare(k recordKey) int {
 		case held && r.Shard.IsFull(), k.version.Less(n.disk.log(k.id).ReplicaState().Base):
 			fulls++
 		case r.Shard.Form == record.FormShard && !slices.Contains(positions, r.Shard) && !c.isWrong(&r):
-			positions, need = append(positions, r.Shard), int(r.Shard.Code.Data)
+			positions = append(positions, r.Shard)
+			alike := slices.DeleteFunc(slices.Clone(positions), func(s record.Shard) bool { return s.Code != r.Shard.Code })
+			ofShards = max(ofShards, len(alike)-int(r.Shard.Code.Data)+1)
 		}
 	}
-	return fulls + max(0, len(positions)-need+1) - 1
+	return fulls + ofShards - 1
 }
 
 // isWrong reports whether a shard has wrong content that the protocol must have noticed. Neither a coded write
@@ -99,7 +111,7 @@ func (c *cluster) isWrong(r *record.Record) bool {
 		return false
 	}
 	ch := c.chunkOf(r)
-	if c.coding.isWide && ch.losses != c.Emptied+c.PutBack { // A wide code has no full copy to spare for a refill that trusts the shards.
+	if (c.coding.isWide || c.coding.recodes) && ch.losses != c.Emptied+c.PutBack { // A wide code has no full copy to spare for a refill that trusts the shards.
 		return false
 	}
 	return int(r.Shard.Position) == ch.flipped && !ch.flawed && ch.switches == c.Switches && !bytes.Equal(r.Payload, erasure.Derive(&ch.Record, r.Shard).Payload)
@@ -113,7 +125,8 @@ func (n *node) checkForms(batch []*pending) {
 		}
 		n.checkDecodable(p.rec.ID)
 		l, tokenRange := n.layouts[n.cluster.epoch], rangeOf(p.rec.ID)
-		if p.rec.Shard.Form == record.FormShard && n.serves(tokenRange) && l.coding.done[l.groupOf(n.at, tokenRange)][tokenRange] && slices.Contains(n.coding.needed, keyOf(&p.rec)) {
+		isLate := p.rec.Shard.Form == record.FormShard && (!l.coding.scheme.IsRecoding() || l.coding.scheme.IsOutdated(p.rec.Shard))
+		if isLate && n.serves(tokenRange) && l.coding.done[l.groupOf(n.at, tokenRange)][tokenRange] && slices.Contains(n.coding.needed, keyOf(&p.rec)) {
 			n.violate(p.rec.ID, "node %d stored a shard of version %v after its group had reported the end of its expansion", n.at, p.rec.Version)
 		}
 	}

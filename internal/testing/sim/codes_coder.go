@@ -75,7 +75,7 @@ func (n *node) convertDue() {
 				q = &queued{since: l.coding.since, form: r.Shard}
 				n.conversions[keyOf(&r)] = q
 			}
-			if expanded = expanded && q.settled; q.running || n.Now < q.due {
+			if expanded = expanded && (q.settled || r.Shard.IsFull()); q.running || n.Now < q.due {
 				continue
 			}
 			q.running = true
@@ -86,7 +86,7 @@ func (n *node) convertDue() {
 				}
 			})
 		}
-		if s := l.coding.scheme; expanded && s != nil && s.State == erasure.Expanding && slices.Contains(s.Keep, g) && !l.coding.done[g][tokenRange] {
+		if expanded && l.coding.scheme.Awaits(g) && !l.coding.done[g][tokenRange] {
 			if n.drive != nil {
 				n.drive.expanded[tokenRange] = n.epoch
 			}
@@ -123,7 +123,11 @@ func (c *client) briefConfig() quorum.Config {
 func (n *node) survey(s coded.Subject, sums bool, then func(*erasure.Census)) {
 	cfg := n.ownClient().briefConfig()
 	m := coded.NewSurvey(cfg, s, sums)
-	n.ownClient().runAmong(m, cfg.Deadline, nil, func() { then(m.Result()) })
+	wasNeeded := slices.Contains(n.coding.needed, recordKey{s.ID, s.Version})
+	n.ownClient().runAmong(m, cfg.Deadline, nil, func() {
+		n.checkUnneeded(&s, m.Result(), wasNeeded)
+		then(m.Result())
+	})
 }
 
 // convert takes a census and carries out the action. The then callback learns whether the record needs no further attempt.
@@ -157,7 +161,11 @@ func (n *node) carryOut(v *conversion, action erasure.Action, then func(_ erasur
 		n.reform(v, v.rec.Stub(record.FormUnwritten), &n.Code.Abandoned, done)
 	case erasure.Shrink:
 		n.shrink(v, done)
-	case erasure.TakeShard, erasure.TakeFull:
+	case erasure.TakeShard, erasure.TakeOldShard, erasure.TakeFull, erasure.Recode:
+		if form := action.Form(v.census.Scheme, v.group); form.Form.IsStub() {
+			n.reform(v, erasure.Derive(&v.rec, form), &n.Code.Rebuilt, done)
+			return
+		}
 		var rec record.Record
 		cl := n.ownClient()
 		cl.readCoded(cl.briefConfig(), coded.Take(v.subject, v.group, action, v.census), func(r *coded.Read) (err error) {
@@ -170,6 +178,10 @@ func (n *node) carryOut(v *conversion, action erasure.Action, then func(_ erasur
 			case err != nil || rec.Check() != nil:
 				n.coding.blocked = v.rec.ID
 				done(false)
+			case action == erasure.Recode:
+				n.recode(v, rec, done)
+			case action == erasure.TakeOldShard:
+				n.reform(v, rec, &n.Recode.OldShards, done)
 			case v.rec.Shard.Form.IsStub():
 				n.reform(v, rec, &n.Code.Rebuilt, done)
 			case v.census.Scheme.IsCoding() && !v.census.Scheme.Codes(&v.replica.Entry):

@@ -53,7 +53,7 @@ func (p *pull) overtakeMove(r *record.Record) {
 // which may lose its disk. For a longer time, it stops either the other holders, so that a census finds a quorum without a full copy,
 // or the owners that lack the chunk, so that the lost copy is still needed.
 func (c *cluster) loseCopy(ch *chunk) {
-	if !c.coding.isWide || c.faultsEnded || c.healing != nil || c.Chance(0.6) {
+	if !c.coding.isWide && !c.coding.recodes || c.faultsEnded || c.healing != nil || c.Chance(0.6) {
 		return
 	}
 	hidesCopies, isFirst := c.Chance(0.5), true

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"github.com/foci-store/foci"
@@ -26,7 +27,9 @@ func (s *store) newestForm(k recordKey) (form record.Shard, writing *pending, ok
 // putForm handles a write of a record that the log already has, and reports whether it did.
 func (s *store) putForm(m *wire.Store, done func(dup bool, err error)) bool {
 	held, writing, ok := s.newestForm(keyOf(&m.Record))
-	switch {
+	switch err := erasure.CheckReplacement(held, ok, m); {
+	case err != nil:
+		done(false, err)
 	case ok && erasure.Replaces(held, m):
 		s.unsynced = append(s.unsynced, &pending{rec: m.Record, replaces: true, requestEpoch: m.Epoch, synced: []func(bool, error){done}})
 	case writing != nil && writing.replaces:
@@ -69,7 +72,7 @@ func (n *node) admitForm(m *wire.Store) error {
 	if n.codes && m.Record.Shard.IsFull() {
 		n.coding.originals[keyOf(&m.Record)] = m.Record.Payload
 	}
-	return n.layouts[n.epoch].coding.scheme.Admit(m.Group, m.Record.Shard)
+	return cmp.Or(n.refuseRecode(m), n.layouts[n.epoch].coding.scheme.Admit(m.Group, m.Record.Shard))
 }
 
 // inspect serves an Inspect request.

@@ -134,3 +134,26 @@ func TestCodedRunExcusesOnlyReplacedRecords(t *testing.T) {
 		}
 	}
 }
+
+// recodeSeed returns the i-th seed of the runs that change the code in place. Consecutive seeds cycle through the kinds of faults.
+func recodeSeed(i uint64) uint64 {
+	kinds := []uint64{0, Heals, Wide, Refills, MinSizes, 0, Places, Heals + Wide}
+	return Codes + Recodes + kinds[i%uint64(len(kinds))] + i
+}
+
+// TestRecodes converts between random codes in both directions, during refills, healing and automatic placement.
+func TestRecodes(t *testing.T) {
+	var sum Counts
+	n := max(8, cmp.Or(*seeds, budget()/8))
+	for i := range uint64(n) {
+		more, err := runSeeds(recodeSeed(*from+i), 1, Mutant(*mutantFlag))
+		if err != nil {
+			t.Errorf("run %d: %v", *from+i, err)
+		}
+		sum.Add(&more)
+	}
+	if c := sum.Recode; min(c.Recodings, c.Reversals, c.RecodingsEnded, c.Recoded, c.RecodesFailed, c.RecodesRefused) == 0 {
+		t.Errorf("the runs lack some events of a conversion: %+v", c)
+	}
+	t.Logf("%d seeds: %+v", n, sum.Recode)
+}

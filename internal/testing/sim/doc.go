@@ -51,7 +51,7 @@
 // while token ranges move, groups change or die, and disks are lost. Clients write, read and free chunks
 // (core/coded), and change two objects whose records are coded too. Some writers die midway, and some
 // produce a wrong shard. Each node runs a model of node/coder, which takes its decisions from core/erasure.
-// Adding [Wide] replaces those codes by wide codes from 4+1 to 8+4.
+// Adding [Wide] replaces those codes by wide codes from 4+1 to 8+4. Adding [Recodes] converts between random codes in place.
 //
 // Whenever a write succeeds, a form or the layout changes, or a disk is lost, each acknowledged record must
 // survive as many further failures as the bucket tolerates. After the faults end, every replica must reach

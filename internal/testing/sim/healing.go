@@ -158,6 +158,9 @@ func (h *healingRun) fail(rule, format string, args ...any) {
 		}
 	}
 	fmt.Fprintf(what, "\ngroups %d, coding %+v, change %+v", l.set, l.coding.scheme, l.full.Regroup)
+	if h.coding.blocked != (foci.ID{}) {
+		h.describeForms(what, h.coding.blocked)
+	}
 	for _, d := range h.drives {
 		if d.dead {
 			continue

@@ -114,11 +114,8 @@ func (v *verdict) checkNoLoss() {
 
 // checkTolerance checks the second half of invariant 1. Each backend has its own disk, so only the number of hosts can fall.
 func (v *verdict) checkTolerance() {
-	for _, p := range []struct {
-		set  []foci.Group
-		data int
-	}{{v.before.set, max(1, v.before.dataShards())}, {v.Next.DefaultGroups, 1}} {
-		for _, needed := range []int{foci.Quorum.Need(len(p.set)), p.data} {
+	for _, p := range append(v.before.contentDemands(), demand{v.Next.DefaultGroups, 1}) {
+		for _, needed := range []int{foci.Quorum.Need(len(p.set)), p.needed} {
 			old := min(v.toleratedHosts(v.before, p.set, needed, false, nil), v.toleratedHosts(v.before, p.set, needed, true, nil))
 			if v.Action.Kind == healing.Abandon {
 				old = min(old, v.toleratedHosts(v.before, p.set, needed, true, v.driveOf(v.Action.Backends[0])))

@@ -6,7 +6,6 @@ import (
 
 	"github.com/foci-store/foci"
 	production "github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/testing/sim/engine"
 )
 
@@ -353,6 +352,8 @@ func (h *healingRun) changePlacement() {
 		if h.Chance(0.2) {
 			edited, _ = s.EditGroups().CancelRegroup(nil)
 		}
+	case h.coding.recodes && scheme.IsCoding():
+		edited = h.editRecoding(l)
 	case h.placing != nil:
 		edited = h.placing.drawRedundancy()
 	case h.lostDirectories() > 0:
@@ -372,7 +373,7 @@ func (h *healingRun) changePlacement() {
 // advanceConversion takes the step of a conversion that a node proposes in production.
 func (h *healingRun) advanceConversion() {
 	l := h.newest()
-	if s := l.coding.scheme; s != nil && s.State == erasure.Expanding && h.lostDirectories() == 0 && l.full.MayLeave(bucket) {
+	if h.lostDirectories() == 0 && l.full.MayLeave(bucket) {
 		edited, _ := l.full.EditErasure().BeginLeaving(bucket, nil)
 		h.commit(edited, "end of all expansions", nil)
 	}

@@ -261,7 +261,7 @@ func (h *healingRun) countAction(a *healing.Action, before *layout, isStale, isN
 		count(&c.NewLeaderActs, isNewLeader)
 		count(&c.AmidMoves, slices.ContainsFunc(before.full.Moves, func(m production.Move) bool { return !m.Healing && m.Birth.IsZero() }))
 		count(&c.AmidRegroups, before.regroup != nil)
-		count(&c.AmidConversions, s != nil && !s.IsCoding())
+		count(&c.AmidConversions, s != nil && !s.IsSteady())
 		count(&c.CodedRebuilds, s.IsCoding())
 	}
 }

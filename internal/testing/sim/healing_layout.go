@@ -183,6 +183,7 @@ func (h *healingRun) project(from *production.Layout, previous *layout) *layout 
 	e := s.Buckets[bucket].Erasure
 	switch {
 	case e != nil && e.Since != l.coding.since:
+		h.noteScheme(l.coding.scheme, &e.Scheme)
 		l.coding = coding{scheme: &e.Scheme, since: e.Since, canceledKeep: l.coding.canceledKeepFor(&e.Scheme)}
 	case e == nil && l.coding.scheme != nil:
 		l.coding = coding{since: s.Epoch}

@@ -84,7 +84,15 @@ func (h *healingRun) countServing(l *layout, set []foci.Group, excluded foci.Gro
 }
 
 // dataShards returns the number of shards that a read of the bucket may need, or 0 if enough groups hold full copies.
-func (l *layout) dataShards() int {
+func (l *layout) dataShards() (most int) {
+	if l.coding.scheme.HasTwoCodes() { // Only a code that uses all groups counts here; see [layout.contentDemands].
+		for _, d := range l.contentDemands() {
+			if len(d.set) == len(l.set) {
+				most = max(most, d.needed)
+			}
+		}
+		return most
+	}
 	if s := l.coding.scheme; s != nil && (s.State == erasure.Coding || s.State == erasure.Expanding) && slices.Equal(s.Groups, l.set) {
 		return int(s.Code.Data)
 	}
@@ -117,7 +125,8 @@ func (h *healingRun) canSupply(l *layout, g foci.Group, token uint64, works func
 			return false
 		}
 	}
-	return hasOwn || !slices.Contains(l.set, g) || h.countServing(l, l.set, g, token, works) >= l.dataShards()
+	lacksShards := func(d demand) bool { return d.needed > 1 && h.countServing(l, d.set, g, token, works) < d.needed }
+	return hasOwn || !slices.Contains(l.set, g) || !slices.ContainsFunc(l.contentDemands(), lacksShards)
 }
 
 // canFinish reports whether the working disks can supply all tokens of a move.

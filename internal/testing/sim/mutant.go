@@ -333,6 +333,22 @@ var inCore = map[Mutant][]mutant.Name{
 	ShrunkOutOfOrder:        {mutant.ShrunkOutOfOrder},
 	MissingTakenAsUnwritten: {mutant.MissingTakenAsUnwritten},
 
+	RecodedOneByOne:          {mutant.RecodedOneByOne},
+	RecodedWithFewerCopies:   {mutant.RecodedWithFewerCopies},
+	RecodedOutOfStep:         {mutant.RecodedOutOfStep},
+	RecodedAcrossEpochs:      {mutant.RecodedAcrossEpochs},
+	RecodedCopiesShrunkEarly: {mutant.RecodedCopiesShrunkEarly},
+	RecodeIgnoresMismatch:    {mutant.RecodeIgnoresMismatch},
+	RecodingEndsEarly:        {mutant.RecodingEndsEarly},
+	RebuiltInNewCode:         {mutant.RebuiltInNewCode},
+	WriteMixesCodes:          {mutant.WriteMixesCodes},
+	OldCodeForgotten:         {mutant.OldCodeForgotten},
+	OldCopiesRuledOut:        {mutant.OldCopiesRuledOut},
+	StubTakenAsGap:           {mutant.StubTakenAsGap},
+	TornCensusTrusted:        {mutant.TornCensusTrusted},
+	TornReadFails:            {mutant.TornReadFails},
+	MergedAsMissing:          {mutant.MergedAsMissing},
+
 	// The states that these two reads resolve do not describe the holders' logs, so
 	// their listings cannot be verified.
 	NewestOnly:  {mutant.NewestOnly, mutant.UnverifiedListing},

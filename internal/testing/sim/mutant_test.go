@@ -214,7 +214,7 @@ var caughtBy = map[Mutant]uint64{
 
 var allMutants = slices.Concat(
 	Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants, SlotMutants, RegroupMutants, CodeMutants, RefillMutants, ForwardMutants, FeedMutants,
-	WideMutants, HealingMutants, PlacementMutants, ListMutants, ReclaimMutants,
+	WideMutants, RecodeMutants, HealingMutants, PlacementMutants, ListMutants, ReclaimMutants,
 )
 
 // searchSeeds is enough for three of the rarest, of which one in 1,500 shows itself.
@@ -310,6 +310,8 @@ func firstSeedFor(v Mutant) uint64 {
 		return Codes
 	case slices.Contains(WideMutants, v):
 		return Codes + Wide
+	case slices.Contains(RecodeMutants, v):
+		return Codes + Recodes
 	case slices.Contains(RefillMutants, v):
 		return Refills + Swaps
 	case slices.Contains(ListMutants, v):

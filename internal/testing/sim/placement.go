@@ -355,7 +355,8 @@ func (p *placementRun) drawRedundancy() (edited *production.Layout) {
 	if !p.isAutomatic || len(p.pinned) > 0 || p.leader == nil || p.leader.seen == nil || p.mostMissing(nil) > 0 {
 		return nil
 	}
-	if s := l.coding.scheme; s != nil {
+	s := l.coding.scheme
+	if s != nil && !(p.coding.recodes && s.IsSteady()) {
 		if s.IsCoding() && p.Chance(0.4) {
 			edited, _ = l.full.EditErasure().StopCoding(bucket, l.set[:2+p.Rand.IntN(2)], nil)
 		}
@@ -368,7 +369,11 @@ func (p *placementRun) drawRedundancy() (edited *production.Layout) {
 		n = code.Shards()
 	}
 	groups, err := l.full.GroupsFor(n, l.set)
-	if err != nil || slices.Max(groups) > topGroup-5 { // The default groups may still have to grow.
+	if s != nil {
+		code = p.drawRecoding(s, min(8, len(p.disks()))).Code
+		groups, err = l.full.ChooseTarget(bucket, 0, &code)
+	}
+	if err != nil || len(groups) == 0 || slices.Max(groups) > topGroup-5 { // The default groups may still have to grow.
 		return nil
 	}
 	base, err := l.full.WithGroups(must(healplan.ModelOf(l.full, p.leader.seen, production.Placement{Code: code, Groups: groups})))

@@ -31,7 +31,7 @@ func quorumOf(set []foci.Group) demand { return demand{set, foci.Quorum.Need(len
 // demands returns what the buckets need to stay available, and to keep their content.
 func (l *layout) demands() []demand {
 	defaults := l.full.GroupsOf("")
-	return []demand{quorumOf(defaults), {l.set, l.neededGroups()}, {defaults, 1}, {l.set, max(1, l.dataShards())}}
+	return append([]demand{quorumOf(defaults), {l.set, l.neededGroups()}, {defaults, 1}}, l.contentDemands()...)
 }
 
 // toleranceOf lets the domain with the most replicas fail, until fewer replicas than needed are left.

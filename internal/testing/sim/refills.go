@@ -42,7 +42,7 @@ func (c *cluster) awaitLayout() error {
 func (c *cluster) isLayoutChanging() bool {
 	l := c.layouts[c.epoch]
 	s := l.coding.scheme
-	return len(l.moves) > 0 || l.regroup != nil || s != nil && !s.IsCoding() || c.lostDirectories() > 0
+	return len(l.moves) > 0 || l.regroup != nil || s != nil && !s.IsSteady() || c.lostDirectories() > 0
 }
 
 // isAnyNodeDown reports whether a node has yet to restart. A crash may have been scheduled before the faults ended.

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/core/regroup"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/version"
@@ -55,6 +56,11 @@ func (t *regroupTask) pullLog(id foci.ID, then func()) {
 
 // storeAll makes pulled records durable. A backend that is in quorum first offers each record as an ordinary repair.
 func (t *regroupTask) storeAll(records []record.Record, then func()) {
+	if t.start.coding.scheme.StaysComplete(t.group) && t.serves(t.tokenRange) {
+		for i := range records {
+			erasure.MarkUnwritten(&records[i])
+		}
+	}
 	if t.start.regroup.Stage != regroup.Merge || t.mutant == MergeIgnoresPromises {
 		t.storeInherited(records, then)
 		return

@@ -176,11 +176,12 @@ func TestFaultsHappen(t *testing.T) {
 	for name, n := range numbers(&sum) {
 		_, reclaims := reflect.TypeFor[ReclaimCounts]().FieldByName(name)
 		_, codes := reflect.TypeFor[CodeCounts]().FieldByName(name)
+		_, recodes := reflect.TypeFor[RecodeCounts]().FieldByName(name)
 		_, feeds := reflect.TypeFor[FeedCounts]().FieldByName(name)
 		_, lists := reflect.TypeFor[ListCounts]().FieldByName(name)
 		_, heals := reflect.TypeFor[HealingCounts]().FieldByName(name)
 		_, places := reflect.TypeFor[PlacementCounts]().FieldByName(name)
-		if _, regroups := reflect.TypeFor[RegroupCounts]().FieldByName(name); n.Int() == 0 && !regroups && !codes && !feeds && !lists && !heals && !places && !reclaims { // Other tests check these counts.
+		if _, regroups := reflect.TypeFor[RegroupCounts]().FieldByName(name); n.Int() == 0 && !regroups && !codes && !recodes && !feeds && !lists && !heals && !places && !reclaims { // Other tests check these counts.
 			t.Errorf("no %s in 100 runs", name)
 		}
 	}
