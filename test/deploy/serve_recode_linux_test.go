@@ -122,7 +122,7 @@ func (h *host) restartAt(rate string) {
 // awaitRecoding waits until the bucket docs has converted at least the given bytes, and still has records of the old code.
 func (h *host) awaitRecoding(least int64) {
 	until(h.t, "the bucket has both codes", func() error {
-		var l client.Layout
+		var l client.LayoutStatus
 		check(h.t, json.Unmarshal([]byte(h.foci("layout show --json")), &l))
 		var done, left int64
 		for _, c := range l.Conversions {
@@ -163,17 +163,28 @@ func TestRecodeFullDisks(t *testing.T) {
 	}
 }
 
-func recodeFullDisks(t *testing.T, h *host, code string, disks int) {
-	data := newShelf(h)
-	h.foci("bucket set docs --encrypt --compress on --object-lock --yes")
-	h.foci("fs create home")
-	h.useFiles(0)
+// addLocked stores a noncurrent version under compliance retention, and returns a function that checks the version.
+func addLocked(t *testing.T, h *host, data *shelf) (checkLocked func()) {
 	check(t, data.store(h, "fill-locked", 1<<20, minio.PutObjectOptions{Mode: minio.Compliance, RetainUntilDate: time.Now().Add(time.Hour), SendContentMd5: true}))
 	locked, err := data.through(h).StatObject(t.Context(), "docs", "fill-locked", minio.StatObjectOptions{})
 	check(t, err)
 	lockedContent := data.objects["fill-locked"]
 	h.putFile("docs/fill-locked", 5<<20) // This version is compressed.
 	data.objects["fill-locked"] = bytes.Repeat([]byte{'x'}, 5<<20)
+	return func() {
+		err := data.through(h).RemoveObject(t.Context(), "docs", "fill-locked", minio.RemoveObjectOptions{VersionID: locked.VersionID})
+		if minio.ToErrorResponse(err).Code != "AccessDenied" || h.foci("get docs/fill-locked --version "+locked.VersionID) != string(lockedContent) {
+			t.Errorf("the locked version has changed, or its removal has returned %v", err)
+		}
+	}
+}
+
+func recodeFullDisks(t *testing.T, h *host, code string, disks int) {
+	data := newShelf(h)
+	h.foci("bucket set docs --encrypt --compress --object-lock --yes")
+	h.foci("fs create home")
+	h.useFiles(0)
+	checkLocked := addLocked(t, h, data)
 	data.fillTo(h)
 	versions := data.versions(h, "fill-")
 
@@ -184,7 +195,17 @@ func recodeFullDisks(t *testing.T, h *host, code string, disks int) {
 	h.restartAt("2MiB")
 	h.awaitStatus(fmt.Sprintf("%d of %[1]d disks", disks))
 	command := h.background("redundancy", code, "--yes")
-	data.underLoad(h, func() { h.awaitRecoding(24 << 20) })
+	data.underLoad(h, func() {
+		until(t, "the command has set the default", func() error {
+			select {
+			case <-command.ended:
+				t.Fatalf("the command has ended: %s", command.output())
+			default:
+			}
+			return contains(h.foci("layout erasure"), code)
+		})
+		h.awaitRecoding(24 << 20)
+	})
 	h.useFiles(1)
 	h.foci("bucket check docs")
 
@@ -192,11 +213,12 @@ func recodeFullDisks(t *testing.T, h *host, code string, disks int) {
 	command.kill()
 	h.unplug(1)
 	h.restartAt("1GiB")
-	h.awaitRecoding(24 << 20)
+	check(t, contains(h.foci("bucket stat --json docs"), `"state":"recoding"`))
 	data.compare(h)
 	h.plug(1, newDrive(t, recodeDiskMiB+reserveMiB))
 	data.underLoad(h, func() { h.awaitSpace("docs", float64(disks)/float64(disks-2)+0.15) })
-	h.foci("redundancy " + code + " --yes")
+	h.foci("layout groups --wait")
+	h.foci("layout placement --wait")
 	h.awaitStatus(healthy, "code "+code, "repairs none running")
 
 	t.Log("Every record survives the loss of two old disks.")
@@ -209,10 +231,7 @@ func recodeFullDisks(t *testing.T, h *host, code string, disks int) {
 	if now := data.versions(h, "fill-"); !slices.Equal(now, versions) {
 		t.Errorf("the versions have changed from %q to %q", versions, now)
 	}
-	err = data.through(h).RemoveObject(t.Context(), "docs", "fill-locked", minio.RemoveObjectOptions{VersionID: locked.VersionID})
-	if minio.ToErrorResponse(err).Code != "AccessDenied" || h.foci("get docs/fill-locked --version "+locked.VersionID) != string(lockedContent) {
-		t.Errorf("the locked version has changed, or its removal has returned %v", err)
-	}
+	checkLocked()
 }
 
 func TestRecodeIsReversedHalfway(t *testing.T) {

@@ -97,12 +97,21 @@ func (c *redundancyChange) confirm(ctx context.Context, effect string) error {
 	return c.a.Confirm(ctx, effect)
 }
 
-// convert turns the old default code off first, so that no new bucket gets that code during the conversions. A conversion
-// needs room for the replicas, so convert lowers the number of replicas before the conversions, and raises it after them.
+// convert changes the defaults and the buckets. It raises the number of replicas after the conversions, which need the room.
+//
+// A conversion through replicas turns the old default code off first, so that no new bucket gets that code. A change of the code
+// in place sets the new default as soon as all buckets have begun, so that the nodes finish even if this command ends.
 func (c *redundancyChange) convert(ctx context.Context) error {
 	c.bar = c.a.PercentBar("converting to " + c.to.Describe())
 	defer c.bar.Done()
-	if err := c.setDefaultCode(ctx, client.ErasureOff); err != nil {
+	interim := client.ErasureOff
+	if c.to.IsCoded() && c.layout().DefaultErasure != nil && c.layout().Allows(feature.Capacity) {
+		interim = c.to.String()
+		if _, err := c.startBuckets(ctx); err != nil {
+			return err
+		}
+	}
+	if err := c.setDefaultCode(ctx, interim); err != nil {
 		return err
 	}
 	if c.to.Replicas < c.layout().Automatic.Replicas {
@@ -190,46 +199,49 @@ func (c *redundancyChange) stepsOf(b *client.Bucket) (codes []string) {
 	return slices.Compact(append(codes, to))
 }
 
-// convertBuckets converts one bucket after the other, because each conversion frees the space for the next. Changes of the
-// code run together instead: they need little space, and compaction copies less if all records of a segment are replaced.
+// convertBuckets returns when all buckets have the wanted code.
 func (c *redundancyChange) convertBuckets(ctx context.Context) error {
+	running, err := c.startBuckets(ctx)
+	if len(running) > 0 { // The bar cannot go back, so it must not follow the short stages in which groups join.
+		err = c.awaitRegroup(ctx)
+	}
+	for i := 0; i < len(running) && err == nil; i++ {
+		err = c.follow(ctx, running[i], c.bar.Reach)
+	}
+	return err
+}
+
+// startBuckets converts one bucket after the other, because each conversion frees the space for the next. Changes of the code in
+// place are only started, and are returned. They need little space, and compaction copies less if they run together.
+func (c *redundancyChange) startBuckets(ctx context.Context) (running []*client.GroupPlan, err error) {
 	buckets, err := c.unconverted(ctx)
 	if err != nil {
-		return err
-	}
-	var together []*client.GroupPlan
-	finished := 0.0
-	follow := func(plan *client.GroupPlan, weight float64) error {
-		defer func() { finished += weight }()
-		return c.follow(ctx, plan, func(part float64) { c.bar.Reach((finished + part*weight) / float64(len(buckets))) })
+		return nil, err
 	}
 	for i, b := range buckets {
-		if c.bar == nil {
+		if c.bar == nil && c.layout().TargetOf(b.Name).Code != c.to.Code {
 			c.a.Message("converting bucket %s (%d of %d)", b.Name, i+1, len(buckets))
 		}
 		codes := c.stepsOf(&b)
-		for _, code := range codes {
+		for step, code := range codes {
 			plan, err := c.request(ctx, func(ctx context.Context, o client.GroupOptions) (*client.GroupPlan, error) {
 				return c.cl.SetErasure(ctx, b.Name, code, nil, o)
 			})
 			switch {
 			case err != nil:
-			case len(codes) == 1 && (plan.FromErasure != "" || c.layout().SchemeOf(b.Name).HasTwoCodes()):
-				together = append(together, plan)
+			case step == len(codes)-1 && (plan.FromErasure != "" || c.layout().SchemeOf(b.Name).HasTwoCodes()):
+				running = append(running, plan)
 			default:
-				err = follow(plan, 1/float64(len(codes)))
+				err = c.follow(ctx, plan, func(part float64) {
+					c.bar.Reach((float64(i) + (float64(step)+part)/float64(len(codes))) / float64(len(buckets)))
+				})
 			}
 			if err != nil {
-				return err
+				return nil, err
 			}
 		}
 	}
-	for _, plan := range together {
-		if err := follow(plan, 1); err != nil {
-			return err
-		}
-	}
-	return nil
+	return running, nil
 }
 
 // request starts one change. It first waits for a running change or rebuild, which would refuse the request. The earlier

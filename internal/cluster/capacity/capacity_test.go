@@ -82,11 +82,13 @@ func TestAdvice(t *testing.T) {
 func TestAdviceNamesNoCommandThatWouldBeRefused(t *testing.T) {
 	c := clusterOf(t, "2+2", "1,1,1,1,1")
 	c.Disks = map[foci.BackendID]Disk{}
-	for _, b := range c.Layout.Backends {
-		c.Disks[b.Disk] = Disk{Stored: 0.6 * (1 << 40), Free: 0.4 * (1 << 40)}
-	}
-	if a := c.Advise(); a == nil || a.Lacks == 0 || strings.Contains(a.String(), "foci") {
-		t.Errorf("got the advice %v", a)
+	for used, fits := range map[float64]bool{0.9: true, 0.995: false} {
+		for _, b := range c.Layout.Backends {
+			c.Disks[b.Disk] = Disk{Stored: used * (1 << 40), Free: (1 - used) * (1 << 40)}
+		}
+		if a := c.Advise(); a == nil || (a.Lacks == 0) != fits || strings.Contains(a.String(), "foci") != fits {
+			t.Errorf("with %v of the disks used, got the advice %v", used, a)
+		}
 	}
 }
 

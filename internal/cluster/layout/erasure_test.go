@@ -116,7 +116,6 @@ func TestConversionIsRefused(t *testing.T) {
 	refusalWith(t, "still running")(growing.EditErasure().StartCoding("own", code42, six, nil))
 	refusalWith(t, "still running")(growing.EditErasure().StopCoding("named", groupsOf("456"), nil))
 	refusalWith(t, "already has")(coded.EditErasure().StartCoding("named", code42, six, nil))
-	refusalWith(t, "--erasure off")(coded.EditErasure().StartCoding("named", record.Code{Data: 3, Parity: 3}, six, nil))
 	refusalWith(t, "--erasure off")(coded.EditGroups().ChangeGroups("named", groupsOf("123"), nil))
 	refusalWith(t, "different groups among")(coded.EditErasure().StopCoding("named", groupsOf("117"), nil))
 	refusalWith(t, "wait for the running conversion")(expanding.EditErasure().StartCoding("named", code32, groupsOf("12345"), nil))

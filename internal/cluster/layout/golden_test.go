@@ -112,9 +112,16 @@ func TestGoldenMarks(t *testing.T) {
 	}
 }
 
+// TestGoldenRecoding uses level6-recoding.json, which is level6.json with a bucket that has two codes.
+func TestGoldenRecoding(t *testing.T) {
+	if got := encoded(t, must(t)(Parse(golden(t, "level6-recoding")))); got != string(golden(t, "level6-recoding")) {
+		t.Errorf("the encoding differs from level6-recoding.json:\n%s", got)
+	}
+}
+
 func TestGoldenLayoutUsesEveryField(t *testing.T) {
 	used := make(map[string]bool)
-	for _, name := range []string{"level3", "level4", "level4-healing", "level4-exports", "level5", "level5-disks", "level6"} {
+	for _, name := range []string{"level3", "level4", "level4-healing", "level4-exports", "level5", "level5-disks", "level6", "level6-recoding"} {
 		var l Layout
 		if err := json.Unmarshal(golden(t, name), &l); err != nil {
 			t.Fatal(err)

@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/core/coded"
 	"github.com/foci-store/foci/internal/core/erasure"
+	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
@@ -238,17 +239,28 @@ func (r *recoder) note(t *task, o outcome) {
 }
 
 // recodeAll reads the records in log order, and then converts them together, so that the writes of each step share their fsyncs.
+// The batch takes one turn of the backend's disk, so the conversion yields to clients and rebuilds.
 func (v *converter) recodeAll(ctx context.Context, batch []*task) {
-	v.takeAll(ctx, batch)
-	batch = slices.DeleteFunc(batch, func(t *task) bool { return t.result == nil })
-	each(batch, maxRecodeRecords, func(t *task) {
-		if err := v.c.recode(ctx, t); err != nil {
-			t.isBlocked = slices.Contains(blockingKinds, foci.KindOf(err))
-			v.fail(ctx, t, err)
-			return
+	if len(batch) == 0 {
+		return
+	}
+	v.pace.SetPriority(pace.Normal)
+	_ = v.pace.Do(ctx, func() (bytes int64, _ error) { // Only the recoder has such tasks, and it ends with the context.
+		v.takeAll(ctx, batch)
+		batch = slices.DeleteFunc(batch, func(t *task) bool { return t.result == nil })
+		each(batch, maxRecodeRecords, func(t *task) {
+			if err := v.c.recode(ctx, t); err != nil {
+				v.c.log.Debug("cannot recode a record yet", "id", t.ID.Short(), "version", t.Entry.Version, "err", err)
+				t.isBlocked = slices.Contains(blockingKinds, foci.KindOf(err))
+				t.end(waiting)
+			} else {
+				t.end(done)
+			}
+		})
+		for _, t := range batch {
+			bytes += int64(t.Entry.StoredSize())
 		}
-		_ = v.pace.Charge(ctx, int64(t.Entry.StoredSize())) // The task has succeeded anyway.
-		t.end(done)
+		return bytes, nil
 	})
 }
 

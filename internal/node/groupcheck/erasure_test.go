@@ -124,14 +124,13 @@ func TestCodableBytesExcludeSmallObjects(t *testing.T) {
 	}
 }
 
-func TestCodedBucketKeepsCodeAndGroups(t *testing.T) {
+func TestCodedBucketKeepsItsGroups(t *testing.T) {
 	c := newCodedCluster(t)
-	c.convert("3+3", "", "--erasure off")
-	c.convert("3+2", "12345", "--erasure off")
 	c.convert("", "123", "--erasure off")
 	c.request(conversion("off", "123"), "lowers the redundancy")
 	c.lock()
 	c.convert("off", "12", "compliance")
+	c.convert("5+1", "", "compliance")
 	c.request(conversion("off", "12345"), "")
 }
 
@@ -144,4 +143,32 @@ func TestRepeatAndCancelConversion(t *testing.T) {
 	if p := c.request(status.GroupsRequest{Cancel: true}, ""); p.Erasure != "off" || !slices.Equal(p.Target, groups("123")) {
 		t.Errorf("the cancellation has the plan %+v", p)
 	}
+}
+
+func TestRecodingMustFit(t *testing.T) {
+	const mib = 1 << 20
+	c := newCluster(t, "1 2 3 4 5 6", "123")
+	c.convert("2+2", "1234", "")
+	c.want(c.advance(""), "")
+	setFree := func(old, joining, history uint64) {
+		for i, b := range c.l.Backends {
+			s := status.BackendSurvey{Disk: wire.DiskSpace{ID: uint64(i + 1), Total: 1000 * mib, Free: joining * mib}}
+			if b.Group <= 4 {
+				s.Bytes, s.Coded, s.ShardBytes, s.History, s.Disk.Free = 1700*mib, 1600*mib, 800*mib, history*mib, old*mib
+			}
+			c.survey[b.ID] = s
+		}
+	}
+	// A new disk needs 400 MiB for shards, 100 MiB for small objects, and 32 MiB of headroom.
+	for _, tooLittle := range [][3]uint64{{31, 533, 0}, {33, 531, 0}, {33, 533, 10}} {
+		setFree(tooLittle[0], tooLittle[1], tooLittle[2])
+		c.convert("4+2", "", "too little space")
+	}
+	setFree(33, 533, 0)
+	if p := c.request(conversion("4+2", ""), ""); p.FromErasure != "2+2" || p.BytesPerGroup != 500*mib {
+		t.Errorf("got %+v, want 500 MiB for each group", p)
+	}
+	c.want(c.advance(""), "")
+	c.set("1", status.BackendSurvey{Bytes: 1700 * mib, Coded: 1600 * mib, ShardBytes: 600 * mib, Disk: wire.DiskSpace{ID: 1, Free: 220 * mib}})
+	c.convert("2+2", "1234", "too little space") // Half of the shards would have to grow again.
 }

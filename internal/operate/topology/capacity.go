@@ -24,9 +24,10 @@ func Capacity(l *layout.Snapshot, nodes []client.NodeStatus, buckets map[string]
 			c.Disks[id] = capacity.Disk{Free: float64(r.Growth.Free) / sharers[v], Stored: stored[v] / sharers[v], Device: r.Growth.Device, Hardware: devices[id]}
 		}
 	}
+	ofBackends := ReportsByID(nodes) // The new backend of a move may still be opening, but a conversion does not need it.
 	for i := range l.Backends {
 		b := &l.Backends[i]
-		if r := reports[b.DiskID()]; len(b.Points) > 0 && (r == nil || r.Disk != "" || r.NotReady != "" || r.ReadOnly != "") {
+		if r := ofBackends[b.ID]; len(b.Points) > 0 && (r == nil || r.Disk != "" || r.NotReady != "" || r.ReadOnly != "") {
 			c.Outage = fmt.Sprintf("disk %s of node %s", b.DiskID().Short(), l.NodeName(b.Node))
 		}
 	}

@@ -338,15 +338,12 @@ var inCore = map[Mutant][]mutant.Name{
 	RecodedOutOfStep:         {mutant.RecodedOutOfStep},
 	RecodedAcrossEpochs:      {mutant.RecodedAcrossEpochs},
 	RecodedCopiesShrunkEarly: {mutant.RecodedCopiesShrunkEarly},
-	RecodeIgnoresMismatch:    {mutant.RecodeIgnoresMismatch},
 	RecodingEndsEarly:        {mutant.RecodingEndsEarly},
 	RebuiltInNewCode:         {mutant.RebuiltInNewCode},
 	WriteMixesCodes:          {mutant.WriteMixesCodes},
 	OldCodeForgotten:         {mutant.OldCodeForgotten},
-	OldCopiesRuledOut:        {mutant.OldCopiesRuledOut},
 	StubTakenAsGap:           {mutant.StubTakenAsGap},
 	TornCensusTrusted:        {mutant.TornCensusTrusted},
-	TornReadFails:            {mutant.TornReadFails},
 	MergedAsMissing:          {mutant.MergedAsMissing},
 
 	// The states that these two reads resolve do not describe the holders' logs, so

@@ -167,6 +167,19 @@ var caughtBy = map[Mutant]uint64{
 	ShrunkOutOfOrder:        Codes + Wide + 3,
 	MissingTakenAsUnwritten: Codes + Wide + 144,
 
+	RecodedOneByOne:          recodeSeed(1),
+	RecodedWithFewerCopies:   recodeSeed(1),
+	RecodedOutOfStep:         recodeSeed(1),
+	RecodedAcrossEpochs:      recodeSeed(18),
+	RecodedCopiesShrunkEarly: recodeSeed(2),
+	RecodingEndsEarly:        recodeSeed(1),
+	RebuiltInNewCode:         recodeSeed(1),
+	WriteMixesCodes:          recodeSeed(2),
+	OldCodeForgotten:         recodeSeed(1),
+	StubTakenAsGap:           recodeSeed(1),
+	MergedAsMissing:          recodeSeed(353),
+	TornCensusTrusted:        recodeSeed(17),
+
 	CopiesUnreported:      Feeds + Regroups + Versions,
 	HoleForgotten:         Feeds + Regroups + Versions + 4,
 	CursorOfLostDisk:      Feeds + Regroups + Versions + 10,
@@ -311,7 +324,7 @@ func firstSeedFor(v Mutant) uint64 {
 	case slices.Contains(WideMutants, v):
 		return Codes + Wide
 	case slices.Contains(RecodeMutants, v):
-		return Codes + Recodes
+		return max(Codes+Recodes, caughtBy[v]-caughtBy[v]%Recodes)
 	case slices.Contains(RefillMutants, v):
 		return Refills + Swaps
 	case slices.Contains(ListMutants, v):

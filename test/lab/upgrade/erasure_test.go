@@ -106,4 +106,16 @@ func usesWideCodes(t *testing.T, old release, current string) {
 	c.run(old.binary, []byte("replicated"), "put", "other/object")
 	must(t, same(c.run(old.binary, nil, "get", "other/object"), []byte("replicated")))
 	c.run(old.binary, nil, "backup", filepath.Join(t.TempDir(), "backup"))
+
+	c.run(current, nil, "bucket", "set", "media", "--erasure", "2+2", "--yes")
+	testwait.True(t, patience, "the bucket has changed its code under the old gateway", func() bool {
+		hasEnded := bytes.Contains(c.run(current, nil, "bucket", "stat", "media", "--json"), []byte(`"state":"coding"`))
+		for key, content := range objects {
+			body, err := c.succeed(gateway, alice, "GET", "/"+key, nil)
+			must(t, err)
+			must(t, same(body, content))
+		}
+		c.run(old.binary, objects["media/record"], "put", "media/record")
+		return hasEnded
+	})
 }
