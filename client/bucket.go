@@ -126,6 +126,9 @@ func (c *Client) CreateBucket(ctx context.Context, name string, o BucketOptions)
 			return err
 		}
 	}
+	if err := c.Session(SessionOptions{}).checkNewBucket(ctx, name); err != nil {
+		return err
+	}
 	q := &status.BucketRequest{Name: name, Groups: o.Groups, FileSystem: o.FileSystem, Erasure: o.Erasure, AcceptLower: o.AcceptLowerRedundancy}
 	q.ErasureMinSize, q.Replicas, q.Compression = o.ErasureMinSize, o.Replicas, layout.Compression(o.Compression)
 	if o.Retention != nil {
@@ -327,6 +330,21 @@ func (c *Client) changeBucket(ctx context.Context, q *status.BucketRequest, o *B
 	if err != nil || o.DryRun {
 		return err
 	}
+	return c.peer.AwaitLayout(ctx, done.Epoch, c.peer.Now()+defaultTimeout)
+}
+
+// changeSetting asks a node to change the layout, and waits until the client and the connected nodes have the new layout.
+func (c *Client) changeSetting(ctx context.Context, q *status.ChangeRequest) error {
+	q.Why = cmp.Or(q.Why, "a client in Go")
+	var done *status.Change
+	err := c.peer.AnyNode(func(n foci.NodeID) (err error) {
+		done, err = c.peer.ChangeLayout(ctx, n, q, false)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	c.peer.AwaitConnected(ctx, done.Epoch)
 	return c.peer.AwaitLayout(ctx, done.Epoch, c.peer.Now()+defaultTimeout)
 }
 

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/xml"
 	"io"
@@ -91,6 +92,9 @@ func (s *Session) RegisterBucket(ctx context.Context, name string) (foci.Version
 	case found:
 		return foci.Version{}, exists
 	}
+	if err := s.checkBucketQuotas(ctx, name); err != nil {
+		return foci.Version{}, err
+	}
 	if err := left.clear(ctx); err != nil {
 		return foci.Version{}, err
 	}
@@ -101,7 +105,16 @@ func (s *Session) RegisterBucket(ctx context.Context, name string) (foci.Version
 	if foci.KindOf(err) == foci.PreconditionFailed {
 		return foci.Version{}, exists
 	}
-	return made.Version, err
+	if err != nil {
+		return foci.Version{}, err
+	}
+	// Of two concurrent creations, at least one sees the other's marker. A caller must not keep its marker by hanging up.
+	ctx = context.WithoutCancel(ctx)
+	if err := s.checkBucketQuotas(ctx, name); err != nil {
+		_, undoErr := s.RemoveIf(ctx, reserved.Name(reserved.Marker, name), Condition{IfVersion: made.Version})
+		return foci.Version{}, cmp.Or(undoErr, err)
+	}
+	return made.Version, nil
 }
 
 // requireBucket fails with NotFound unless the bucket exists.

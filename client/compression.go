@@ -5,7 +5,6 @@ import (
 	"context"
 	"strings"
 
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/protocol/feature"
@@ -58,16 +57,7 @@ func (c *Client) SetDefaultCompression(ctx context.Context, setting Compression,
 	if isNeeded, err := c.checkCompression(ctx, stored); err != nil || !isNeeded {
 		return err
 	}
-	var done *status.Change
-	err := c.peer.AnyNode(func(n foci.NodeID) (err error) {
-		done, err = c.peer.ChangeLayout(ctx, n, &status.ChangeRequest{DefaultCompression: stored, Why: cmp.Or(why, "a client in Go")}, false)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	c.peer.AwaitConnected(ctx, done.Epoch)
-	return c.peer.AwaitLayout(ctx, done.Epoch, c.peer.Now()+defaultTimeout)
+	return c.changeSetting(ctx, &status.ChangeRequest{DefaultCompression: stored, Why: why})
 }
 
 // checkCompression validates a requested setting, and reports whether the setting must be sent to a node. The client

@@ -127,7 +127,7 @@ func conversionOf(l *layout.Snapshot, bucket string, counts formCounts) *GroupCh
 		case !responded:
 			w.Why, w.Stuck = "the backend does not respond", true
 		case f.Lost > 0:
-			w.Why, w.Stuck = "some records have too few shards; foci bucket check "+bucket+" lists their objects", true
+			w.Why, w.Stuck = "some records have too few shards; foci bucket check "+bucket+" lists their objects, which you must restore or delete", true
 		case out.Stage == stageRecode && f.disk.Total > 0 && f.disk.Free < erasure.Headroom(f.disk.Total):
 			w.Why = "the conversion waits for free space on the disk; if compaction frees none, delete data or add a disk"
 		case out.Stage == stageRecode && !l.HasTurn(bucket, b.Group):

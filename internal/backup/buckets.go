@@ -28,6 +28,10 @@ func (c *cluster) describe(ctx context.Context, m *archive.Description, selected
 		return err
 	}
 	if len(selected) == 0 {
+		m.PrefixQuotas = map[string]archive.PrefixQuota{}
+		for prefix, q := range l.PrefixQuotas {
+			m.PrefixQuotas[prefix] = archive.PrefixQuota(q)
+		}
 		if m.Jobs, err = c.pausedJobs(ctx, s, m.Began); err != nil {
 			return err
 		}
@@ -220,6 +224,18 @@ func (r *restoring) applySettings(ctx context.Context) error {
 			continue
 		}
 		if err := r.peer.SetBucket(ctx, change, restoreReason); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// restorePrefixQuotas runs after all buckets exist, because a quota could refuse their creation. It keeps the quotas that the
+// operator has set for the new cluster.
+func (r *restoring) restorePrefixQuotas(ctx context.Context) error {
+	for prefix, q := range r.m.PrefixQuotas {
+		o := client.PrefixQuotaOptions{Bytes: &q.Bytes, Objects: &q.Objects, Buckets: &q.Buckets, IfAbsent: true, AcceptOverlap: true, Why: restoreReason}
+		if err := r.client.SetPrefixQuota(ctx, prefix, o); err != nil && foci.KindOf(err) != foci.PreconditionFailed {
 			return err
 		}
 	}

@@ -47,11 +47,15 @@ func TestRestoreOfExtremeValues(t *testing.T) {
 		write(key("%s", keys[i]), 0, 0, client.PutOptions{}) // This version gets the default retention.
 		check[client.Result](t)(s.Delete(ctx, key("%s", keys[r.IntN(len(keys))]), client.Condition{}))
 	}
+	must(t, from.SetPrefixQuota(ctx, "b", client.PrefixQuotaOptions{Bytes: new(int64(1)), Buckets: new(int64(1))}))
 	dir := t.TempDir()
 	check[Report](t)(Save(ctx, from, dir, Options{}))
 	_, to := start(t, 1, 1)
 	check[Report](t)(Restore(ctx, to, dir, Options{}))
 
+	if got, want := to.PrefixQuotas(), from.PrefixQuotas(); !slices.Equal(got, want) {
+		t.Errorf("the restored quotas of prefixes are %+v, want %+v", got, want)
+	}
 	restored := to.Session(client.SessionOptions{})
 	for _, bucket := range append(plain, "books") {
 		if !slices.Equal(versionsOf(t, restored, bucket), versionsOf(t, s, bucket)) {

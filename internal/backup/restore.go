@@ -119,6 +119,9 @@ func (r *restoring) finish(ctx context.Context) error {
 	if err := r.restoreExports(ctx); err != nil {
 		return orCanceled(ctx, err)
 	}
+	if err := r.restorePrefixQuotas(ctx); err != nil {
+		return orCanceled(ctx, err)
+	}
 	if err := r.restoreJobs(ctx); err != nil {
 		return err
 	}

@@ -40,6 +40,7 @@ type bucketList struct {
 	UsageErr    error // UsageErr is the reason why the sizes are missing.
 	Denied      error // Denied is set if the person may not list the buckets, and must open a bucket by name.
 	MayCreate   bool
+	HasQuotas   bool // HasQuotas reports whether the page links to the quotas of prefixes.
 }
 
 type listedBucket struct {
@@ -57,6 +58,7 @@ func impatient(c *client.Client) *client.Session {
 func (h *bucketListHandlers) showBucketList(w http.ResponseWriter, r *http.Request) error {
 	ctx := r.Context()
 	page := bucketList{After: r.URL.Query().Get("after"), MayCreate: h.policy.mayCreateBuckets(ctx)}
+	page.HasQuotas = h.viewer.isAdmin() || len(h.policy.visiblePrefixes(ctx, "", 1)) > 0
 	switch s, err := h.policy.grant(ctx, onBucket("ListBuckets", "")); {
 	case foci.KindOf(err) == foci.Denied:
 		page.Denied = err

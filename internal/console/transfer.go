@@ -19,6 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/s3/s3op"
 	"github.com/foci-store/foci/internal/s3/throttle"
+	"github.com/foci-store/foci/internal/s3/traffic"
 )
 
 // Meter applies the limits on rates and memory to the content that a console moves, and adds each transfer to its bucket's access log.
@@ -26,13 +27,14 @@ import (
 type Meter struct {
 	throttle throttle.Throttle
 	log      *accesslog.Logger
-	large    *limit.Gate // large limits the memory of transfers of more than limit.MaxSmall bytes.
+	traffic  *traffic.Counters // traffic may be nil.
+	large    *limit.Gate       // large limits the memory of transfers of more than limit.MaxSmall bytes.
 }
 
 // NewMeter returns a meter, which must be closed. The sessions of the catalog and of the logs need administrator rights.
-func NewMeter(buckets *catalog.Catalog, rates *limit.Rates, logs accesslog.Config) *Meter {
+func NewMeter(buckets *catalog.Catalog, rates *limit.Rates, logs accesslog.Config, counters *traffic.Counters) *Meter {
 	large := limit.NewGate(limit.GateConfig{Memory: memory.Size(96<<20, 2<<30), Queue: 256, Timeout: pageTimeout})
-	return &Meter{throttle.Throttle{Catalog: buckets, Rates: rates}, accesslog.New(logs), large}
+	return &Meter{throttle.Throttle{Catalog: buckets, Rates: rates}, accesslog.New(logs), counters, large}
 }
 
 // Close delivers the remaining lines of the access logs.
@@ -121,9 +123,15 @@ func (t *transfer) end(err error) {
 	t.result.Status, t.result.Err = cmp.Or(t.result.Status, http.StatusOK), err
 	t.ticket.Release()
 	t.pass.Done(t.result.Status)
-	if t.meter != nil {
-		t.meter.log.RecordTransfer(&t.req, &t.result)
+	if t.meter == nil {
+		return
 	}
+	t.meter.log.RecordTransfer(&t.req, &t.result)
+	counted := traffic.Result{Status: t.result.Status, Sent: t.result.Sent}
+	if t.req.Operation() == "PutObject" {
+		counted.Received = max(t.result.Size, 0)
+	}
+	t.meter.traffic.Record(&t.req, counted, func() bool { return t.meter.throttle.Catalog.Exists(t.req.Sent.Context(), t.req.Bucket) })
 }
 
 // read opens a version as [policy.open] does, and passes it to send as one transfer.

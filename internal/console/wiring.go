@@ -38,7 +38,7 @@ func newSite(c *client.Client, v *viewer, g *guard) (*site, error) {
 	s := &site{client: c, session: c.Session(client.SessionOptions{}), viewer: v, guard: g, monitor: newMonitor(c), templates: templates}
 	s.files = fsexport.NewPool(c, nil)
 	if !v.personal && v.isAdmin() {
-		s.meter = NewMeter(catalog.New(s.session, time.Now), limit.NewRates(time.Now, nil), accesslog.Config{Session: s.session, Log: slog.Default()})
+		s.meter = NewMeter(catalog.New(s.session, time.Now), limit.NewRates(time.Now, nil), accesslog.Config{Session: s.session, Log: slog.Default()}, nil)
 	}
 	s.wire()
 	return s, nil
@@ -76,6 +76,7 @@ func (s *site) addPages() {
 		&bucketSettingsHandlers{ui: ui, policy: policy, editor: editor, client: client},
 		&lifecycleHandlers{ui: ui, viewer: viewer, policy: policy, editor: editor},
 		&permissionHandlers{ui: ui, viewer: viewer, session: session},
+		&quotaHandlers{ui: ui, policy: policy, client: client},
 		&folderHandlers{ui: ui, policy: policy},
 		&objectHandlers{ui: ui, policy: policy},
 		&objectChangeHandlers{ui: ui, viewer: viewer, policy: policy},

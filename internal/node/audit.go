@@ -39,6 +39,10 @@ func (e *env) auditChange(in *mesh.Incoming, q status.ChangeRequest, done *statu
 		entry.Action = "layout.erasure"
 	case q.DefaultCompression != "":
 		entry.Action = "layout.compression"
+	case q.PrefixQuota != nil && q.PrefixQuota.Remove:
+		entry.Action = "quota.remove"
+	case q.PrefixQuota != nil:
+		entry.Action = "quota.set"
 	case q.Retention != nil:
 		entry.Action, entry.Bucket = "bucket.set", q.Retention.Bucket
 	case q.Automatic != nil:

@@ -58,6 +58,25 @@ func (ls *layoutService) setDefaultCompression(ctx context.Context, q *status.Ch
 	return &status.Change{Epoch: next.Epoch}, nil
 }
 
+// setPrefixQuota serves a request to change the quota of a prefix.
+func (ls *layoutService) setPrefixQuota(ctx context.Context, q *status.ChangeRequest, commit bool) (*status.Change, error) {
+	if !reflect.DeepEqual(*q, status.ChangeRequest{PrefixQuota: q.PrefixQuota, Why: q.Why}) {
+		return nil, foci.Errorf(foci.Invalid, "a change of a prefix's quota cannot be combined with other changes")
+	}
+	leave, err := ls.takeTurn(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	next, err := ls.changeSetting(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
+		return l.EditBuckets().SetPrefixQuota(q.PrefixQuota)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &status.Change{Epoch: next.Epoch}, nil
+}
+
 // omitDefaultCompression turns compression off for a file system that an older release creates, because that release could
 // neither format nor mount a compressed file system. The request b may be nil.
 func omitDefaultCompression(in *mesh.Incoming, b *status.BucketRequest) {

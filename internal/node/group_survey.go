@@ -157,6 +157,8 @@ func surveyBackend(l *layout.Snapshot, b servedBackend, subject string, minSize 
 		}
 		if bucket == subject {
 			ofSubject = u
+		} else if lb := l.Backend(b.ID()); lb != nil {
+			s.Growth += groupcheck.RemainingGrowth(l.SchemeOf(bucket), lb.Group, f.ShardSize+f.MissingSize+f.UnwrittenSize, f.ShardBytes)
 		}
 		return true
 	})

@@ -127,7 +127,7 @@ func (ls *layoutService) change(in *mesh.Incoming, m *wire.Change) {
 		q = status.ChangeRequest{
 			Change: q.Conditional.Change, Conditional: q.Conditional, Groups: q.Groups, Retention: q.Retention, DefaultErasure: q.DefaultErasure,
 			Healing: q.Healing, Maintenance: q.Maintenance, Risks: q.Risks, Automatic: q.Automatic, Why: q.Why,
-			DefaultCompression: q.DefaultCompression,
+			DefaultCompression: q.DefaultCompression, PrefixQuota: q.PrefixQuota,
 		}
 	}
 	omitDefaultCompression(in, q.Bucket)
@@ -175,6 +175,8 @@ func (ls *layoutService) applyRequest(ctx context.Context, q *status.ChangeReque
 		return ls.setDefaultErasure(ctx, q, commit)
 	case q.DefaultCompression != "":
 		return ls.setDefaultCompression(ctx, q, commit)
+	case q.PrefixQuota != nil:
+		return ls.setPrefixQuota(ctx, q, commit)
 	case q.Retention != nil:
 		return ls.setRetention(ctx, q, commit)
 	case q.Recover != nil:

@@ -181,6 +181,8 @@ func (n *Node) serve() error {
 	n.tasks.Go(func() { n.repairer.Run(ctx) })
 	n.tasks.Go(func() { n.collector.Run(ctx) })
 	n.tasks.Go(func() { n.replicas.quotas.run(ctx) })
+	n.tasks.Go(func() { n.replicas.quotas.prefixes.run(ctx) })
+	n.tasks.Go(func() { n.replicas.quotas.prefixes.poll(ctx) })
 	n.tasks.Go(func() { n.settler.DropRemoved(ctx, dropInterval(n.cfg.UploadAge)) })
 	n.tasks.Go(func() { n.evidence.run(ctx) })
 	n.tasks.Go(func() { n.admin.outlook.run(ctx) })

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/objectlock"
 	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/core/quota"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
@@ -125,7 +126,11 @@ func (rs *replicaService) checkRoom(b *store.Backend, m *wire.Store) error {
 	if m.Repair || r.Op != record.OpVersion || m.Effect() != record.Adds {
 		return nil
 	}
-	ticket, err := rs.quotas.admit(b, m)
+	ticket, err := rs.quotas.admit(b, m, admission{isTrial: true})
+	if err == quota.ErrOutdated {
+		rs.quotas.prefixes.await(r.Name.Bucket)
+		ticket, err = rs.quotas.admit(b, m, admission{isTrial: true, hasWaited: true})
+	}
 	if ticket.end(); err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/serve"
 	"github.com/foci-store/foci/internal/core/access"
+	"github.com/foci-store/foci/internal/core/quota"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -76,6 +77,11 @@ var _ *[segment.Block]byte = (*[frame.MaxFragment]byte)(nil)
 // clock and another owner provides evidence for it, storeRecord runs again. It calls end when the record
 // is visible or has failed.
 func (rs *replicaService) storeRecord(in *mesh.Incoming, m *wire.Store, end func()) {
+	rs.storeWithin(in, m, admission{}, end)
+}
+
+// storeWithin is [replicaService.storeRecord] with a choice of the admission.
+func (rs *replicaService) storeWithin(in *mesh.Incoming, m *wire.Store, how admission, end func()) {
 	// Look the backend up again. The layout may have changed while the body arrived, and an
 	// acknowledgement must be valid under the layout at the time it is sent.
 	b := rs.quorumBackend(in, &m.Target, &m.Record.ID)
@@ -85,7 +91,14 @@ func (rs *replicaService) storeRecord(in *mesh.Incoming, m *wire.Store, end func
 	}
 	defer rs.backends.holdChannel(in, b).end()
 	write := rs.backends.beginWrite(b)
-	ticket, err := rs.quotas.admit(b, m)
+	ticket, err := rs.quotas.admit(b, m, how)
+	if err == quota.ErrOutdated {
+		rs.tasks.Go(func() {
+			rs.quotas.prefixes.await(m.Record.Name.Bucket)
+			rs.storeWithin(in, m, admission{hasWaited: true}, end)
+		})
+		return
+	}
 	if err != nil {
 		end()
 		in.Fail(err)

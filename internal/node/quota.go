@@ -36,6 +36,7 @@ const (
 type quotaGuard struct {
 	*env
 	backends *backendSet
+	prefixes *prefixGuard
 	planned  foci.Epoch // planned is the epoch of the schedule's buckets. Only the refreshing goroutine uses it.
 
 	mu        sync.Mutex // guards the fields below
@@ -51,7 +52,9 @@ type backendBucket struct {
 }
 
 func newQuotaGuard(e *env, backends *backendSet) *quotaGuard {
-	return &quotaGuard{env: e, backends: backends, others: map[backendBucket]record.Usage{}, admitted: map[backendBucket]record.Usage{}}
+	g := &quotaGuard{env: e, backends: backends, others: map[backendBucket]record.Usage{}, admitted: map[backendBucket]record.Usage{}}
+	g.prefixes = newPrefixGuard(e, g.call)
+	return g
 }
 
 // quotaTicket is the usage that is reserved for one write. The zero value reserves nothing.
@@ -76,33 +79,37 @@ func (t quotaTicket) end() {
 	}
 }
 
-// admit checks a valid record against the quota of its bucket. It fails with TooLarge and the cause
-// [foci.ErrQuotaExceeded], or with an error from reading the index.
-func (g *quotaGuard) admit(b *store.Backend, m *wire.Store) (quotaTicket, error) {
-	r := &m.Record
-	limit := quota.Limit(g.layout.Load().Buckets[r.Name.Bucket].Quota)
-	if limit == (quota.Limit{}) {
-		return quotaTicket{}, nil
+// admission says how [quotaGuard.admit] treats the quotas of prefixes.
+type admission struct {
+	hasWaited bool // hasWaited reports that the caller has called [prefixGuard.await] for this record.
+	isTrial   bool // isTrial reports that the record will be admitted again before it is stored.
+}
+
+// admit checks a valid record against the quotas of its bucket and of the bucket's prefixes. It fails with TooLarge and the cause
+// [foci.ErrQuotaExceeded], with [quota.ErrOutdated], or with an error from reading the index.
+func (g *quotaGuard) admit(b *store.Backend, m *wire.Store, how admission) (t quotaTicket, err error) {
+	r, l := &m.Record, g.layout.Load()
+	limit, prefixes := quota.Limit(l.Buckets[r.Name.Bucket].Quota), g.prefixes.use(l, r.Name.Bucket)
+	hasLimit := limit != quota.Limit{}
+	if hasLimit {
+		g.mu.Lock()
+		g.schedule.Written(strings.Clone(r.Name.Bucket)) // The name may share the request's memory.
+		g.mu.Unlock()
 	}
-	g.mu.Lock()
-	g.schedule.Written(strings.Clone(r.Name.Bucket)) // The name may share the request's memory.
-	g.mu.Unlock()
-	if quota.Exempt(m) {
-		return quotaTicket{}, nil
+	if !hasLimit && len(prefixes) == 0 || quota.Exempt(m) {
+		return t, nil
 	}
 	state, _, err := b.Query(r.ID, 0)
 	if err != nil {
-		return quotaTicket{}, err
+		return t, err
 	}
-	t := quotaTicket{g, backendBucket{b.ID(), r.Name.Bucket}, quota.Cost(r, &state)}
-	// Reserve before reading the counters. A concurrent write then counts as reserved, as stored, or both.
-	g.mu.Lock()
-	used := g.others[t.key].Plus(g.admitted[t.key])
-	g.admitted[t.key] = g.admitted[t.key].Plus(t.cost)
-	g.mu.Unlock()
-	own, err := b.Usage(r.Name.Bucket)
-	if err == nil {
-		err = limit.Check(r.Name.Bucket, used.Plus(own), t.cost)
+	cost := quota.Cost(r, &state)
+	if hasLimit {
+		t, err = g.reserve(b, r.Name.Bucket, limit, cost)
+	}
+	if err == nil && len(prefixes) > 0 {
+		w := quota.Write{Backend: b.ID(), Bucket: r.Name.Bucket, Cost: cost, IsCopy: m.Shared, HasWaited: how.hasWaited}
+		err = g.prefixes.admit(l, prefixes, w, how.isTrial)
 	}
 	if err == nil {
 		return t, nil
@@ -113,6 +120,21 @@ func (g *quotaGuard) admit(b *store.Backend, m *wire.Store) (quotaTicket, error)
 		return quotaTicket{}, herr
 	}
 	return quotaTicket{}, err
+}
+
+// reserve checks a cost against a bucket's own quota. The caller must end the ticket, also after an error.
+func (g *quotaGuard) reserve(b *store.Backend, bucket string, limit quota.Limit, cost record.Usage) (quotaTicket, error) {
+	t := quotaTicket{g, backendBucket{b.ID(), bucket}, cost}
+	// Reserve before reading the counters. A concurrent write then counts as reserved, as stored, or both.
+	g.mu.Lock()
+	used := g.others[t.key].Plus(g.admitted[t.key])
+	g.admitted[t.key] = g.admitted[t.key].Plus(cost)
+	g.mu.Unlock()
+	own, err := b.Usage(bucket)
+	if err != nil {
+		return t, err
+	}
+	return t, limit.Check(bucket, used.Plus(own), cost)
 }
 
 // run refreshes the counters of the other backends until ctx ends.

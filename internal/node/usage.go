@@ -1,7 +1,10 @@
 package node
 
 import (
+	"strings"
+
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/serve"
 	"github.com/foci-store/foci/internal/node/coder"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -14,15 +17,34 @@ import (
 // usage reports a backend's counters of the buckets on which the requester has a right.
 func (rs *replicaService) usage(in *mesh.Incoming, m *wire.Usage) {
 	rs.traceArrival(in, &m.Target)
+	reply, may := wire.UsageReply{Epoch: m.Epoch}, serve.Requester(in).Rights
+	switch {
+	case m.Mode != wire.UsageOfBuckets && m.Mode != wire.UsageAllowed && !may.Allows(rights.Read, ""):
+		in.Fail(&foci.Error{Kind: foci.Denied, Msg: "the usage of a prefix needs the right to read all buckets", Fix: "use an administrator's credential"})
+		return
+	case m.Mode == wire.UsageWritten:
+		for _, prefix := range rs.quotas.prefixes.recentlyWritten() {
+			if prefix > m.After && !addToPage(&reply, prefix, record.Usage{}) {
+				break
+			}
+		}
+		in.Reply(reply.Append(nil), nil)
+		return
+	}
 	b := rs.quorumBackend(in, &m.Target, nil)
 	if b == nil {
 		return
 	}
-	reply, may := wire.UsageReply{Epoch: m.Epoch}, serve.Requester(in).Rights
 	var err error
-	if len(m.Buckets) > 0 {
+	switch {
+	case m.Mode == wire.UsageAllowed:
+		rs.tasks.Go(func() { rs.allowedUsage(in, m) })
+		return
+	case m.Mode != wire.UsageOfBuckets:
+		err = prefixPage(b, m, &reply)
+	case len(m.Buckets) > 0:
 		err = namedUsage(b, may, m.Buckets, &reply)
-	} else {
+	default:
 		err = usagePage(b, may, m.After, &reply)
 	}
 	if err == nil && m.Forms {
@@ -93,14 +115,55 @@ func namedUsage(b *store.Backend, may rights.Rights, buckets []string, reply *wi
 // because the cursor could reveal their names.
 func usagePage(b *store.Backend, may rights.Rights, startAfter string, reply *wire.UsageReply) error {
 	return b.Usages(startAfter, func(name string, u record.Usage) bool {
-		switch n := len(reply.Buckets); {
-		case rights.IsReserved(name) || !maySeeUsage(may, name):
-		case n == wire.MaxBuckets:
-			reply.Next = reply.Buckets[n-1].Bucket
-			return false
-		default:
-			reply.Buckets = append(reply.Buckets, wire.BucketUsage{Bucket: name, Usage: u})
-		}
-		return true
+		return !maySeeUsage(may, name) || addToPage(reply, name, u)
 	})
+}
+
+// prefixPage fills in one page of the counters or markers of the buckets with the requested prefixes.
+func prefixPage(b *store.Backend, m *wire.Usage, reply *wire.UsageReply) (err error) {
+	for _, prefix := range m.Buckets {
+		if err := layout.CheckPrefix(prefix); err != nil {
+			return err
+		}
+		add := func(name string, u record.Usage) bool {
+			return strings.HasPrefix(name, prefix) && addToPage(reply, name, u)
+		}
+		switch last := len(prefix) - 1; {
+		case prefix+"~" < m.After: // An earlier page has covered the prefix.
+		case m.Mode == wire.UsageOfMarkers:
+			err = allMarkers(b, &wire.Buckets{Prefix: prefix, After: m.After}, func(name string, key *wire.Listed) bool {
+				return !key.ReplicaState.Exists() || add(name, record.Usage{Objects: 1})
+			})
+		default: // The prefix itself may be a name, so start just before it.
+			err = b.Usages(max(m.After, prefix[:last]+string(prefix[last]-1)+"~"), add)
+		}
+		if err != nil || reply.Next != "" {
+			break
+		}
+	}
+	return err
+}
+
+// addToPage adds an ordinary bucket to a page, and returns false if the page is full.
+func addToPage(reply *wire.UsageReply, name string, u record.Usage) bool {
+	switch n := len(reply.Buckets); {
+	case rights.IsReserved(name):
+	case n == wire.MaxBuckets:
+		reply.Next = reply.Buckets[n-1].Bucket
+		return false
+	default:
+		reply.Buckets = append(reply.Buckets, wire.BucketUsage{Bucket: name, Usage: u})
+	}
+	return true
+}
+
+// allowedUsage serves the mode [wire.UsageAllowed]. It may wait for other nodes.
+func (rs *replicaService) allowedUsage(in *mesh.Incoming, m *wire.Usage) {
+	if len(m.Buckets) != 1 || !maySeeUsage(serve.Requester(in).Rights, m.Buckets[0]) {
+		in.Fail(foci.Errorf(foci.Denied, "the request must name one bucket on which the client has a right"))
+		return
+	}
+	limit := rs.quotas.prefixes.limitFor(m.Buckets[0])
+	allowed := wire.BucketUsage{Bucket: m.Buckets[0], Usage: record.Usage{Objects: limit.Objects, Bytes: limit.Bytes}}
+	in.Reply((&wire.UsageReply{Epoch: m.Epoch, Buckets: []wire.BucketUsage{allowed}}).Append(nil), nil)
 }

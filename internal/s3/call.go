@@ -49,6 +49,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.cfg.Answered(r.Context(), c.req.Operation(), c.req.W.Status, began)
 	}
 	c.logAccess(began, err)
+	c.countTraffic()
 	c.tellWatchers(began, err)
 	c.req.W.Finish()
 }

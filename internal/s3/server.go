@@ -25,6 +25,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/limit"
 	"github.com/foci-store/foci/internal/s3/livetrace"
 	"github.com/foci-store/foci/internal/s3/throttle"
+	"github.com/foci-store/foci/internal/s3/traffic"
 	"github.com/foci-store/foci/internal/s3/upload"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/httpconns"
@@ -74,6 +75,8 @@ type Config struct {
 	Rates *limit.Rates
 	// AccessLogs counts the lines of the buckets' access logs. It may be nil.
 	AccessLogs *accesslog.Counters
+	// Traffic counts the requests of each user and bucket. It may be nil.
+	Traffic *traffic.Counters
 
 	// Begin, if not nil, is called before each request is served. It returns the request with the
 	// context to use.

@@ -10,3 +10,4 @@ import "./tests/mesh.js";
 import "./tests/live.js";
 import "./tests/team.js";
 import "./tests/folders.js";
+import "./tests/quotas.js";

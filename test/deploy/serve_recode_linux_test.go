@@ -234,6 +234,12 @@ func recodeFullDisks(t *testing.T, h *host, code string, disks int) {
 	checkLocked()
 }
 
+func freeOn(t *testing.T, dir string) int64 {
+	var st unix.Statfs_t
+	check(t, unix.Statfs(dir, &st))
+	return int64(st.Bavail) * st.Bsize
+}
+
 func TestRecodeIsReversedHalfway(t *testing.T) {
 	if !withDisks(t) {
 		return
@@ -254,12 +260,24 @@ func TestRecodeIsReversedHalfway(t *testing.T) {
 	h.awaitStatus("6 of 6 disks")
 	write(t, h.path("wanted.yaml"), "buckets:\n  docs:\n    erasure: 4+2\n")
 	h.foci("apply --yes -f " + h.path("wanted.yaml"))
-	h.awaitRecoding(12 << 20)
+	h.awaitRecoding(3 << 20)
+
+	t.Log("Another file fills a disk. The conversion waits, and leaves the rest of the disk to the clients.")
+	filler := filepath.Join(h.disks[0], "filler")
+	write(t, filler, string(make([]byte, freeOn(t, h.disks[0])-(reserveMiB+28)<<20)))
+	until(t, "the conversion waits", func() error { return contains(h.foci("layout show --json"), "waits for free space") })
+	check(t, data.store(h, "beside", 1<<20, minio.PutObjectOptions{}))
+	check(t, os.Remove(filler))
+	h.restartAt("4MiB")
+	h.awaitRecoding(40 << 20)
+	h.restartAt("1MiB")
+
 	h.foci("bucket set docs --erasure 2+2 --yes")
+	check(t, contains(h.foci("bucket stat --json docs"), `"code":"2+2","state":"recoding"`))
 	h.foci("backup " + filepath.Join(t.TempDir(), "backup"))
 	h.restartAt("1GiB")
 	h.foci("bucket set docs --erasure 2+2 --wait")
-	if after := diskBytes(); after > before {
+	if after := diskBytes(); after > before+2<<20+64<<10 { // One object was added.
 		t.Errorf("the bucket takes %d bytes instead of %d", after, before)
 	}
 	h.awaitStatus(healthy, "repairs none running")

@@ -86,7 +86,7 @@ func (h *webhook) received() string {
 	return h.text
 }
 
-// TestIdleDisksSleep runs a server with alerts, a backup schedule, a notification rule and Prometheus.
+// TestIdleDisksSleep runs a server with alerts, a backup schedule, a notification rule, the quota of a prefix and Prometheus.
 func TestIdleDisksSleep(t *testing.T) {
 	if skipReason != "" || os.Getenv("FOCI_SLEEP") == "" {
 		t.Skip("this test needs root and takes minutes: set FOCI_SLEEP to the idle time, such as 15m. ", skipReason)
@@ -102,6 +102,7 @@ func TestIdleDisksSleep(t *testing.T) {
 	c := powerOn(t, s, blank)
 	c.create()
 	c.createBuckets()
+	c.run("quota set co --bytes 1TiB --buckets 10")
 	alerts, events := c.addJobs()
 	film := randomBytes(rand.New(rand.NewPCG(1, 1)), largeSize) // Large writes bypass the page cache.
 	_, err = c.call(t.Context(), http.MethodPut, "coded/film", film)

@@ -105,7 +105,8 @@ master_key_file = %q
 func start(dir string) (*cluster, error) { return startWith(dir, nodes, "") }
 
 // startWith is like start with the given number of nodes, and adds settings to the configuration of each node.
-func startWith(dir string, count int, settings string) (*cluster, error) {
+// The nodes get the further settings in ofNode one each.
+func startWith(dir string, count int, settings string, ofNode ...string) (*cluster, error) {
 	masterKeys := filepath.Join(dir, "master.key")
 	for _, name := range []string{"default", namedKey} {
 		if out, err := exec.Command(binary, "key", "create", name, "--master-key-file", masterKeys).CombinedOutput(); err != nil {
@@ -125,6 +126,9 @@ func startWith(dir string, count int, settings string) (*cluster, error) {
 		c.s3 = append(c.s3, fmt.Sprintf("127.0.0.1:%d", port+count+i))
 		config := filepath.Join(n.Dir, "foci.toml")
 		text, err := os.ReadFile(config)
+		if i < len(ofNode) {
+			text = append([]byte(ofNode[i]), text...)
+		}
 		if err == nil {
 			err = os.WriteFile(config, fmt.Appendf(text, s3Section, c.s3[i], i == nodes-1, masterKeys), 0o600)
 		}

@@ -23,6 +23,13 @@ const ManifestName = "manifest.json"
 
 const maxManifest = 256 << 20 // enough for 800,000 files
 
+// PrefixQuota holds the limits of a prefix of bucket names.
+type PrefixQuota struct {
+	Bytes   int64 `json:"bytes,omitempty"`
+	Objects int64 `json:"objects,omitempty"`
+	Buckets int64 `json:"buckets,omitempty"`
+}
+
 // Point is an ID prefix. JSON encodes it as 16 hexadecimal digits.
 type Point uint64
 
@@ -59,6 +66,8 @@ type Description struct {
 	FileSystems []FileSystem `json:"file_systems,omitempty"`
 	// Exports holds the definitions of the exports by name. Groups and Settings do not include them.
 	Exports map[string]Export `json:"exports,omitempty"`
+	// PrefixQuotas holds the quotas of prefixes, unless the backup has only some buckets. Older releases ignore it.
+	PrefixQuotas map[string]PrefixQuota `json:"prefix_quotas,omitempty"`
 
 	// Protection reports that the cluster uses encryption or object lock.
 	Protection bool `json:"protection,omitempty"`

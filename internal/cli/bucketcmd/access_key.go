@@ -32,7 +32,7 @@ These commands need an administrator credential. Users can manage their own keys
 		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(accessKeyAdd(a), accessKeyList(a), accessKeyRemove(a), accessKeyDerive(a))
+	c.AddCommand(accessKeyAdd(a), accessKeyList(a), accessKeySwitch(a, true), accessKeySwitch(a, false), accessKeyRemove(a), accessKeyDerive(a))
 	return c
 }
 
@@ -149,10 +149,11 @@ type keyLine struct {
 	Revoked   bool      `json:"revoked,omitempty"` // Revoked reports whether the person is blocked, or has lost all roles of the key.
 	LastUsed  time.Time `json:"last_used,omitzero"`
 	Policies  []string  `json:"policies,omitempty"`
+	Disabled  bool      `json:"disabled,omitempty"`
 }
 
 func newKeyLine(k *account.Key, now time.Time) keyLine {
-	l := keyLine{k.User, k.Person, k.Subject, k.Name, k.AccessKey, nil, k.Created, k.Expires, !k.Expires.IsZero() && !k.Expires.After(now), k.Revoked, k.LastUsed, k.Policies}
+	l := keyLine{k.User, k.Person, k.Subject, k.Name, k.AccessKey, nil, k.Created, k.Expires, !k.Expires.IsZero() && !k.Expires.After(now), k.Revoked, k.LastUsed, k.Policies, k.Disabled}
 	if k.Limit != nil {
 		l.Rights = new(k.Limit.String())
 	}
@@ -175,6 +176,8 @@ func (l *keyLine) row() []string {
 		expires = "expired"
 	case l.Revoked:
 		expires = "revoked"
+	case l.Disabled:
+		expires = "disabled"
 	case !l.Expires.IsZero():
 		expires = command.FormatTime(l.Expires)
 	}
@@ -229,6 +232,35 @@ func tableUnlessJSON(a *command.App, header string, rows [][]string) error {
 		return nil
 	}
 	return a.Table(header, rows)
+}
+
+// accessKeySwitch returns the command that disables a key, or the command that enables a key.
+func accessKeySwitch(a *command.App, disables bool) *cobra.Command {
+	var r command.Remote
+	c := &cobra.Command{
+		Use:   "enable USER NAME",
+		Short: "Let a disabled key work again",
+		Long: `Enable a key that foci access-key disable has suspended.
+
+  # Let the key backup of the user alice work again
+  foci access-key enable alice backup`,
+		Args: checkedArgs(cobra.ExactArgs(2), auth.CheckName, account.CheckKeyName),
+	}
+	if disables {
+		c.Use, c.Short = "disable USER NAME", "Suspend a named key"
+		c.Long = `Suspend a named key, and keep its secret. The key and its temporary credentials are rejected within two
+seconds, and work again after foci access-key enable. If the key has leaked, remove it instead.
+
+  # Suspend the key backup of the user alice
+  foci access-key disable alice backup`
+	}
+	c.RunE = func(c *cobra.Command, args []string) error {
+		return r.Session(c.Context(), a, func(s *client.Session) error {
+			return account.Users{Session: s}.SetKeyDisabled(c.Context(), args[0], args[1], disables)
+		})
+	}
+	r.Add(a, c)
+	return c
 }
 
 func accessKeyRemove(a *command.App) *cobra.Command {

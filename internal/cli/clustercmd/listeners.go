@@ -26,6 +26,8 @@ import (
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/limit"
 	"github.com/foci-store/foci/internal/s3/migrate"
+	"github.com/foci-store/foci/internal/s3/traffic"
+	"github.com/foci-store/foci/internal/s3/upload"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -85,6 +87,9 @@ func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, creds *auth.Credentials, token *metrics.Token, log *slog.Logger, prepare func()) (f listeners, err error) {
 	n := &instrumentedNode{Node: served}
 	n.rates = limit.NewRates(time.Now, n.throttled.add)
+	if c.TrafficMetrics {
+		n.traffic = traffic.New()
+	}
 	if c.Metrics != "" {
 		var also []func(*http.ServeMux, *metrics.Token)
 		if c.Profiles {
@@ -155,6 +160,7 @@ func startTasks(c *settings.Node, n *node.Node, log *slog.Logger) (stop func(), 
 	running.Go(func() {
 		(&sealing.Resealer{Keys: keys, Session: own.Session(client.SessionOptions{})}).Run(ctx, event.Of(log, event.S3))
 	})
+	n.CountPartsWith(upload.Store{Session: own.Session(client.SessionOptions{})}.PartBytes)
 	running.Go(func() { fsadmin.Scheduler{Client: own, Log: log}.Run(ctx, n.Layout) })
 	running.Go(func() { runJobs(ctx, n, c.Dir, own, keys, log) })
 	return func() {
@@ -188,7 +194,7 @@ func (f *listeners) serveS3(c *settings.Node, n *instrumentedNode, log *slog.Log
 		Clients: account.NewDirectory(keys, account.Users{Session: session}), Denied: n.Denied, Begin: n.begin, Answered: n.answered,
 	}
 	cfg.Clients.Log = cfg.Log
-	cfg.Rates = n.rates
+	cfg.Rates, cfg.Traffic = n.rates, n.traffic
 	if c.S3.Cert != "" {
 		f.certificate = new(atomic.Pointer[tls.Certificate])
 		if err := f.reload(c); err != nil {

@@ -21,10 +21,10 @@ Give a number of replicas, or an erasure code such as 4+2. Without an argument, 
 choices. For each, it gives the usable space, how many failures the cluster can serve through, how many
 its data survives, and whether the conversion fits on the disks.
 
-The command first checks that the whole conversion fits. It then converts one bucket after another,
+The command first checks that the whole conversion fits. It then converts the buckets,
 while reads and writes continue. It skips the buckets that have their own number of replicas or their
-own groups. Between two erasure codes, a bucket is temporarily stored as replicas, which need free
-space. If the command is interrupted, run it again.
+own groups. A change from one erasure code to another needs little free space, and the same command
+with the old code reverses it. If the command is interrupted, run it again.
 
 Foci never raises a tolerance by itself if that costs more than a tenth of the usable space. foci status
 then offers --spread, which accepts that cost and converts nothing. Setting a redundancy also accepts it.

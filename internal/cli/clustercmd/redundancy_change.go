@@ -202,7 +202,7 @@ func (c *redundancyChange) stepsOf(b *client.Bucket) (codes []string) {
 // convertBuckets returns when all buckets have the wanted code.
 func (c *redundancyChange) convertBuckets(ctx context.Context) error {
 	running, err := c.startBuckets(ctx)
-	if len(running) > 0 { // The bar cannot go back, so it must not follow the short stages in which groups join.
+	if len(running) > 0 { // The short stage in which groups join would fill the progress bar, which cannot go back.
 		err = c.awaitRegroup(ctx)
 	}
 	for i := 0; i < len(running) && err == nil; i++ {

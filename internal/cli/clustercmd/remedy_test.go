@@ -79,6 +79,8 @@ var remediesTestedElsewhere = map[string]func(*testing.T){
 	acknowledgeAdvice:      TestLostBackupsAsAdvised,
 	unreadableBackupAdvice: TestLostBackupsAsAdvised,
 
+	raiseQuotaAdvice: TestNearlyFullQuotaAsAdvised,
+
 	restartLogAdvice: TestEndedAccessLogsAsAdvised,
 	logTargetAdvice:  TestEndedAccessLogsAsAdvised,
 	logQuotaAdvice:   TestEndedAccessLogsAsAdvised,

@@ -63,6 +63,7 @@ func serveCommand(a *command.App) *cobra.Command {
 	f.StringVar(&s.multicast, "multicast", "", "multicast group and port, such as 239.17.19.23:1026, for discovering nodes with the same cluster key")
 	f.StringVar(&s.metrics, "metrics", "", "IP:port at which to serve /metrics for Prometheus")
 	f.StringVar(&s.metricsToken, "metrics-token", "", "file with the token that scrapers must send; required unless --metrics is a loopback address")
+	f.BoolVar(&s.trafficMetrics, "traffic-metrics", false, "add the requests and bytes of each user and each bucket to the metrics")
 	f.StringVar(&s.s3, "s3", "", "IP:port, or :port for all addresses, at which to serve S3 clients")
 	f.StringVar(&s.websiteDomain, "website-domain", "", "domain below which the S3 gateway serves buckets as static websites, such as sites.example.net")
 	f.StringVar(&s.s3IfFree, "s3-if-free", "", "like --s3, but ignored if the configuration sets an S3 address or the port is in use")
@@ -93,10 +94,10 @@ type serveFlags struct {
 
 	disks container.Flags
 
-	insecure     bool
-	addrs, seeds []string
-	group        uint32
-	stopAtEOF    bool
+	insecure, trafficMetrics bool
+	addrs, seeds             []string
+	group                    uint32
+	stopAtEOF                bool
 
 	placing container.Placing // placing holds the settings that a container's generated file omits.
 
@@ -137,7 +138,7 @@ func (s *serveFlags) given() (settings.Node, error) {
 	c.Encryption.MasterKeyFile = cmp.Or(s.masterKeyFile, c.Encryption.MasterKeyFile)
 	c.S3.WebsiteDomain = cmp.Or(s.websiteDomain, c.S3.WebsiteDomain)
 	c.Machine, c.Zone = cmp.Or(s.placing.Machine, c.Machine), cmp.Or(s.placing.Zone, c.Zone)
-	c.Insecure = c.Insecure || s.insecure
+	c.Insecure, c.TrafficMetrics = c.Insecure || s.insecure, c.TrafficMetrics || s.trafficMetrics
 	if len(s.addrs) > 0 {
 		c.Addresses = nil
 	}

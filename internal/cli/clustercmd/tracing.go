@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/node/metrics"
 	"github.com/foci-store/foci/internal/s3/accesslog"
 	"github.com/foci-store/foci/internal/s3/limit"
+	"github.com/foci-store/foci/internal/s3/traffic"
 )
 
 // instrumentedNode wraps a node to record metrics for its S3 requests. If a collector is configured, it
@@ -30,6 +31,8 @@ type instrumentedNode struct {
 	throttled throttleCounts
 	// rates holds the allowances that the gateway and the console share.
 	rates *limit.Rates
+	// traffic is nil unless the node counts the traffic of each user and bucket.
+	traffic *traffic.Counters
 }
 
 // Unready implements metrics.Source.
@@ -47,6 +50,26 @@ func (m *instrumentedNode) S3Calls() map[metrics.S3Call]latency.Counts { return 
 // AccessLogLines supplies the metrics of access logs.
 func (m *instrumentedNode) AccessLogLines() (delivered, waiting int64, lost map[string]int64) {
 	return m.accessLogs.Delivered(), m.accessLogs.Waiting(), m.accessLogs.Lost()
+}
+
+// Traffic supplies the metrics of users and buckets.
+func (m *instrumentedNode) Traffic(ofUser, ofBucket func(metrics.Traffic)) {
+	report := func(table traffic.Table, to func(metrics.Traffic)) {
+		table.Each(func(name string, c *traffic.Counts) {
+			t := metrics.Traffic{
+				Name: name, Requests: map[string]int64{}, ClientErrors: c.ClientErrors.Load(), ServerErrors: c.ServerErrors.Load(),
+				Received: c.Received.Load(), Sent: c.Sent.Load(),
+			}
+			for i, kind := range traffic.Kinds {
+				t.Requests[kind] = c.Requests[i].Load()
+			}
+			to(t)
+		})
+	}
+	if m.traffic != nil {
+		report(m.traffic.Users, ofUser)
+		report(m.traffic.Buckets, ofBucket)
+	}
 }
 
 type parentKey struct{}

@@ -42,6 +42,7 @@ foci.toml; every setting is optional:
   insecure = false            # true: listen beyond loopback without key or [tls]
   metrics = "127.0.0.1:9100"  # address that serves /metrics for Prometheus; default: off
   metrics_token = "token"     # file with the token that scrapers must send; needed beyond loopback
+  traffic_metrics = false     # true: count the requests and bytes of each user and each bucket
   pprof = false               # true: serve /debug/pprof/ at the metrics address; requires the token
   traces = "http://127.0.0.1:4318"  # OpenTelemetry collector (OTLP over HTTP) for S3 calls with a sampled traceparent
 

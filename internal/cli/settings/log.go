@@ -80,6 +80,8 @@ func (c *Node) checkObservability() error {
 	switch {
 	case c.LogFormat != "" && c.LogFormat != "text" && c.LogFormat != "json":
 		return foci.Errorf(foci.Invalid, "log_format %.80q: want text or json", c.LogFormat)
+	case c.TrafficMetrics && c.Metrics == "":
+		return foci.Errorf(foci.Invalid, "traffic_metrics needs metrics: set the address at which the counters are served")
 	case c.Profiles && (c.Metrics == "" || c.MetricsToken == ""):
 		return foci.Errorf(foci.Invalid, "pprof needs metrics and metrics_token: profiles are served at the metrics address and require the token")
 	}

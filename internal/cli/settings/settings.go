@@ -87,6 +87,9 @@ type Node struct {
 	// configuration file. The file must not be world-readable. If empty, no token is required.
 	MetricsToken string `toml:"metrics_token,omitempty"`
 
+	// TrafficMetrics adds counters for each user and each bucket to the metrics.
+	TrafficMetrics bool `toml:"traffic_metrics,omitempty"`
+
 	// Profiles serves runtime profiles under /debug/pprof/ at the Metrics address. It requires
 	// MetricsToken, which requests must present.
 	Profiles bool `toml:"pprof,omitempty"`

@@ -35,6 +35,10 @@ type Request struct {
 	Call    Call
 	// IsDown reports the nodes that are unlikely to respond. [Collect] does not wait for them if it has an estimate. It may be nil.
 	IsDown func(foci.NodeID) bool
+
+	// These fields are set by [CollectPrefixes]. The backends get the prefixes instead of Buckets, which only selects the groups.
+	mode     wire.UsageMode
+	prefixes []string
 }
 
 // Call sends a request to a backend. It must return when its context ends, and must have a timeout.
@@ -175,7 +179,11 @@ func countingGroups(l *layout.Snapshot, bucket string) []foci.Group {
 func (q *Request) ask(ctx context.Context, b *layout.Backend, forms bool) response {
 	buckets := map[string]wire.BucketUsage{}
 	for after := ""; ; {
-		m, err := q.Call(ctx, &wire.Usage{Target: wire.Target{Epoch: q.Layout.Epoch, Group: b.Group, Backend: b.ID}, Buckets: q.Buckets, After: after, Forms: forms})
+		request := &wire.Usage{Target: wire.Target{Epoch: q.Layout.Epoch, Group: b.Group, Backend: b.ID}, Buckets: q.Buckets, After: after, Forms: forms}
+		if q.mode != wire.UsageOfBuckets {
+			request.Mode, request.Buckets = q.mode, q.prefixes
+		}
+		m, err := q.Call(ctx, request)
 		if err != nil {
 			return response{backend: b, err: err}
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/core/healing"
 	"github.com/foci-store/foci/internal/core/placement"
 	"github.com/foci-store/foci/internal/core/ring"
@@ -72,8 +73,9 @@ func (p *planner) planPlacement(a *healing.Action) (*layout.Layout, *healing.Obs
 // serve again, so that a short outage does not look like work. Healing's state machine waits for those disks.
 func (p *planner) planTask(lost, targets []foci.BackendID) (healing.Task, *layout.Layout) {
 	// Moves would delay a change of groups, because they make backends repeat their work for that change. Moves are still
-	// allowed if a disk is full, because the change may be waiting for room.
-	if p.isRegrouping() && !p.hasFullDisk() {
+	// allowed if a disk is full, because the change may be waiting for room. A change of the code can take days, so the
+	// removal of a disk does not wait for it.
+	if p.isRegrouping() && !p.hasFullDisk() && (p.now.Regroup != nil || !p.isRemovingDisk()) {
 		return healing.Task{Obstacle: changeRuns}, nil
 	}
 	modelOf := func(more ...layout.Placement) (*layout.Model, error) {
@@ -250,10 +252,17 @@ func (p *planner) isRegrouping() bool {
 	return p.now.Regroup != nil && slices.ContainsFunc(p.now.Regroup.Involved, p.now.IsPlannedGroup)
 }
 
+// hasFullDisk reports whether a disk is beyond the margin, or is so full that a change of the code pauses.
 func (p *planner) hasFullDisk() bool {
+	isRecoding := len(p.now.RecodingBuckets()) > 0
 	return slices.ContainsFunc(p.cluster.Backends, func(b *healing.Backend) bool {
-		return b.IsPlanned && b.Disk.State == healing.Serving && b.Disk.Spare(p.cluster.Policy.Margin) < 0
+		pauses := isRecoding && b.Disk.Total > 0 && uint64(b.Disk.Free) < erasure.Headroom(uint64(b.Disk.Total))
+		return b.IsPlanned && b.Disk.State == healing.Serving && (b.Disk.Spare(p.cluster.Policy.Margin) < 0 || pauses)
 	})
+}
+
+func (p *planner) isRemovingDisk() bool {
+	return slices.ContainsFunc(p.now.Backends, func(b layout.Backend) bool { return p.now.IsPlanned(&b) && p.now.IsBeingRemoved(&b) })
 }
 
 func describeRound(moves []placement.Move) string {

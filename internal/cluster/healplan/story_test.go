@@ -162,7 +162,7 @@ func (p *player) change(event string, args []string) {
 //	on | off | maintenance NODE|cluster DURATION | end NODE|cluster
 //	add DISK GROUP | remove DISK... | weight DISK WEIGHT | cancel DISK | give-up DISK | refill DISK
 //	remove-node NODE | lost NODE | shrink DISK | manual | replicas BUCKET NUMBER [CODE]
-//	bucket NAME GROUPS [CODE] | groups GROUPS | done DISK
+//	bucket NAME GROUPS [CODE] | code NAME GROUPS CODE | groups GROUPS | done DISK
 func (p *player) command(name string, args []string) (*layout.Layout, error) {
 	change := func(c layout.Change) (*layout.Layout, error) { return p.l.EditMembers().Change(&c, p.random) }
 	switch name {
@@ -200,6 +200,12 @@ func (p *player) command(name string, args []string) (*layout.Layout, error) {
 		return p.l.EditMembers().RemoveLostNodes([]foci.NodeID{p.node(args[0])})
 	case "bucket":
 		return p.createBucket(p.l.Layout, args)
+	case "code":
+		code, err := layout.ParseErasure(args[2])
+		if err != nil {
+			return nil, err
+		}
+		return p.l.EditErasure().StartCoding(args[0], *code, p.groups(args[1]), nil)
 	case "groups":
 		return p.l.EditGroups().ChangeGroups("", p.groups(args[0]), nil)
 	case "done":

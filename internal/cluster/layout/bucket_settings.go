@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"strings"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/feature"
@@ -121,7 +122,12 @@ func ErrFileSystemVersioning(name string) error {
 }
 
 // SettingsSum returns a checksum of the settings that users choose for a bucket. Background work does not change the checksum.
+// A name that ends with a star stands for the quota of a prefix.
 func (l *Layout) SettingsSum(name string) string {
+	if prefix, isPrefix := strings.CutSuffix(name, "*"); isPrefix {
+		q, exists := l.PrefixQuotas[prefix]
+		return fmt.Sprint(q, exists)
+	}
 	b := l.Buckets[name]
 	text, _ := json.Marshal([]any{ // These types always encode.
 		l.TargetOf(name), b.FixedReplicas, b.LowRedundancyAccepted, b.Retention, b.Versioning, b.Quota, b.Encryption, b.Compression, b.ObjectLock,

@@ -59,6 +59,8 @@ type stored struct {
 	Automatic     *Automatic    `json:"automatic,omitempty"`
 
 	DefaultCompression Compression `json:"default_compression,omitempty"`
+
+	PrefixQuotas PrefixQuotas `json:"prefix_quotas,omitempty"`
 }
 
 func newStored(l *Layout) *stored {
@@ -68,7 +70,7 @@ func newStored(l *Layout) *stored {
 		Lineage: l.Lineage, Ended: l.Ended, History: l.History, StoredLevel: l.StoredLevel, DataKeys: l.DataKeys,
 		Regroup: l.Regroup, Regrouped: l.Regrouped, Renumbered: l.Renumbered, DefaultErasure: l.DefaultErasure,
 		Policy: l.Policy, Maintenance: l.Maintenance, Vacancies: l.Vacancies, Dropping: l.Dropping, AcceptedRisks: l.AcceptedRisks,
-		Automatic: l.Automatic, DefaultCompression: l.DefaultCompression,
+		Automatic: l.Automatic, DefaultCompression: l.DefaultCompression, PrefixQuotas: l.PrefixQuotas,
 	}
 }
 
@@ -122,7 +124,7 @@ func Parse(b []byte) (*Layout, error) {
 		Catalog: Catalog{
 			DefaultGroups: f.DefaultGroups, DefaultErasure: f.DefaultErasure.placement(), Buckets: Buckets(f.Buckets),
 			Regroup: f.Regroup.regroup(), Regrouped: f.Regrouped, Renumbered: f.Renumbered, Dropping: f.Dropping,
-			DefaultCompression: f.DefaultCompression,
+			DefaultCompression: f.DefaultCompression, PrefixQuotas: f.PrefixQuotas,
 		},
 		StoredLevel: f.StoredLevel,
 		DataKeys:    DataKeys(f.DataKeys),
@@ -179,6 +181,8 @@ type file struct {
 	Automatic     *Automatic   `json:"automatic"`
 
 	DefaultCompression Compression `json:"default_compression"`
+
+	PrefixQuotas PrefixQuotas `json:"prefix_quotas"`
 }
 
 type fileNode struct {

@@ -19,6 +19,9 @@ func (ed ErasureEditor) startRecoding(bucket string, to Placement, absent []foci
 	}
 	old := l.SchemeOf(bucket)
 	minSize := old.Threshold()
+	if ed.minSize > int64(minSize) { // The check of the free space does not count the full copies that a higher size needs.
+		return nil, refuse(foci.Invalid, RegroupSubject(bucket), "a change of the code cannot raise the minimum size", "raise the size after the conversion")
+	}
 	if !old.IsWide() {
 		minSize = min(minSize, erasure.DefaultMinSize(to.Code, l.Buckets[bucket].FileSystem))
 	}
@@ -113,7 +116,7 @@ func followsRecoding(old, next *erasure.Scheme) bool {
 		return false
 	}
 	own := Placement{old.Code, old.Groups}
-	if next.IsRecoding() && own.Equal(Placement(*next.Other)) { // The new code must be the old code of any running conversion.
+	if next.IsRecoding() && own.Equal(Placement(*next.Other)) { // During a conversion, only a reversal may change the target code.
 		return !old.IsRecoding() || Placement(*old.Other).Equal(Placement{next.Code, next.Groups})
 	}
 	return own.Equal(Placement{next.Code, next.Groups})

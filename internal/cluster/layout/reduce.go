@@ -56,6 +56,7 @@ var reductions = [feature.Newest + 1]struct {
 	feature.Capacity: {"foci.hidden-level-6", func(l *Layout) {
 		l.setMarks(nil)
 		l.hideNewCodes()
+		l.PrefixQuotas = nil
 	}},
 }
 

@@ -52,7 +52,7 @@ func (v *validator) check() error {
 	if err := v.checkBuckets(); err != nil {
 		return err
 	}
-	return cmp.Or(v.checkRegroup(), v.checkDefaultErasure(), v.checkDefaultCompression(), v.checkDropping(), v.checkRisks())
+	return cmp.Or(v.checkRegroup(), v.checkDefaultErasure(), v.checkDefaultCompression(), v.checkDropping(), v.checkRisks(), v.checkPrefixQuotas())
 }
 
 func (v *validator) checkNodes() error {

@@ -96,6 +96,8 @@ type BackendSurvey struct {
 	ShardBytes uint64 `json:"shard_bytes,omitempty"`
 	// History estimates the disk space of a coded bucket's replaced records that compaction must keep.
 	History uint64 `json:"history,omitempty"`
+	// Growth estimates the disk space that the running changes of other buckets' codes will still take. It is negative if they free space.
+	Growth int64 `json:"growth,omitempty"`
 	// Stored estimates the disk space of all buckets on the backend, by the number of their set of groups.
 	Stored map[uint32]uint64 `json:"stored,omitempty"`
 	// Content counts the users' data on the backend, with the same keys as Stored. It is nil for an older release.

@@ -68,6 +68,9 @@ type ChangeRequest struct {
 	Healing     *PolicyRequest      `json:"healing,omitempty"`
 	Maintenance *MaintenanceRequest `json:"maintenance,omitempty"`
 
+	// PrefixQuota may be combined only with Why, and needs feature level 6.
+	PrefixQuota *layout.PrefixQuotaChange `json:"prefix_quota,omitempty"`
+
 	// Risks may be combined only with Why, and needs feature level 5.
 	Risks *layout.RiskChange `json:"risks,omitempty"`
 

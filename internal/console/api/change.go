@@ -49,9 +49,9 @@ type change struct {
 	held    *lock.Held
 }
 
-// refresh fetches the newest layout for a change to a bucket, because another node may just have changed the bucket.
+// refresh fetches the newest layout for a change to a bucket or a quota, which another node may just have changed.
 func (c *change) refresh(ctx context.Context) error {
-	if c.in.Section != "buckets" {
+	if c.in.Section != "buckets" && c.in.Section != "quotas" {
 		return nil
 	}
 	return peer.Of(c.Client).AwaitNewestLayout(ctx)
@@ -130,11 +130,13 @@ func (c *change) unlock(ctx context.Context) {
 	}
 }
 
+var errOtherVersion error = &problem{status: http.StatusPreconditionFailed, Message: "nothing was changed, because the resource has another version: read it again"}
+
 // CheckVersion fails unless the present version meets all conditions of the request.
 func (c *call) CheckVersion(present string) error {
 	for _, accepted := range c.conditions {
 		if !slices.Contains(accepted, present) {
-			return &problem{status: http.StatusPreconditionFailed, Message: "nothing was changed, because the resource has another version: read it again"}
+			return errOtherVersion
 		}
 	}
 	return nil

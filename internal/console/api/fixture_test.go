@@ -202,5 +202,5 @@ func emptyStore(t *testing.T) string {
 
 // concretePath fills the wildcards of a route, and returns the path below Prefix.
 func concretePath(route Route) string {
-	return strings.NewReplacer(Prefix, "", "{name}", "some-name", "{key}", "some-key").Replace(route.Path)
+	return strings.NewReplacer(Prefix, "", "{name}", "some-name", "{key}", "some-name").Replace(route.Path)
 }

@@ -30,6 +30,7 @@ type key struct {
 	Created  time.Time `json:"created"`
 	Expires  time.Time `json:"expires,omitzero"`
 	Expired  bool      `json:"expired"`
+	Disabled bool      `json:"disabled"`
 	LastUsed time.Time `json:"last_used,omitzero"`
 }
 
@@ -44,11 +45,23 @@ type keyCreate struct {
 	Secret   string   `json:"secret,omitempty"`
 }
 
+// keyUpdate describes the body of a request that changes a key, for the OpenAPI document.
+type keyUpdate struct {
+	Name     string `json:"name,omitempty"`
+	Version  string `json:"version,omitempty"`
+	Disabled bool   `json:"disabled"`
+}
+
 func keyOf(k *account.Key) *key {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d", k.AccessKey, k.Created.UnixNano())) // A key never changes.
+	state := fmt.Appendf(nil, "%s %d", k.AccessKey, k.Created.UnixNano())
+	if k.Disabled { // No other setting of a key can change.
+		state = append(state, " disabled"...)
+	}
+	sum := sha256.Sum256(state)
 	out := &key{
 		Name: k.Name, Version: fmt.Sprintf("%.12x", sum[:]), AccessKey: k.AccessKey, Policies: append([]string{}, k.Policies...),
 		Created: k.Created, Expires: k.Expires, Expired: !k.Expires.IsZero() && !k.Expires.After(time.Now()), LastUsed: k.LastUsed,
+		Disabled: k.Disabled,
 	}
 	if k.Limit != nil {
 		out.Rights = new(k.Limit.String())
@@ -199,9 +212,43 @@ func createKey(ctx context.Context, c *call) (any, error) {
 	return created, nil
 }
 
+func updateKey(ctx context.Context, c *call) (any, error) {
+	disables, ok := c.fields["disabled"].(bool)
+	delete(c.fields, "disabled")
+	switch {
+	case len(c.fields) > 0:
+		return nil, invalid(foci.Clip(slices.Min(slices.Collect(maps.Keys(c.fields)))), "only the field disabled can change: create another key instead")
+	case !ok:
+		return nil, invalid("disabled", "want a value of the type boolean")
+	}
+	ctx, cancel := c.detach(ctx)
+	defer cancel()
+	p, err := c.changeKey(ctx, func(present *key) *preview {
+		if present.Disabled == disables {
+			return newPreview("none")
+		}
+		p := newPreview(declare.Change)
+		p.Differences = append(p.Differences, declare.Difference{Setting: "disabled", From: fmt.Sprint(!disables), To: fmt.Sprint(disables)})
+		if !disables {
+			p.Risks = append(p.Risks, "the disabled key and its sessions work again")
+		}
+		return p
+	}, func(ctx context.Context) error { return c.users().SetKeyDisabled(ctx, c.name, c.key, disables) })
+	if err != nil || c.dryRun {
+		return p, err
+	}
+	return c.findKey(ctx)
+}
+
 func removeKey(ctx context.Context, c *call) (any, error) {
 	ctx, cancel := c.detach(ctx)
 	defer cancel()
+	plan := func(*key) *preview { return newPreview(declare.Remove) }
+	return c.changeKey(ctx, plan, func(ctx context.Context) error { return c.users().RemoveKey(ctx, c.name, c.key) })
+}
+
+// changeKey checks the call's conditions and the risks of the planned change, and calls write unless the call is a dry run.
+func (c *call) changeKey(ctx context.Context, plan func(*key) *preview, write func(context.Context) error) (*preview, error) {
 	for restarts := 0; ; restarts++ {
 		watch := new(peer.Watch) // The key could be replaced after its version has been checked.
 		ctx := watch.Context(ctx)
@@ -209,13 +256,17 @@ func removeKey(ctx context.Context, c *call) (any, error) {
 		if err != nil {
 			return nil, err
 		}
+		p := plan(present)
 		if err := c.CheckVersion(present.Version); err != nil || c.dryRun {
-			return newPreview(declare.Remove), err
+			return p, err
+		}
+		if err := c.consent(p); err != nil {
+			return nil, err
 		}
 		watch.Seal()
-		err = c.users().RemoveKey(ctx, c.name, c.key)
+		err = write(ctx)
 		if err == nil || !watch.MayRestart() || restarts == account.MaxKeys {
-			return nil, err
+			return p, err
 		}
 	}
 }

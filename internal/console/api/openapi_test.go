@@ -189,6 +189,7 @@ func samples(server string) []sample {
 		},
 		{"destinations", "offsite", `"kind":"s3","address":"` + server + `","region":"us-east-1","secret":"access\nhidden-secret-key"`, `"secret":"access\nhidden-other-key"`},
 		{"destinations", "hook", `"kind":"webhook","address":"` + server + `/hook","secret":"hidden-signing-key-1"`, `"allow_buckets":["docs"]`},
+		{"quotas", "do", `"bytes":"1TiB","buckets":20`, `"objects":1000`},
 		{"buckets", "logs", `"history":{"versions":3,"age":"1d"}`, `"lifecycle":[{"id":"old","expire_days":30,"larger_than":"1MiB"}]`},
 		{
 			"buckets", "docs", `"quota":{"bytes":"10GiB"},"tags":{"team":"007"},"cors":[{"origins":["*"],"methods":["GET"]}],"website":{"index":"index.html"},` +
@@ -246,6 +247,7 @@ func TestEveryRouteMatchesOpenAPI(t *testing.T) {
 	for _, path := range []string{"users/ann/keys", "users/ann/keys/app", "status", "findings", "usage", "buckets/docs/usage", "openapi.json"} {
 		r.get(path)
 	}
+	r.checkTenantRoutes()
 	r.preview("DELETE", "users/ann/keys/app", "")
 	r.do("DELETE", "users/ann/keys/app", "").want(204)
 	for _, path := range []string{"policies/home", "users/ann", "roles/staff", "destinations/hook", "destinations/offsite", "buckets/logs", "buckets/docs"} {

@@ -138,10 +138,10 @@ func isCached(h http.Header, version string) bool {
 	return slices.Contains(versions, "*") || version != "" && slices.Contains(versions, version)
 }
 
-// newName returns a pointer to the field that receives the name from the body of a POST: c.key for a named key, and
-// c.name for any other resource.
+// newName returns a pointer to the field that corresponds to the name in the body: c.key for a named key or an attached policy,
+// and c.name for any other resource.
 func (c *call) newName(route *Route) *string {
-	if strings.Contains(route.Path, "{name}") {
+	if strings.Contains(route.Path, "{name}/") {
 		return &c.key
 	}
 	return &c.name
@@ -158,7 +158,7 @@ func (c *call) takeIdentity(route *Route) error {
 	case route.Method == http.MethodPost:
 		*c.newName(route) = *name
 		return nil
-	case name != nil && *name != c.name:
+	case name != nil && *name != *c.newName(route):
 		return invalid("name", "the name differs from the path, and a resource cannot be renamed")
 	}
 	version, err := c.takeString("version")

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -9,6 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/operate/checkup"
 	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/remote/backupplan"
+	"github.com/foci-store/foci/internal/remote/job"
 )
 
 // statusWait limits each of the two rounds of requests, so that a frozen node delays the status only briefly.
@@ -23,9 +26,7 @@ func getStatus(ctx context.Context, c *call) (any, error) {
 	c.hideNames(&d)
 	s := o.Summarize(&d)
 	for i := range s.Backups {
-		if b := &s.Backups[i]; c.ReadOnly && b.Reason != "" {
-			b.Reason = hiddenReason
-		}
+		s.Backups[i].Reason = c.shownReason(s.Backups[i].Reason)
 	}
 	return s, nil
 }
@@ -102,4 +103,59 @@ func getUsage(ctx context.Context, c *call) (any, error) {
 	}
 	u, err := s.Usage(ctx, c.name)
 	return usage{c.name, u}, err
+}
+
+func getQuotaUsage(ctx context.Context, c *call) (any, error) {
+	found, err := c.session().PrefixUsages(ctx, c.name)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(found) == 0:
+		return nil, foci.Errorf(foci.NotFound, "there is no quota %q", foci.Clip(c.name))
+	}
+	return found[0], nil
+}
+
+// jobStatus returns the status of the call's job. It fails with NotFound unless the job has one of the given kinds.
+func (c *call) jobStatus(ctx context.Context, noun string, kinds ...job.Kind) (job.Status, error) {
+	s, err := job.Store{Session: c.session()}.Status(ctx, c.name)
+	if foci.KindOf(err) == foci.NotFound || err == nil && !slices.Contains(kinds, s.Kind) {
+		err = foci.Errorf(foci.NotFound, "there is no %s %q", noun, foci.Clip(c.name))
+	}
+	return s, err
+}
+
+// shownReason hides the reason for a job's state from a read-only caller.
+func (c *call) shownReason(reason string) string {
+	if c.ReadOnly && reason != "" {
+		return hiddenReason
+	}
+	return reason
+}
+
+// mirrorStatus is the state of a mirror.
+type mirrorStatus struct {
+	Name      string        `json:"name"`
+	State     job.Health    `json:"state"`
+	Reason    string        `json:"reason,omitempty"`
+	Through   time.Time     `json:"through"`
+	Lag       time.Duration `json:"lag_ns"`
+	Pending   int           `json:"pending"`
+	Failing   int           `json:"failing"`
+	Comparing bool          `json:"comparing"`
+}
+
+func getMirrorStatus(ctx context.Context, c *call) (any, error) {
+	s, err := c.jobStatus(ctx, "mirror", job.Mirror, job.FileSystemMirror)
+	return mirrorStatus{s.Name, s.Health, c.shownReason(s.Reason), s.Through, s.Lag, s.Pending, s.Failing, s.Comparing != ""}, err
+}
+
+func getBackupStatus(ctx context.Context, c *call) (any, error) {
+	s, err := c.jobStatus(ctx, "backup", job.Backup)
+	if err != nil {
+		return nil, err
+	}
+	r := backupplan.ReportOf(&s, time.Now())
+	r.Reason = c.shownReason(r.Reason)
+	return r, nil
 }

@@ -34,6 +34,24 @@ Usage:
   chunk_bytes: The size of all stored chunks, including those of versions and uploads.
   stored_bytes: The total size after compression, and before replication or erasure coding. It can be an estimate.
   estimated: Whether the numbers are extrapolated, because some backends are down or are receiving data.
+PrefixUsage:
+  prefix: The prefix of the bucket names.
+  used_bytes: The size of the objects and old versions, and a lower bound on the size of the unfinished uploads.
+  used_objects: The number of objects and versions.
+  used_buckets: The number of buckets and file systems.
+  estimated: Whether the numbers are extrapolated, because some backends are down or are receiving data.
+
+MirrorStatus:
+  name: The name of the mirror.
+  state:
+    description: The state of the mirror. The states failing and stuck need attention.
+    enum: [running, waiting, failing, stuck, paused]
+  reason: The reason for any state except running. A read-only token sees a placeholder.
+  through: A time before which every acknowledged change has reached the destination.
+  lag_ns: The time since through, in nanoseconds.
+  pending: The number of keys that the mirror has read and not yet delivered.
+  failing: The number of keys that the destination has refused.
+  comparing: Whether the mirror is comparing all keys with the destination.
 
 Diagnosis Status:
   findings: The problems that need attention.

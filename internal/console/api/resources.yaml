@@ -2,18 +2,27 @@
 # properties below it. A value is a description, or a map of JSON Schema keywords that includes a description.
 # Package declare appends the syntax of sizes and durations.
 
-Alert Backup Bucket Destination Mirror Policy Provider Role User:
+Alert Backup Bucket Destination Mirror Policy PrefixQuota Provider Role User:
   version: A hash of the settings and of the times at which the secrets were stored. It is also the ETag.
   warnings: The warnings about a change. Only the response to that change has them.
-AlertUpdate BackupUpdate BucketUpdate DestinationUpdate MirrorUpdate PolicyUpdate ProviderUpdate RoleUpdate UserUpdate:
+AlertUpdate BackupUpdate BucketUpdate DestinationUpdate KeyUpdate MirrorUpdate PolicyUpdate PrefixQuotaUpdate ProviderUpdate RoleUpdate UserUpdate:
   version: The version that the resource must have. Otherwise the request fails with 412.
-AlertPage BackupPage BucketPage DestinationPage KeyPage MirrorPage PolicyPage ProviderPage RolePage UsagePage UserPage:
+AlertPage BackupPage BucketPage DestinationPage KeyPage MirrorPage PolicyPage PrefixQuotaPage ProviderPage RolePage UsagePage UserPage:
   items: The items of this page, sorted by name.
   next: The value of the parameter after for the next page. The last page omits it.
 
 Policy PolicyCreate PolicyUpdate:
   name: The name of the identity policy. It cannot change.
   document: The JSON text of the policy.
+Attachment:
+  name: The name of the identity policy to attach.
+
+PrefixQuota PrefixQuotaCreate PrefixQuotaUpdate:
+  name: The prefix of the bucket names, such as "acme-". It cannot change.
+PrefixQuota PrefixQuotaCreate PrefixQuotaUpdate PrefixUsage:
+  bytes: The limit on the objects, old versions and unfinished uploads of all buckets with the prefix, or 0 for no limit.
+  objects: The limit on the number of objects and versions of those buckets, or 0 for no limit.
+  buckets: The limit on the number of buckets and file systems with the prefix, or 0 for no limit.
 
 User UserCreate UserUpdate:
   name: The name of the user, which is also the user's access key. It cannot change.
@@ -31,12 +40,15 @@ Limit:
   requests_per_second: The requests per second that each gateway allows, or 0 for no limit.
   bytes_per_second: The bytes per second that each gateway allows, or 0 for no limit.
 
-Key KeyCreate:
+Key KeyCreate KeyUpdate:
   name: The name of the key among the keys of its user.
+Key KeyUpdate:
+  disabled: Whether the requests of the key and of its sessions are refused. Enabling a key needs accept_risks.
+Key KeyCreate:
   rights: Rights that narrow the user's rights, such as "docs=r". Without them, the key has the user's rights.
   policies: The names of identity policies. If there are any, the key may do only what they allow.
 Key:
-  version: The version of the key, which is also the ETag. It changes only if the key is created again.
+  version: The version of the key, which is also the ETag. It changes if the key is disabled, enabled or created again.
   access_key: The access key for S3 clients.
   secret: The generated secret key. Only the response to the request that generated it contains it.
   created: When the key was created.

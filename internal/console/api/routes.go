@@ -6,8 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/operate/checkup"
 	"github.com/foci-store/foci/internal/operate/declare"
+	"github.com/foci-store/foci/internal/remote/backupplan"
 )
 
 // handler returns the body of a route's response.
@@ -47,6 +49,9 @@ func Routes() []Route {
 	var all []Route
 	for _, k := range declare.Collections() {
 		all = append(all, collection{k}.routes()...)
+		if k.Section == "users" || k.Section == "roles" {
+			all = append(all, collection{k}.attachmentRoutes()...)
+		}
 	}
 	all = append(all, keyRoutes()...)
 	return slices.Concat(all, previewRoutes(all), reportRoutes())
@@ -104,6 +109,10 @@ func keyRoutes() []Route {
 			request: typeOf[keyCreate], response: typeOf[key], handle: createKey,
 		},
 		{Method: http.MethodGet, Path: one, id: "getKey", summary: "Read a named key", response: typeOf[key], handle: getKey},
+		{
+			Method: http.MethodPatch, Path: one, id: "updateKey", summary: "Disable or enable a named key", action: "key.change",
+			request: typeOf[keyUpdate], response: typeOf[key], handle: updateKey,
+		},
 		{Method: http.MethodDelete, Path: one, id: "deleteKey", summary: "Remove a named key", action: "key.remove", handle: removeKey},
 	}
 }
@@ -117,6 +126,9 @@ func reportRoutes() []Route {
 		get("findings", "getFindings", "Diagnose the cluster's problems", typeOf[diagnosis], getFindings),
 		get("usage", "listUsage", "List the usage of all buckets", typeOf[usage], listUsage),
 		get("buckets/{name}/usage", "getUsage", "Read the usage of one bucket", typeOf[usage], getUsage),
+		get("quotas/{name}/usage", "getQuotaUsage", "Read the use of a prefix's quota", typeOf[client.PrefixUsage], getQuotaUsage),
+		get("mirrors/{name}/status", "getMirrorStatus", "Read the state of a mirror", typeOf[mirrorStatus], getMirrorStatus),
+		get("backups/{name}/status", "getBackupStatus", "Read the state of a backup schedule", typeOf[backupplan.Report], getBackupStatus),
 		get("openapi.json", "getOpenapi", "Read this document", anyObject, func(context.Context, *call) (any, error) { return openAPI(), nil }),
 	}
 }

@@ -39,21 +39,29 @@ func (k collection) properties(d *document, withSecrets bool, texts ...string) s
 	return all
 }
 
+// schemaName avoids the name Quota, which belongs to the setting of a bucket.
+func (k collection) schemaName() string {
+	if k.Section == "quotas" {
+		return "PrefixQuota"
+	}
+	return capitalized(k.singular())
+}
+
 func (k collection) resourceSchema(d *document) schema {
 	all := k.properties(d, false, "name", "version")
 	all["warnings"] = schema{"type": "array", "items": schema{"type": "string"}}
 	if k.Section == "users" {
 		all["secret"] = schema{"type": "string"}
 	}
-	return d.Ref(capitalized(k.singular()), declare.Object(all, "name", "version"))
+	return d.Ref(k.schemaName(), declare.Object(all, "name", "version"))
 }
 
 func (k collection) createSchema(d *document) schema {
-	return d.Ref(capitalized(k.singular())+"Create", declare.Object(k.properties(d, true, "name"), "name"))
+	return d.Ref(k.schemaName()+"Create", declare.Object(k.properties(d, true, "name"), "name"))
 }
 
 func (k collection) updateSchema(d *document) schema {
-	return d.Ref(capitalized(k.singular())+"Update", declare.Object(k.properties(d, true, "name", "version")))
+	return d.Ref(k.schemaName()+"Update", declare.Object(k.properties(d, true, "name", "version")))
 }
 
 // typeOf describes the JSON encoding of a type.

@@ -29,6 +29,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/limit"
+	"github.com/foci-store/foci/internal/s3/traffic"
 	"github.com/foci-store/foci/internal/s3/ttlcache"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/httpconns"
@@ -69,6 +70,8 @@ type Config struct {
 	Rates *limit.Rates
 	// AccessLogs counts the lines of the buckets' access logs. It may be nil.
 	AccessLogs *accesslog.Counters
+	// Traffic counts the transfers of each user and bucket. It may be nil.
+	Traffic *traffic.Counters
 
 	Audit *audit.Log       // Audit may be nil.
 	Log   *slog.Logger     // Log may be nil.
@@ -130,7 +133,7 @@ func Start(cfg Config) (*Server, error) {
 	s.files = fsexport.NewPool(session.Client(), cfg.Log)
 	s.catalog.ReadExportsWith(s.files)
 	logs := accesslog.Config{Session: session, Denied: cfg.Denied, Log: cfg.Log, Counters: cfg.AccessLogs}
-	s.meter = console.NewMeter(s.catalog, cmp.Or(cfg.Rates, limit.NewRates(cfg.Now, nil)), logs)
+	s.meter = console.NewMeter(s.catalog, cmp.Or(cfg.Rates, limit.NewRates(cfg.Now, nil)), logs, cfg.Traffic)
 	s.directory = account.NewDirectory(own.Keys(), s.users)
 	s.directory.Log = cfg.Log
 	s.running, s.stop = context.WithCancel(context.Background())

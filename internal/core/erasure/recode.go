@@ -24,7 +24,8 @@ import (
 //  2. Each write names the form that it replaces. Two replicas that convert the same record therefore cannot destroy each
 //     other's copies, and no write brings back a deleted record.
 //  3. All writes have the epoch of the census, because a refill or a reversal may remove a copy.
-//  4. A record without full copies has one code at all positions of that code. Neither a rebuild nor a client's write mixes the codes.
+//  4. If a record has no full copies, all positions of one code hold shards of that code.
+//     Neither a rebuild nor a client's write mixes the codes.
 
 // IsOutdated reports whether a form waits for the conversion to the new code.
 func (s *Scheme) IsOutdated(held record.Shard) bool {
@@ -43,7 +44,7 @@ func (r *Replica) decideRecoding(c *Census) Action {
 		return TakeFull
 	case r.Merging, !s.IsOutdated(held), rebuild == TakeShard:
 		return rebuild
-	case !c.IsComplete(): // The copies could not shrink, and a rebuild needs the disks more urgently.
+	case !c.IsComplete(): // Without all groups, the full copies could not shrink, and would delay a rebuild.
 		return Wait
 	case c.RecodeSteps(&r.Entry) == nil:
 		return TakeFull
@@ -79,7 +80,7 @@ func (c *Census) underOldCode() *Census {
 	return &old
 }
 
-// hasEnoughPositions reports whether so many positions have responded that one of them would hold any needed full copy.
+// hasEnoughPositions reports whether enough positions have responded to rule out a needed full copy.
 func (c *Census) hasEnoughPositions() bool {
 	s := c.Scheme
 	return c.count(func(r *Report) bool { return slices.Contains(s.Groups, r.Group) }) >= s.Code.Needed(len(s.Groups))
@@ -159,7 +160,7 @@ func CheckReplacement(held record.Shard, isHeld bool, s *wire.Store) error {
 	case s.Recode && held != s.From && !held.Satisfies(sent) && !mutant.On(mutant.RecodeIgnoresMismatch):
 		return errFormChanged
 	case !isHeld, s.Repair, s.Reform, sent.Form != record.FormShard, held.IsFull(), held.Form.IsPlaceholder():
-	case held.Code != sent.Code && !mutant.On(mutant.WriteMixesCodes): // A repeated write of a chunk falls back to full copies.
+	case held.Code != sent.Code && !mutant.On(mutant.WriteMixesCodes): // The refusal of a resent chunk makes its writer store full copies.
 		return errOtherCode
 	}
 	return nil

@@ -7,6 +7,8 @@
 //  3. Pass the cost and an estimate of the bucket's usage to [Limit.Check].
 //  4. Accept a refused record anyway if the replica already has it.
 //
+// The quota of a prefix uses an [Account] for step 3.
+//
 // Replicas estimate the usage separately, so they can disagree near the limit. Every record that makes
 // replicas converge is exempt, so a disagreement only affects the write that caused it.
 package quota
@@ -61,6 +63,11 @@ const maxSize = 1 << 56
 // that adds nothing is always accepted. The error has the kind TooLarge and the cause
 // [foci.ErrQuotaExceeded].
 func (l Limit) Check(bucket string, used, cost record.Usage) error {
+	return l.check("bucket "+bucket, "foci bucket set", used, cost)
+}
+
+// check is [Limit.Check] for any subject. The command raises the subject's quota.
+func (l Limit) check(subject, command string, used, cost record.Usage) error {
 	objects, bytes := used.Objects+used.Versions, used.Bytes+used.VersionBytes
 	// The chunks that a head lists already count as an upload. Other uploads are ignored as well,
 	// so that one of several competing uploads can complete.
@@ -69,15 +76,15 @@ func (l Limit) Check(bucket string, used, cost record.Usage) error {
 	}
 	switch added := cost.Bytes + cost.ChunkBytes; {
 	case l.Objects > 0 && cost.Objects > 0 && objects+cost.Objects > l.Objects:
-		return refusal(fmt.Sprintf("bucket %s has reached its quota of %d objects: it has %d objects and versions", bucket, l.Objects, objects),
-			"delete objects or old versions")
+		return refusal(fmt.Sprintf("%s has reached its quota of %d objects: it has %d objects and versions", subject, l.Objects, objects),
+			"delete objects or old versions", command)
 	case l.Bytes > 0 && added > 0 && bytes+added > l.Bytes:
-		return refusal(fmt.Sprintf("bucket %s would exceed its quota of %d bytes: it uses %d bytes, and the write adds %d", bucket, l.Bytes, bytes, added),
-			"delete objects or old versions, free unfinished uploads with foci gc --abort-uploads")
+		return refusal(fmt.Sprintf("%s would exceed its quota of %d bytes: it uses %d bytes, and the write adds %d", subject, l.Bytes, bytes, added),
+			"delete objects or old versions, free unfinished uploads with foci gc --abort-uploads", command)
 	}
 	return nil
 }
 
-func refusal(msg, fix string) error {
-	return &foci.Error{Kind: foci.TooLarge, Msg: msg, Fix: fix + ", or raise the quota with foci bucket set", Err: foci.Cause(foci.ErrQuotaExceeded)}
+func refusal(msg, fix, command string) error {
+	return &foci.Error{Kind: foci.TooLarge, Msg: msg, Fix: fix + ", or raise the quota with " + command, Err: foci.Cause(foci.ErrQuotaExceeded)}
 }

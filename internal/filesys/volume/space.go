@@ -127,9 +127,12 @@ func measure(ctx context.Context, s *client.Session, bucket string) (Space, moun
 	if err != nil {
 		return Space{}, mount.SpaceReport{}, err
 	}
-	settings := s.Client().Bucket(bucket)
-	space, report := spaceOf(usage, disks, settings.Quota)
-	report.Coded = settings.Erasure != nil
+	quota, err := s.EffectiveQuota(ctx, bucket)
+	if err != nil {
+		return Space{}, mount.SpaceReport{}, err
+	}
+	space, report := spaceOf(usage, disks, &quota)
+	report.Coded = s.Client().Bucket(bucket).Erasure != nil
 	return space, report, nil
 }
 

@@ -220,7 +220,7 @@ func (r *recoder) attempt(ctx context.Context, batch []store.HeldRecord) (blocke
 	return blocked
 }
 
-// note records the outcome of a task. Another pass must confirm the actions that can leave the backend with the old code.
+// note records the outcome of a task. Recode and TakeOldShard may leave the old code behind, so another pass must follow them.
 func (r *recoder) note(t *task, o outcome) {
 	isLeft := o != done && o != ignored
 	if !isLeft {
@@ -239,13 +239,14 @@ func (r *recoder) note(t *task, o outcome) {
 }
 
 // recodeAll reads the records in log order, and then converts them together, so that the writes of each step share their fsyncs.
-// The batch takes one turn of the backend's disk, so the conversion yields to clients and rebuilds.
+// The batch takes one turn of the backend's disk, so the conversion yields to clients and rebuilds. Unlike other turns, this
+// turn includes requests to other nodes. Those requests need no turn at their receivers, so no two nodes wait for each other.
 func (v *converter) recodeAll(ctx context.Context, batch []*task) {
 	if len(batch) == 0 {
 		return
 	}
 	v.pace.SetPriority(pace.Normal)
-	_ = v.pace.Do(ctx, func() (bytes int64, _ error) { // Only the recoder has such tasks, and it ends with the context.
+	_ = v.pace.Do(ctx, func() (bytes int64, _ error) { // Do fails only when the context ends, which stops the recoder too.
 		v.takeAll(ctx, batch)
 		batch = slices.DeleteFunc(batch, func(t *task) bool { return t.result == nil })
 		each(batch, maxRecodeRecords, func(t *task) {

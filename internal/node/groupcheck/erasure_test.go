@@ -7,6 +7,7 @@ import (
 
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/node/groupcheck"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/report"
@@ -164,6 +165,11 @@ func TestRecodingMustFit(t *testing.T) {
 		setFree(tooLittle[0], tooLittle[1], tooLittle[2])
 		c.convert("4+2", "", "too little space")
 	}
+	setFree(33, 533, 0)
+	joining := c.survey[c.l.Backends[5].ID]
+	joining.Growth = groupcheck.RemainingGrowth(&erasure.Scheme{Code: record.Code{Data: 4, Parity: 2}, Groups: groups("123456"), State: erasure.Recoding}, 6, 40*mib, 8*mib)
+	c.set("6", joining)
+	c.convert("4+2", "", "too little space") // Another bucket's conversion needs 2 MiB more.
 	setFree(33, 533, 0)
 	if p := c.request(conversion("4+2", ""), ""); p.FromErasure != "2+2" || p.BytesPerGroup != 500*mib {
 		t.Errorf("got %+v, want 500 MiB for each group", p)

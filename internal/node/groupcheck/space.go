@@ -85,8 +85,20 @@ func addCopies(l *layout.Snapshot, next *layout.Layout, p *report.GroupPlan, sur
 	p.Fits = fitCopies(p.Copies, survey)
 }
 
+// RemainingGrowth returns the space that a backend of group g still needs for a bucket that is changing its code. The backend
+// has shards and stubs of the given content, and its shards take shardBytes.
+func RemainingGrowth(s *erasure.Scheme, g foci.Group, content, shardBytes int64) int64 {
+	switch {
+	case !s.IsRecoding():
+		return 0
+	case !slices.Contains(s.Groups, g):
+		return -shardBytes
+	}
+	return content/int64(s.Code.Data) - shardBytes
+}
+
 // addRecoding is like [addCopies] for a conversion between two codes. A disk needs the headroom of the conversion, room for the
-// heads, small objects and stubs of its joining groups, and room for any growth of its shards.
+// heads, small objects and stubs of its joining groups, and room for any growth of its shards, also by other running conversions.
 // Garbage counts as used space, and history counts as data, because the conversion keeps it.
 func addRecoding(l *layout.Snapshot, next *layout.Layout, p *report.GroupPlan, survey status.Survey) {
 	s, want := l.SchemeOf(p.Bucket), next.TargetOf(p.Bucket)
@@ -115,6 +127,9 @@ func addRecoding(l *layout.Snapshot, next *layout.Layout, p *report.GroupPlan, s
 			}
 			growth[b.Pool()] -= float64(shards(b))
 		}
+	}
+	for _, b := range survey {
+		growth[b.Pool()] += float64(b.Growth)
 	}
 	for _, b := range l.Backends {
 		if pool := survey[b.ID].Pool(); first[pool] == b.ID {

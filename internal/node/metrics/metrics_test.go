@@ -129,6 +129,11 @@ func (withS3) S3Throttled() map[S3Limit]uint64 {
 	return map[S3Limit]uint64{{Kind: "user", Unit: "requests"}: 1}
 }
 
+func (withS3) Traffic(ofUser, ofBucket func(Traffic)) {
+	ofUser(Traffic{Name: "ann", Requests: map[string]int64{"get": 1}})
+	ofBucket(Traffic{Name: "docs", Requests: map[string]int64{"get": 1}})
+}
+
 func (withS3) S3Calls() map[S3Call]latency.Counts {
 	return map[S3Call]latency.Counts{{Operation: "PutObject", Status: 200}: {}}
 }

@@ -69,6 +69,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	c.jobs(out)
 	c.findings(out)
 	c.throttled(out)
+	c.traffic(out)
 	if s, ok := c.source.(S3Source); ok {
 		for call, took := range s.S3Calls() {
 			s3Calls.emitCounts(out, &took, call.Operation, strconv.Itoa(call.Status))

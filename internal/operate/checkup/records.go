@@ -64,6 +64,7 @@ var checks = []struct {
 	{listingsCheck, false, (*reader).checkListings},
 	{"snapshot schedules", true, (*reader).checkSchedules},
 	{"access logs", true, (*reader).checkAccessLogs},
+	{"quotas", true, (*reader).checkQuotas},
 	{"restores", true, (*reader).checkRestore},
 	{jobsCheck, true, (*reader).checkJobs},
 	{"expiry dates", true, (*reader).checkStoredExpiries},
@@ -131,6 +132,11 @@ func (r *reader) checkSecrets(ctx context.Context) ([]doctor.Finding, error) {
 func (r *reader) checkAccessLogs(ctx context.Context) ([]doctor.Finding, error) {
 	problems, more, err := accesslog.Check(ctx, r.session, doctor.CheckedLogs, time.Now())
 	return doctor.AccessLogs(problems, more), err
+}
+
+func (r *reader) checkQuotas(ctx context.Context) ([]doctor.Finding, error) {
+	all, err := r.session.PrefixUsages(ctx)
+	return doctor.Quotas(all), err
 }
 
 func (r *reader) checkRestore(ctx context.Context) ([]doctor.Finding, error) {

@@ -76,8 +76,11 @@ func (r *Request) Execute(ctx context.Context, cl *client.Client, why string, o 
 func (r *Request) watch(ctx context.Context, cl *client.Client) (*Resource, error) {
 	w := peer.WatchOf(ctx)
 	defer w.Seal()
-	if r.in.Noun == aBucket {
-		w.SawBucket(peer.Of(cl).Layout().Layout, r.name)
+	switch l := peer.Of(cl).Layout().Layout; r.in.Noun {
+	case aBucket:
+		w.SawBucket(l, r.name)
+	case aQuota:
+		w.SawBucket(l, r.name+"*")
 	}
 	present, err := r.in.Get(ctx, cl, r.name)
 	// One record defines all jobs, so a change to any job would be a conflict.

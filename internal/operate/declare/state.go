@@ -18,18 +18,19 @@ import (
 
 // state holds all resources by name. It is the schema of a declaration.
 type state struct {
-	Policies     map[string]policy    `yaml:"policies"`
-	Users        map[string]user      `yaml:"users"`
-	Roles        map[string]role      `yaml:"roles"`
-	Providers    map[string]provider  `yaml:"providers"`
-	Destinations map[string]endpoint  `yaml:"destinations"`
-	Buckets      map[string]bucket    `yaml:"buckets"`
-	Mirrors      map[string]mirroring `yaml:"mirrors"`
-	Backups      map[string]backup    `yaml:"backups"`
-	Alerts       map[string]alert     `yaml:"alerts"`
+	Policies     map[string]policy      `yaml:"policies"`
+	Users        map[string]user        `yaml:"users"`
+	Roles        map[string]role        `yaml:"roles"`
+	Providers    map[string]provider    `yaml:"providers"`
+	Destinations map[string]endpoint    `yaml:"destinations"`
+	Quotas       map[string]prefixQuota `yaml:"quotas,omitempty"` // An empty section is omitted, because earlier releases refuse the key.
+	Buckets      map[string]bucket      `yaml:"buckets"`
+	Mirrors      map[string]mirroring   `yaml:"mirrors"`
+	Backups      map[string]backup      `yaml:"backups"`
+	Alerts       map[string]alert       `yaml:"alerts"`
 }
 
-// The nouns of the resources to which other resources refer.
+// The nouns of the resources to which other code refers.
 const (
 	aPolicy      = "policy"
 	aUser        = "user"
@@ -37,6 +38,7 @@ const (
 	aProvider    = "provider"
 	aDestination = "destination"
 	aBucket      = "bucket"
+	aQuota       = "quota"
 )
 
 // sections lists the kinds of resources. Within a phase, their steps run in this order.
@@ -46,6 +48,7 @@ var sections = []section{
 	sectionOf[role]{"roles", aRole, roles{}, func(s *state) *map[string]role { return &s.Roles }},
 	sectionOf[provider]{"providers", aProvider, providers{}, func(s *state) *map[string]provider { return &s.Providers }},
 	sectionOf[endpoint]{"destinations", aDestination, destinations{}, func(s *state) *map[string]endpoint { return &s.Destinations }},
+	sectionOf[prefixQuota]{"quotas", aQuota, quotas{}, func(s *state) *map[string]prefixQuota { return &s.Quotas }},
 	sectionOf[bucket]{"buckets", aBucket, buckets{}, func(s *state) *map[string]bucket { return &s.Buckets }},
 	sectionOf[mirroring]{"mirrors", "mirror", mirrors{}, func(s *state) *map[string]mirroring { return &s.Mirrors }},
 	sectionOf[backup]{"backups", "backup", schedules{}, func(s *state) *map[string]backup { return &s.Backups }},

@@ -14,10 +14,32 @@ type Usage struct {
 	// Buckets names at most MaxBuckets buckets, and the requester needs some right on each. If Buckets
 	// is empty, the request selects all buckets on which the requester has a right.
 	Buckets []string
-	After   string // if Buckets is empty, the name after which the page begins
+	After   string // unless Buckets has names of buckets, the name after which the page begins
 	// Forms also asks for [BucketUsage.Forms] and [UsageReply.Damaged]. It is omitted from the encoding when false.
 	Forms bool
+	// Mode needs feature level 6 unless it is zero. It is omitted from the encoding when zero.
+	Mode UsageMode
 }
+
+// UsageMode says what the names in [Usage.Buckets] select.
+type UsageMode uint8
+
+// The modes. All modes but UsageOfBuckets and UsageAllowed need the right to read all buckets. A list of prefixes must be sorted,
+// and its prefixes must not overlap.
+const (
+	// UsageOfBuckets selects the counters of the named buckets.
+	UsageOfBuckets UsageMode = iota
+	// UsageOfPrefixes selects the counters of the buckets that begin with one of the names.
+	UsageOfPrefixes
+	// UsageOfMarkers selects the markers of those buckets. Each marker is reported as one object.
+	UsageOfMarkers
+	// UsageAllowed selects the objects and bytes that the quotas of prefixes allow one named bucket to have, beside the
+	// present usage of the other buckets. Zero means no limit.
+	UsageAllowed
+	// UsageWritten selects the prefixes with quotas under which the node has recently seen a write. It reports no counters,
+	// and ignores the names, the backend and the epoch.
+	UsageWritten
+)
 
 // Append appends the binary encoding to b.
 func (q *Usage) Append(b []byte) []byte {
@@ -25,8 +47,12 @@ func (q *Usage) Append(b []byte) []byte {
 	for _, name := range q.Buckets {
 		b = codec.AppendString(b, name)
 	}
-	if b = codec.AppendString(b, q.After); q.Forms {
-		b = codec.AppendBool(b, true)
+	b = codec.AppendString(b, q.After)
+	if q.Forms || q.Mode != UsageOfBuckets {
+		b = codec.AppendBool(b, q.Forms)
+	}
+	if q.Mode != UsageOfBuckets {
+		b = append(codec.AppendBool(b, true), byte(q.Mode))
 	}
 	return b
 }
@@ -39,7 +65,13 @@ func (q *Usage) Decode(r *codec.Reader) {
 		q.Buckets[i] = r.String(foci.MaxBucketLen)
 	}
 	q.After = r.String(foci.MaxBucketLen)
-	q.Forms = readOptional(r)
+	q.Forms, q.Mode = readOptional(r), UsageOfBuckets
+	if readOptional(r) {
+		q.Mode = UsageMode(r.U8())
+	}
+	if q.Mode > UsageWritten {
+		r.Fail()
+	}
 }
 
 // About returns zero, because the request addresses a whole backend.

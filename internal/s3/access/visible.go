@@ -50,3 +50,13 @@ func included(patterns, outer []string) []string {
 		})
 	})
 }
+
+// MayCreateAll reports whether a client's rights or identity policies let it create every bucket whose name begins with a prefix.
+func MayCreateAll(client *account.Client, prefix string) bool {
+	r, all := visibilityRequest(client), iam.Target{Action: iam.Action("CreateBucket", false), Resource: prefix, AllBuckets: true}
+	allows := func(policies iam.Attachments, hasRight bool) bool {
+		_, mayDeny := policies.MayDeny(r, all)
+		return !mayDeny && (hasRight || policies.AllowsAll(r, all))
+	}
+	return client.Within(rights.Write, "") && allows(client.Policies, client.Rights.Allows(rights.Write, "")) && allows(client.KeyPolicies, len(client.KeyPolicies) == 0)
+}

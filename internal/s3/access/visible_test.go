@@ -52,3 +52,38 @@ func TestVisiblePatterns(t *testing.T) {
 		}
 	}
 }
+
+func TestMayCreateAll(t *testing.T) {
+	policy := func(effect, field, resource string) iam.Attachments {
+		p, _, err := iam.ParseIdentityPolicy([]byte(`{"Version":"2012-10-17","Statement":[{"Effect":"` + effect + `","Action":"s3:*","` +
+			field + `":"arn:aws:s3:::` + resource + `"}]}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return iam.Attachments{{Policy: p}}
+	}
+	tenant := policy("Allow", "Resource", "acme-*")
+	for i, tc := range []struct {
+		client account.Client
+		want   bool
+	}{
+		{account.Client{Policies: tenant}, true},
+		{account.Client{Rights: rights.Data()}, true},
+		{account.Client{Policies: policy("Allow", "Resource", "${aws:username}-*")}, true},
+		{account.Client{Policies: policy("Allow", "NotResource", "other-*")}, true},
+		{account.Client{Policies: slices.Concat(tenant, policy("Deny", "Resource", "acme-logs/*"))}, true},
+		{account.Client{}, false},
+		{account.Client{Policies: policy("Allow", "Resource", "acme-corp-*")}, false},
+		{account.Client{Policies: policy("Allow", "Resource", "acme-a?")}, false},
+		{account.Client{Policies: policy("Allow", "Resource", "acme-*/*")}, false},
+		{account.Client{Policies: policy("Allow", "NotResource", "acme-corp")}, false},
+		{account.Client{Policies: slices.Concat(tenant, policy("Deny", "Resource", "acme-corp-*"))}, false},
+		{account.Client{Policies: tenant, KeyPolicies: policy("Allow", "Resource", "acme-logs*")}, false},
+		{account.Client{Policies: tenant, Limit: new(rights.Rights)}, false},
+	} {
+		tc.client.Identity.User = "acme"
+		if got := MayCreateAll(&tc.client, "acme-"); got != tc.want {
+			t.Errorf("case %d: got %t", i, got)
+		}
+	}
+}

@@ -166,6 +166,9 @@ func (c *Client) narrowToKey(ring *keyring, user *User) (err error) {
 		return refuse(ErrRevoked, "the access key was removed")
 	}
 	k := &ring.Keys[i]
+	if k.isDisabled() {
+		return refuse(ErrRevoked, "the access key is disabled")
+	}
 	var policies []string
 	if c.Limit, policies, err = k.scope(); err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/sealing"
@@ -72,6 +73,7 @@ type Key struct {
 	Created   time.Time
 	Expires   time.Time // Expires is the key's expiry, or the end of a person's roles if that is earlier.
 	Revoked   bool      // Revoked reports whether the person is blocked, or has lost all roles of the key.
+	Disabled  bool
 	LastUsed  time.Time // LastUsed can lag by up to [UseInterval]. It is zero if no use was recorded.
 
 	secret Secret
@@ -125,7 +127,7 @@ func (u Users) addKey(ctx context.Context, creator Identity, spec KeySpec, secre
 	if err != nil {
 		return Pair{}, err
 	}
-	k := storedKey{Name: spec.Name, ID: rand.Text(), Rights: encodeKeyRights(spec.Limit, policies), Created: now, Expires: spec.Expires.UTC()}
+	k := storedKey{Name: spec.Name, ID: rand.Text(), Rights: encodeKeyRights(spec.Limit, policies, false), Created: now, Expires: spec.Expires.UTC()}
 	if creator.Provider != "" {
 		k.Login = &creator
 	}
@@ -164,6 +166,25 @@ func (u Users) RemoveKey(ctx context.Context, owner, name string) error {
 		}
 		ring.Keys = slices.Delete(ring.Keys, i, i+1)
 		return nil
+	})
+}
+
+// SetKeyDisabled suspends a named key and its sessions, or ends that suspension. It fails with NotFound if there is no such key.
+func (u Users) SetKeyDisabled(ctx context.Context, owner, name string, isDisabled bool) error {
+	if err := peer.Of(u.Client()).Require(feature.Capacity, "a disabled access key"); isDisabled && err != nil {
+		return err
+	}
+	if !isDisabled {
+		ctx = peer.Ordinary(ctx)
+	}
+	return u.changeKeys(ctx, owner, func(ring *keyring, _ *User) error {
+		i := slices.IndexFunc(ring.Keys, func(k storedKey) bool { return k.Name == name })
+		if i < 0 {
+			return errNoKey(owner, name)
+		}
+		limit, policies, err := ring.Keys[i].scope()
+		ring.Keys[i].Rights = encodeKeyRights(limit, policies, isDisabled)
+		return err
 	})
 }
 
@@ -262,6 +283,7 @@ func (r resolver) listKeys(ctx context.Context, owner string) (keys []Key, err e
 	r.ring = ring
 	for _, k := range ring.Keys {
 		key := Key{User: owner, Name: k.Name, AccessKey: namedAccessKey(owner, k.Name), Created: k.Created, Expires: k.Expires, LastUsed: used[k.ID], secret: k.Secret}
+		key.Disabled = k.isDisabled()
 		if key.Limit, key.Policies, err = k.scope(); err != nil {
 			return nil, err
 		}

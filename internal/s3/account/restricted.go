@@ -1,6 +1,7 @@
 package account
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/foci-store/foci/internal/protocol/rights"
@@ -38,9 +39,16 @@ func (u *User) HasRestrictions() bool { return u.Disabled || len(u.Policies) > 0
 // keyPolicies starts the rights of a key with policies, as in "policy:a+b" or "policy:a,photos=r".
 const keyPolicies = "policy:"
 
+// disabledKey is the first of the policies of a disabled key. No policy can have this name, and a missing policy denies everything,
+// so an earlier release refuses the key too.
+const disabledKey = "(disabled)"
+
 // encodeKeyRights returns the value of [storedKey.Rights].
-func encodeKeyRights(limit *rights.Rights, policies []string) *string {
+func encodeKeyRights(limit *rights.Rights, policies []string, isDisabled bool) *string {
 	var parts []string
+	if isDisabled {
+		policies = slices.Concat([]string{disabledKey}, policies)
+	}
 	if len(policies) > 0 {
 		parts = append(parts, keyPolicies+strings.Join(policies, "+"))
 	}
@@ -53,7 +61,11 @@ func encodeKeyRights(limit *rights.Rights, policies []string) *string {
 	return new(strings.Join(parts, ","))
 }
 
-// scope is the inverse of encodeKeyRights.
+func (k *storedKey) isDisabled() bool {
+	return k.Rights != nil && strings.HasPrefix(*k.Rights, keyPolicies+disabledKey)
+}
+
+// scope returns the limit and the policies that were passed to encodeKeyRights.
 func (k *storedKey) scope() (limit *rights.Rights, policies []string, err error) {
 	if k.Rights == nil {
 		return nil, nil, nil
@@ -62,7 +74,7 @@ func (k *storedKey) scope() (limit *rights.Rights, policies []string, err error)
 	if rest, ok := strings.CutPrefix(text, keyPolicies); ok {
 		var names string
 		names, text, limited = strings.Cut(rest, ",")
-		policies = strings.Split(names, "+")
+		policies = slices.DeleteFunc(strings.Split(names, "+"), func(name string) bool { return name == disabledKey })
 	}
 	if !limited {
 		return nil, policies, nil

@@ -32,6 +32,29 @@ func testDisabledUser(t *testing.T, r *rig) {
 	}
 }
 
+func testDisabledKey(t *testing.T, r *rig) {
+	ctx, pair := t.Context(), r.addUser("keeper", "*=rw")
+	key := r.addKey("keeper", KeySpec{Name: "app", Limit: new(r.rights("docs=r"))})
+	session, id := r.issue(r.client(key), SessionRequest{}), r.client(key).Identity
+	for _, disabled := range []bool{true, true, false} {
+		check(t, r.SetKeyDisabled(ctx, "keeper", "app", disabled))
+		r.client(pair)
+		for kind, err := range map[string]error{
+			"key": errorOf(r.authenticate(key)), "session": errorOf(r.session(session)),
+			"login": errorOf(r.Resolve(ctx, id, r.later())), "owner": errorOf(r.Present(ctx, "keeper", "", id.KeyID, r.now)),
+		} {
+			if (err != nil) != disabled || disabled && foci.KindOf(err) != foci.Denied {
+				t.Errorf("disabled: %t; the %s gives %v", disabled, kind, err)
+			}
+		}
+		if listed := must(r.Keys(ctx, "keeper"))(t)[0]; listed.Disabled != disabled || len(listed.Policies) > 0 {
+			t.Errorf("disabled: %t; the key is listed as %+v", disabled, listed)
+		}
+	}
+	wantRights(t, r.client(key), "docs=r")
+	wantError(t, errorOf(Policies{r.Session}.Add(ctx, disabledKey, denyDeletes)), foci.Invalid, "name")
+}
+
 // testOldDecoding reads the records with the types of release 0.5.0.
 func testOldDecoding(t *testing.T, r *rig) {
 	ctx, backup := t.Context(), []string{"backup"}
@@ -51,7 +74,7 @@ func testOldDecoding(t *testing.T, r *rig) {
 		}
 	}
 	for _, limit := range []*rights.Rights{nil, {}, new(r.rights("a-bucket=r,b-bucket=w"))} {
-		k := storedKey{Rights: encodeKeyRights(limit, []string{"a", "b"})}
+		k := storedKey{Rights: encodeKeyRights(limit, []string{"a", "b"}, true)}
 		got, policies, err := k.scope()
 		if err != nil || !slices.Equal(policies, []string{"a", "b"}) || (got == nil) != (limit == nil) || got != nil && got.String() != limit.String() {
 			t.Errorf("%q gives %v, %v, %v", *k.Rights, got, policies, err)

@@ -69,7 +69,7 @@ func TestAccounts(t *testing.T) {
 		"key loses group": testKeyLosesGroup, "login loses group": testLoginLosesGroup, "token shows lost group": testTokenShowsLostGroup,
 		"longer keys": testLongerKeys, "shorter keys": testShorterKeys, "raised key duration": testRaisedKeyDuration, "email domain": testEmailDomain,
 		"longer duration": testLongerDuration, "unblock": testUnblock, "login without history": testLoginWithoutHistory,
-		"disabled user": testDisabledUser, "old decoding": testOldDecoding, "admin with a Deny": testAdminWithDeny,
+		"disabled user": testDisabledUser, "disabled key": testDisabledKey, "old decoding": testOldDecoding, "admin with a Deny": testAdminWithDeny,
 		"role is not inherited": testRoleIsNotInherited, "policy of a removed role": testPolicyOfRemovedRole,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -90,7 +90,7 @@ func TestNewRecordsNeedTheFeatureLevel(t *testing.T) {
 	for _, err := range []error{
 		key, session, provider, errorOf(Policies{r.Session}.Add(ctx, "p", denyDeletes)),
 		r.Change(ctx, "alice", func(a *Access) { a.Disabled = true }), r.Change(ctx, "alice", func(a *Access) { a.Policies = []string{"backup"} }),
-		r.roles.Add(ctx, Role{Name: "readers"}),
+		r.roles.Add(ctx, Role{Name: "readers"}), r.SetKeyDisabled(ctx, "alice", "app", true),
 	} {
 		wantError(t, err, foci.Invalid, "foci upgrade finalize")
 	}

@@ -137,7 +137,7 @@ func convert(ctx context.Context, cl *client.Client, name string, o client.Bucke
 		}
 		return cl.WaitForGroups(ctx, plan, nil)
 	}
-	if left.IsCoded() && o.Replicas == 0 { // A code can change only through replicas.
+	if left.IsCoded() && o.Replicas == 0 { // The bucket is empty, so the way through replicas is free, and allows any groups.
 		if err := await(cl.SetErasure(ctx, name, client.ErasureOff, nil, options)); err != nil {
 			return err
 		}

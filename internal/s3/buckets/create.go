@@ -3,6 +3,7 @@ package buckets
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
 	"slices"
@@ -50,6 +51,9 @@ func (h Handlers) Create() error {
 	marker, err := h.Session.RegisterBucket(h.Req.Context(), h.Req.Bucket)
 	if foci.KindOf(err) == foci.PreconditionFailed {
 		return h.createAgain(tags, acl)
+	}
+	if errors.Is(err, foci.ErrQuotaExceeded) {
+		return s3err.TooManyBuckets.Because(err)
 	}
 	if err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
@@ -36,6 +37,11 @@ func (c *Catalog) RequireBucket(ctx context.Context, name string) error {
 		return none, err
 	})
 	return err
+}
+
+// Exists reports whether a name from a request belongs to an ordinary bucket. It returns false if the lookup fails.
+func (c *Catalog) Exists(ctx context.Context, name string) bool {
+	return foci.ValidateBucket(name) == nil && !rights.IsReserved(name) && c.RequireBucket(ctx, name) == nil
 }
 
 // HasBucket reports whether a bucket exists. If the bucket has no marker, it tries a key that this server has recently

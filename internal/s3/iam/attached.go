@@ -94,10 +94,14 @@ type Target struct {
 	Resource string // Resource is BUCKET or BUCKET/KEY.
 	// AllObjects reports whether the target is all objects in the bucket that Resource names, rather than the bucket itself.
 	AllObjects bool
+	// AllBuckets reports whether the target is all buckets whose names begin with Resource.
+	AllBuckets bool
 }
 
 // InBucket returns the target of an action on a bucket or on all of its objects, whichever the action applies to.
-func InBucket(action, bucket string) Target { return Target{action, bucket, AppliesToObjects(action)} }
+func InBucket(action, bucket string) Target {
+	return Target{Action: action, Resource: bucket, AllObjects: AppliesToObjects(action)}
+}
 
 // MayDeny reports whether a Deny could match a request of the target.
 func (all Attachments) MayDeny(r *Request, t Target) (Match, bool) {
@@ -221,8 +225,12 @@ func (s *statement) reach(r *Request, t Target) (some, whole bool) {
 		p, ok := s.resolve(p, r)
 		switch {
 		case !ok:
-		case t.AllObjects:
-			prefix := t.Resource + "/"
+		case t.AllBuckets && slices.ContainsFunc(p, func(part token) bool { return strings.Contains(part.text, "/") }): // p matches only objects.
+		case t.AllObjects, t.AllBuckets:
+			prefix := t.Resource
+			if t.AllObjects {
+				prefix += "/"
+			}
 			some = some || p.matchesBelow(prefix)
 			whole = whole || len(p) > 0 && p[len(p)-1].kind == anyText && p.match(prefix)
 		case p.match(t.Resource):

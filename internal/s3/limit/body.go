@@ -53,6 +53,13 @@ func NewBody(w http.ResponseWriter, r *http.Request, stall time.Duration) *Body 
 	return b
 }
 
+// Received returns the number of bytes that were read.
+func (b *Body) Received() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.total.bytes
+}
+
 // Read implements [io.Reader].
 func (b *Body) Read(p []byte) (int, error) {
 	if !b.metered {

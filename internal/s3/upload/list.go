@@ -76,3 +76,27 @@ func (s Store) opened(ctx context.Context, bucket string, item *client.Item, bas
 	}
 	return u, nil
 }
+
+// PartBytes returns the size of the parts of the uploads in all buckets whose names begin with a prefix. It leaves out the parts
+// that share the chunks of another object. After an error, the result is the size that it has found so far.
+func (s Store) PartBytes(ctx context.Context, prefix string) (bytes int64, _ error) {
+	for item, err := range s.List(ctx, Reserved, client.ListOptions{Prefix: uploads + prefix}) {
+		if err != nil {
+			return bytes, err
+		}
+		_, name, _ := strings.Cut(item.Key[len(uploads):], "/")
+		_, id, ok := parseRecord(name)
+		if !ok {
+			continue
+		}
+		for p, err := range s.Parts(ctx, id, 0) {
+			if err != nil {
+				return bytes, err
+			}
+			if !p.IsShared() {
+				bytes += p.Size
+			}
+		}
+	}
+	return bytes, nil
+}

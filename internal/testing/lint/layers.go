@@ -219,7 +219,7 @@ var sideways = map[string]string{
 var gatewayLayers = [][]string{
 	{"account", "lifecycle", "migrate", "notification", "objmeta", "oldversions", "upload"},
 	{"request", "catalog"},
-	{"access", "sse", "throttle"},
+	{"access", "sse", "throttle", "traffic"},
 	{"lookup", "accesslog"},
 	{"objlock"},
 	{"objwrite"},

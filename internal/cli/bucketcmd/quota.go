@@ -1,0 +1,153 @@
+package bucketcmd
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cluster/layout"
+)
+
+func quotaCommand(a *command.App) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "quota",
+		Short: "Limit all buckets whose names begin with a prefix",
+		Long: `Manage the quotas of tenants who create their own buckets. A quota limits the bytes, the objects and
+the number of all buckets and file systems with its prefix, together. A bucket's own quota, from
+foci bucket set, applies too. Deletes always work.
+
+These commands need an administrator credential.
+
+  # Give the buckets acme-* one quota
+  foci quota set acme- --bytes 1TiB --buckets 20
+  # Show all quotas and their use
+  foci quota ls`,
+		Args: command.UsageArgs(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
+	}
+	c.AddCommand(quotaSet(a), quotaList(a), quotaRemove(a))
+	return c
+}
+
+func prefixArg(c *cobra.Command, args []string) error {
+	if err := command.UsageArgs(cobra.ExactArgs(1))(c, args); err != nil {
+		return err
+	}
+	return command.Usage(layout.CheckPrefix(args[0]))
+}
+
+func quotaSet(a *command.App) *cobra.Command {
+	var r command.Remote
+	var given client.PrefixQuota
+	c := &cobra.Command{
+		Use:   "set PREFIX",
+		Short: "Set or change the quota of a prefix",
+		Long: `Set the limits that the flags name, and keep the other limits. A quota below the present use refuses
+new data, and deletes nothing. The quota stays when its buckets are removed.
+
+The prefixes acme- and acme-corp- overlap, because a policy for acme-* grants access to the buckets
+of both. Such a prefix needs --yes, and a bucket then counts towards every quota that it matches.
+
+  # Allow 1 TiB in up to 20 buckets
+  foci quota set acme- --bytes 1TiB --buckets 20
+  # Lift only the limit on buckets
+  foci quota set acme- --buckets 0`,
+		Args: prefixArg,
+	}
+	acceptsOverlap := c.Flags().Bool("yes", false, "accept a prefix that overlaps the prefix of another quota")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		ifChanged := func(flag string, limit *int64) *int64 {
+			if !c.Flags().Changed(flag) {
+				return nil
+			}
+			return limit
+		}
+		o := client.PrefixQuotaOptions{Bytes: ifChanged("bytes", &given.Bytes), Objects: ifChanged("objects", &given.Objects), Buckets: ifChanged("buckets", &given.Buckets)}
+		if o == (client.PrefixQuotaOptions{}) {
+			return command.Usagef("nothing to change: give --bytes, --objects or --buckets")
+		}
+		o.AcceptOverlap, o.Why = *acceptsOverlap, command.Invocation()
+		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
+			if err := cl.SetPrefixQuota(ctx, args[0], o); err != nil {
+				return err
+			}
+			return printQuotas(ctx, a, cl, args[0])
+		})
+	}
+	c.Flags().Var((*display.Size)(&given.Bytes), "bytes", "maximum size of the objects, old versions and unfinished uploads, such as 1TiB; 0 means no limit")
+	c.Flags().Int64Var(&given.Objects, "objects", 0, "maximum number of objects and versions; 0 means no limit")
+	c.Flags().Int64Var(&given.Buckets, "buckets", 0, "maximum number of buckets and file systems; 0 means no limit")
+	r.Add(a, c)
+	return c
+}
+
+func quotaList(a *command.App) *cobra.Command {
+	var r command.Remote
+	c := &cobra.Command{
+		Use:   "ls",
+		Short: "List the quotas of prefixes, and their use",
+		Long: `List the quotas of all prefixes, and their use.
+
+  # Print one JSON object per quota
+  foci quota ls --json`,
+		Args: command.UsageArgs(cobra.NoArgs),
+	}
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error { return printQuotas(ctx, a, cl) })
+	}
+	r.Add(a, c)
+	return c
+}
+
+func printQuotas(ctx context.Context, a *command.App, cl *client.Client, prefixes ...string) error {
+	all, err := cl.Session(client.SessionOptions{}).PrefixUsages(ctx, prefixes...)
+	if err != nil {
+		return fmt.Errorf("reading the use of the quotas: %w", err)
+	}
+	var rows [][]string
+	for _, u := range all {
+		bytes := usedOf(display.Size(u.UsedBytes), display.Size(u.Bytes))
+		if u.Estimated {
+			bytes = "about " + bytes
+		}
+		rows = append(rows, []string{u.Prefix, bytes, usedOf(u.UsedObjects, u.Objects), usedOf(u.UsedBuckets, u.Buckets)})
+		if err := a.Print(u, func() error { return nil }); err != nil {
+			return err
+		}
+	}
+	return tableUnlessJSON(a, "PREFIX BYTES OBJECTS BUCKETS", rows)
+}
+
+func usedOf[N ~int64](used, limit N) string {
+	if limit == 0 {
+		return fmt.Sprint(used)
+	}
+	return fmt.Sprintf("%v of %v", used, limit)
+}
+
+func quotaRemove(a *command.App) *cobra.Command {
+	var r command.Remote
+	c := &cobra.Command{
+		Use:   "rm PREFIX",
+		Short: "Remove the quota of a prefix",
+		Long: `Remove the quota of a prefix. The buckets stay, and so do the policies that allow creating them.
+
+  # Let the buckets acme-* grow without a limit
+  foci quota rm acme-`,
+		Args: prefixArg,
+	}
+	c.RunE = func(c *cobra.Command, args []string) error {
+		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
+			if err := cl.RemovePrefixQuota(ctx, args[0], command.Invocation()); err != nil {
+				return err
+			}
+			return a.Print(client.PrefixQuota{Prefix: args[0]}, func() error { return a.Line("the quota of prefix %s was removed", args[0]) })
+		})
+	}
+	r.Add(a, c)
+	return c
+}

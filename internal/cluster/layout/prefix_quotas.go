@@ -1,0 +1,137 @@
+package layout
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/rights"
+)
+
+// MaxPrefixQuotas keeps the quotas far below the room that a layout reserves for the hardware.
+const MaxPrefixQuotas = 10_000
+
+// PrefixQuotaAction names the feature in the error for a cluster below [feature.Capacity].
+const PrefixQuotaAction = "a quota for a prefix of bucket names"
+
+// PrefixQuota limits all buckets whose names begin with a prefix. A zero field means no limit.
+type PrefixQuota struct {
+	Bytes   int64 `json:"bytes,omitempty"`
+	Objects int64 `json:"objects,omitempty"`
+	Buckets int64 `json:"buckets,omitempty"`
+}
+
+// PrefixQuotas holds the quotas by prefix. It is immutable, so layouts share it.
+type PrefixQuotas map[string]PrefixQuota
+
+// Has reports whether a prefix has a quota.
+func (qs PrefixQuotas) Has(prefix string) bool {
+	_, found := qs[prefix]
+	return found
+}
+
+// Matching returns the prefixes whose quotas apply to a bucket, shortest first.
+func (qs PrefixQuotas) Matching(bucket string) (prefixes []string) {
+	if len(qs) == 0 || rights.IsReserved(bucket) {
+		return nil
+	}
+	for end := 1; end <= len(bucket); end++ {
+		if qs.Has(bucket[:end]) {
+			prefixes = append(prefixes, bucket[:end])
+		}
+	}
+	return prefixes
+}
+
+// Overlap explains that a bucket can match both a prefix and another prefix among the keys of quotas. It returns "" if no bucket can.
+func Overlap[Q any](prefix string, quotas map[string]Q) string {
+	var others []string
+	for other := range quotas {
+		if other != prefix && (strings.HasPrefix(prefix, other) || strings.HasPrefix(other, prefix)) {
+			others = append(others, other)
+		}
+	}
+	if len(others) == 0 {
+		return ""
+	}
+	other := slices.Min(others)
+	return fmt.Sprintf("the prefixes %s and %s overlap: the buckets %[2]s* count towards both quotas, and a policy for %[1]s* grants access to them",
+		min(prefix, other), max(prefix, other))
+}
+
+// CheckPrefix fails unless the name of an ordinary bucket can begin with the prefix.
+func CheckPrefix(prefix string) error {
+	switch {
+	case rights.IsReserved(prefix):
+		return foci.Errorf(foci.Invalid, "the prefix %q is reserved for the cluster's own buckets", foci.Clip(prefix))
+	case prefix == "" || foci.ValidateBucket(prefix+"aa") != nil:
+		return refuse(foci.Invalid, "", fmt.Sprintf("%q is not a valid prefix of bucket names", foci.Clip(prefix)),
+			fmt.Sprintf("give 1 to %d lowercase letters, digits, hyphens and dots, without a star, such as acme-", foci.MaxBucketLen-2))
+	}
+	return nil
+}
+
+// PrefixQuotaChange creates, changes or removes the quota of a prefix. A nil limit stays as it is.
+type PrefixQuotaChange struct {
+	Prefix        string `json:"prefix"`
+	Bytes         *int64 `json:"bytes,omitempty"`
+	Objects       *int64 `json:"objects,omitempty"`
+	Buckets       *int64 `json:"buckets,omitempty"`
+	Remove        bool   `json:"remove,omitempty"`
+	IfAbsent      bool   `json:"if_absent,omitempty"`
+	AcceptOverlap bool   `json:"accept_overlap,omitempty"`
+}
+
+// SetPrefixQuota applies a change. Every request with an older epoch becomes stale, so that all gateways and mounts learn of it.
+func (ed BucketEditor) SetPrefixQuota(c *PrefixQuotaChange) (*Layout, error) {
+	if err := CheckPrefix(c.Prefix); err != nil {
+		return nil, err
+	}
+	q, exists := ed.base.PrefixQuotas[c.Prefix]
+	switch where, overlap := "prefix "+c.Prefix, Overlap(c.Prefix, ed.base.PrefixQuotas); {
+	case !ed.base.Allows(feature.Capacity):
+		return nil, feature.Capacity.Refuse(PrefixQuotaAction)
+	case c.Remove && !exists:
+		return nil, refuse(foci.NotFound, where, "the prefix has no quota", "list the quotas with foci quota ls")
+	case c.IfAbsent && exists:
+		return nil, refuse(foci.PreconditionFailed, where, "the prefix already has a quota", "change that quota instead")
+	case !exists && overlap != "" && !c.AcceptOverlap:
+		return nil, refuse(foci.PreconditionFailed, "", overlap, "choose another prefix, or confirm the overlap with --yes, or with AcceptOverlap in Go")
+	}
+	next := newDraft(ed.base)
+	next.PrefixQuotas = PrefixQuotas{}
+	maps.Copy(next.PrefixQuotas, ed.base.PrefixQuotas)
+	next.PrefixQuotas[c.Prefix] = PrefixQuota{*cmp.Or(c.Bytes, &q.Bytes), *cmp.Or(c.Objects, &q.Objects), *cmp.Or(c.Buckets, &q.Buckets)}
+	if c.Remove {
+		delete(next.PrefixQuotas, c.Prefix)
+	}
+	if len(next.PrefixQuotas) == 0 {
+		next.PrefixQuotas = nil
+	}
+	if !maps.Equal(next.PrefixQuotas, ed.base.PrefixQuotas) {
+		next.switchSettings()
+	}
+	return next.validated()
+}
+
+func (v *validator) checkPrefixQuotas() error {
+	switch n := len(v.PrefixQuotas); {
+	case n > MaxPrefixQuotas:
+		return refuse(foci.TooLarge, "", fmt.Sprintf("at most %d prefixes can have a quota", MaxPrefixQuotas), "remove unused quotas with foci quota rm")
+	case n > 0 && !v.Allows(feature.Capacity):
+		return foci.Errorf(foci.Invalid, "%s needs feature level 6", PrefixQuotaAction)
+	}
+	for prefix, q := range v.PrefixQuotas {
+		if err := CheckPrefix(prefix); err != nil {
+			return err
+		}
+		if min(q.Bytes, q.Objects, q.Buckets) < 0 {
+			return refuse(foci.Invalid, "prefix "+prefix, "a limit is negative", "give 0 for no limit")
+		}
+	}
+	return nil
+}

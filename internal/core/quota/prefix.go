@@ -1,0 +1,182 @@
+package quota
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+)
+
+const (
+	// MaxAge is the age up to which the figures of a prefix can admit a write. It is the margin by which a prefix can exceed its quota.
+	MaxAge = 5 * time.Second
+	// ReportTime is how long a node reports a write to the other nodes. It exceeds MaxAge by the time that a write and a poll may take.
+	ReportTime = 2 * MaxAge
+)
+
+const raisePrefix = "foci quota set"
+
+// PrefixLimit is the quota of a prefix. A zero field means no limit.
+type PrefixLimit struct{ Bytes, Objects, Buckets int64 }
+
+// CheckBuckets returns an error like that of [Limit.Check] unless the prefix may have one bucket in addition to the others.
+func (l PrefixLimit) CheckBuckets(prefix string, others int64) error {
+	if l.Buckets > 0 && others >= l.Buckets {
+		return refusal(fmt.Sprintf("the prefix %s has reached its quota of %d buckets", prefix, l.Buckets), "remove a bucket", raisePrefix)
+	}
+	return nil
+}
+
+// Bucket describes one bucket name. A removed bucket may still have chunks.
+type Bucket struct {
+	record.Usage
+	Exists      bool
+	IsEstimated bool // IsEstimated reports that some backends have not responded.
+	IsUnknown   bool // IsUnknown reports that no backend has responded.
+}
+
+// Buckets holds the buckets of a prefix by name.
+type Buckets map[string]Bucket
+
+// Total is the usage of a prefix.
+type Total struct {
+	Buckets        int64
+	Objects, Bytes int64 // Objects and Bytes include the noncurrent versions.
+	Uploads        int64 // Uploads is a lower bound on the size of the unfinished uploads.
+	Chunks         int64 // Chunks is the size of all chunks, and therefore an upper bound on that size.
+	IsEstimated    bool
+}
+
+// Total adds the buckets up. It computes the uploads of each bucket separately, so that copies hide no uploads of another bucket.
+func (all Buckets) Total() (t Total) {
+	for _, b := range all {
+		if b.Exists {
+			t.Buckets++
+		}
+		t.Objects, t.Bytes = t.Objects+b.Objects+b.Versions, t.Bytes+b.Bytes+b.VersionBytes
+		t.Uploads, t.Chunks, t.IsEstimated = t.Uploads+b.UploadBytes(), t.Chunks+b.ChunkBytes, t.IsEstimated || b.IsEstimated
+	}
+	return t
+}
+
+// NeedsParts reports whether unfinished uploads that the counters miss could take the prefix to its limit. The counters subtract
+// the heads from the chunks, so the heads of copies hide uploads. Only a listing of the uploads' parts finds those.
+func (t Total) NeedsParts(l PrefixLimit) bool {
+	return l.Bytes > 0 && t.Chunks > t.Uploads && t.Bytes+t.Chunks > l.Bytes/2
+}
+
+// Account is a node's estimate of a prefix's usage. The zero value has no figures. The caller refreshes the figures as follows:
+//
+//  1. Call [Account.BeginRefresh].
+//  2. Collect the counters of all buckets, and list the parts if [Total.NeedsParts] demands it.
+//  3. Call [Account.Refresh], unless step 2 has failed.
+//
+// A prefix without writes needs no refresh. The caller polls all nodes for the prefixes with recent writes, and calls
+// [Account.Confirm] for the other prefixes. Idle tenants therefore cost no reads, and their next write does not wait.
+type Account struct {
+	buckets Buckets // buckets is nil until the first refresh.
+	total   Total
+	began   time.Duration // began is the latest time at which the figures are known to have been true.
+	// added holds the costs that each backend has admitted since then. later is the part since the last BeginRefresh.
+	added, later map[foci.BackendID]record.Usage
+}
+
+// BeginRefresh notes that the next figures will include the writes so far.
+func (a *Account) BeginRefresh() { a.later = nil }
+
+// Refresh replaces the figures. The argument parts is the size of the listed parts, or 0.
+func (a *Account) Refresh(began time.Duration, buckets Buckets, parts int64) {
+	for name, b := range buckets {
+		if b.IsUnknown {
+			b.Usage = a.buckets[name].Usage
+			buckets[name] = b
+		}
+	}
+	*a = Account{buckets: buckets, total: buckets.Total(), began: began, added: a.later}
+	a.total.Uploads = max(a.total.Uploads, parts)
+}
+
+// Confirm notes that no node has seen a write during the [ReportTime] before a poll that began at the given time. Outdated
+// figures stay outdated, because they may lack an earlier write.
+func (a *Account) Confirm(polled time.Duration) {
+	if a.IsFresh(polled) && !a.total.IsEstimated {
+		a.began = max(a.began, polled)
+	}
+}
+
+// IsFresh reports whether the figures are recent enough to admit a write.
+func (a *Account) IsFresh(now time.Duration) bool { return a.buckets != nil && now-a.began <= MaxAge }
+
+// ErrOutdated means that a write must wait for a refresh that begins after this error.
+var ErrOutdated = errors.New("the usage of the prefix must be refreshed")
+
+// Write describes a record that is not exempt.
+type Write struct {
+	Backend foci.BackendID
+	Bucket  string
+	Cost    record.Usage
+	// IsCopy reports that the record's chunks belong to another object, and so do not count as an upload.
+	IsCopy bool
+	// HasWaited reports that the write has already got [ErrOutdated].
+	HasWaited bool
+}
+
+// Check is like [Limit.Check]. It returns [ErrOutdated] instead of refusing a write, because deletes may have made room. It also
+// does so for the first object of a bucket if the buckets are limited. If the wait has brought no fresh figures, Check fails with Busy.
+func (a *Account) Check(now time.Duration, prefix string, l PrefixLimit, w Write) error {
+	added := a.added[w.Backend]
+	used := record.Usage{Objects: a.total.Objects, Bytes: a.total.Bytes, ChunkBytes: a.total.Uploads}.Plus(added)
+	err := Limit{l.Bytes, l.Objects}.check("the prefix "+prefix, raisePrefix, used, w.cost())
+	isNew := l.Buckets > 0 && !a.buckets[w.Bucket].Exists
+	if isNew && err == nil {
+		err = l.CheckBuckets(prefix, a.total.Buckets)
+	}
+	switch {
+	case err == nil && w.Cost.Objects+w.Cost.Bytes+w.Cost.ChunkBytes == 0:
+		return nil
+	case !w.HasWaited && (err != nil || isNew && w.Cost.Objects > 0 || !a.IsFresh(now)):
+		return ErrOutdated
+	case !a.IsFresh(now): // Old figures would let the prefix grow without a bound.
+		return &foci.Error{Kind: foci.Busy, Msg: "the usage of the prefix " + prefix + " is unknown, because too few disks have reported it", RetryAfter: time.Second}
+	}
+	return err
+}
+
+// cost returns the write's cost. The head of a copy costs as much as inline content.
+func (w Write) cost() record.Usage {
+	if w.IsCopy {
+		w.Cost.HeadBytes = 0
+	}
+	return w.Cost
+}
+
+// Add counts a write that every quota has admitted. If the write fails, the next refresh corrects the estimate.
+func (a *Account) Add(w Write) {
+	for _, costs := range []*map[foci.BackendID]record.Usage{&a.added, &a.later} {
+		if *costs == nil {
+			*costs = map[foci.BackendID]record.Usage{}
+		}
+		(*costs)[w.Backend] = (*costs)[w.Backend].Plus(w.cost())
+	}
+}
+
+// LimitFor returns the limit that the other buckets leave to one bucket. A limit that exists is at least 1.
+func (a *Account) LimitFor(bucket string, l PrefixLimit) (left Limit) {
+	own := Buckets{bucket: a.buckets[bucket]}.Total()
+	if l.Bytes > 0 {
+		left.Bytes = max(1, l.Bytes-(a.total.Bytes+a.total.Uploads)+own.Bytes+own.Uploads)
+	}
+	if l.Objects > 0 {
+		left.Objects = max(1, l.Objects-a.total.Objects+own.Objects)
+	}
+	return left
+}
+
+// Min returns the stricter value of each limit.
+func (l Limit) Min(o Limit) Limit {
+	stricter := func(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
+	return Limit{stricter(l.Bytes, o.Bytes), stricter(l.Objects, o.Objects)}
+}
