@@ -108,7 +108,8 @@ func (s *Session) RegisterBucket(ctx context.Context, name string) (foci.Version
 	if err != nil {
 		return foci.Version{}, err
 	}
-	// Of two concurrent creations, at least one sees the other's marker. A caller must not keep its marker by hanging up.
+	// Of two concurrent creations, at least one sees the other's marker.
+	// The check ignores cancellation, or a caller could disconnect and keep a bucket that exceeds the quota.
 	ctx = context.WithoutCancel(ctx)
 	if err := s.checkBucketQuotas(ctx, name); err != nil {
 		_, undoErr := s.RemoveIf(ctx, reserved.Name(reserved.Marker, name), Condition{IfVersion: made.Version})

@@ -65,9 +65,6 @@ type Part struct {
 	shared   string          // shared is the encoded head of the chunks that the part shares with another object. Abort and Complete never free them.
 }
 
-// IsShared reports whether the part shares the chunks of another object, and so takes no space of its own.
-func (p Part) IsShared() bool { return p.shared != "" }
-
 // Upload begins a multipart upload. It sends nothing, and fails if n is invalid.
 func (s *Session) Upload(n foci.Name) (*Upload, error) { return s.UploadWithID(n, rand.Text()) }
 

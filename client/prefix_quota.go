@@ -32,7 +32,7 @@ type PrefixUsage struct {
 	UsedBytes   int64 `json:"used_bytes"`
 	UsedObjects int64 `json:"used_objects"`
 	UsedBuckets int64 `json:"used_buckets"`
-	// Estimated reports that some disks have not responded.
+	// Estimated reports that the usage is extrapolated, because some disks are down or are receiving data.
 	Estimated bool `json:"estimated,omitempty"`
 }
 
@@ -49,8 +49,8 @@ type PrefixQuotaOptions struct {
 }
 
 // SetPrefixQuota creates or changes the quota of a prefix such as "acme-". The quota outlives the buckets. The call requires
-// administrator rights, a majority of the keepers and feature level 6. It fails with PreconditionFailed if the
-// options IfAbsent or AcceptOverlap forbid the change.
+// administrator rights, a majority of the keepers and feature level 6. It fails with PreconditionFailed if IfAbsent is
+// set and the prefix has a quota, or if a new prefix overlaps another prefix and AcceptOverlap is not set.
 func (c *Client) SetPrefixQuota(ctx context.Context, prefix string, o PrefixQuotaOptions) error {
 	return c.changePrefixQuota(ctx, o.Why, &layout.PrefixQuotaChange{
 		Prefix: prefix, Bytes: o.Bytes, Objects: o.Objects, Buckets: o.Buckets, IfAbsent: o.IfAbsent, AcceptOverlap: o.AcceptOverlap,

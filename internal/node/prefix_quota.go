@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/wait"
@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// idlePrefixes limits the outdated prefixes without recent writes whose refresh one poll requests.
+	// idlePrefixes is the maximum number of idle prefixes with outdated usage that one poll queues for a refresh.
 	idlePrefixes = 200
 	// minRoundPause limits the rate of the rounds of refreshes.
 	minRoundPause = 50 * time.Millisecond
@@ -28,8 +28,7 @@ const (
 	maxPartListings = 16
 )
 
-// PartCounter returns the size of the parts of the open multipart uploads in the buckets with a prefix. After an error, the
-// result is the size that it has found so far.
+// PartCounter returns the size of the parts of the open multipart uploads in the buckets with a prefix.
 type PartCounter func(ctx context.Context, prefix string) (int64, error)
 
 // CountPartsWith lets the quotas of prefixes see the uploads that the counters miss; see [quota.Total.NeedsParts].
@@ -45,18 +44,21 @@ type prefixGuard struct {
 	countParts atomic.Pointer[PartCounter]
 	began      time.Time     // began is the zero of the accounts' clock.
 	woken      chan struct{} // woken starts a round of refreshes.
+	listings   *semaphore.Weighted
 
 	mu       sync.Mutex // mu guards the fields below.
 	accounts map[string]*quota.Account
 	written  map[string]time.Time // written holds the time of this node's last write to each recently used prefix.
-	due      map[string]bool      // due holds the prefixes of the next round.
-	next     chan struct{}        // next is closed when the next round has ended.
+	// due holds the prefixes that wait for a refresh. Each channel is closed when its refresh has ended.
+	due map[string]chan struct{}
+	// refreshing holds the prefixes whose refresh is running. Their next refresh must not begin yet.
+	refreshing map[string]chan struct{}
 }
 
 func newPrefixGuard(e *env, call bucketusage.Call) *prefixGuard {
 	return &prefixGuard{
-		env: e, call: call, began: time.Now(), woken: make(chan struct{}, 1),
-		accounts: map[string]*quota.Account{}, written: map[string]time.Time{}, due: map[string]bool{}, next: make(chan struct{}),
+		env: e, call: call, began: time.Now(), woken: make(chan struct{}, 1), listings: semaphore.NewWeighted(maxPartListings),
+		accounts: map[string]*quota.Account{}, written: map[string]time.Time{}, due: map[string]chan struct{}{}, refreshing: map[string]chan struct{}{},
 	}
 }
 
@@ -108,32 +110,41 @@ func (g *prefixGuard) admit(l *layout.Snapshot, prefixes []string, w quota.Write
 	return nil
 }
 
-// request adds prefixes to the next round, and returns a channel that is closed when that round has ended.
-func (g *prefixGuard) request(prefixes []string) <-chan struct{} {
+// request queues a refresh of some prefixes, and returns channels that are closed when those refreshes have ended.
+func (g *prefixGuard) request(prefixes []string) (ended []chan struct{}) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, prefix := range prefixes {
-		g.due[prefix] = true
+		if g.due[prefix] == nil {
+			g.due[prefix] = make(chan struct{})
+		}
+		ended = append(ended, g.due[prefix])
 	}
+	g.wake()
+	return ended
+}
+
+func (g *prefixGuard) wake() {
 	select {
 	case g.woken <- struct{}{}:
 	default:
 	}
-	return g.next
 }
 
-// await returns when a new round has refreshed the prefixes of a bucket, or has failed.
+// await returns when a new refresh of a bucket's prefixes has succeeded or failed.
 func (g *prefixGuard) await(bucket string) {
-	select {
-	case <-g.request(g.use(g.layout.Load(), bucket)):
-	case <-g.running.Done():
+	for _, ended := range g.request(g.use(g.layout.Load(), bucket)) {
+		select {
+		case <-ended:
+		case <-g.running.Done():
+		}
 	}
 }
 
 // limitFor returns the limit that the quotas of prefixes leave to a bucket. It may wait for a refresh.
 func (g *prefixGuard) limitFor(bucket string) quota.Limit {
 	l := g.layout.Load()
-	prefixes := g.use(l, bucket)
+	prefixes := l.PrefixQuotas.Matching(strings.Clone(bucket)) // The name may share the request's memory.
 	for hasWaited := false; ; hasWaited = true {
 		left, isFresh := quota.Limit{}, true
 		g.mu.Lock()
@@ -189,62 +200,84 @@ func (g *prefixGuard) review(l *layout.Snapshot, polled time.Duration, written m
 
 // run refreshes the requested accounts until ctx ends.
 func (g *prefixGuard) run(ctx context.Context) {
+	var listing sync.WaitGroup
+	defer listing.Wait()
 	for wait.For(ctx, minRoundPause) {
 		select {
 		case <-ctx.Done():
 		case <-g.woken:
-			g.round(ctx)
+			var collecting sync.WaitGroup
+			for some := range slices.Chunk(g.beginRound(), wire.MaxBuckets) {
+				collecting.Go(func() { g.refresh(ctx, some, &listing) })
+			}
+			collecting.Wait()
 		}
 	}
 }
 
-func (g *prefixGuard) round(ctx context.Context) {
+// beginRound returns the prefixes whose refresh begins. The caller must call [prefixGuard.endRefresh] for each of them.
+func (g *prefixGuard) beginRound() (prefixes []string) {
 	g.mu.Lock()
-	due, ended := g.due, g.next
-	g.due, g.next = map[string]bool{}, make(chan struct{})
-	g.mu.Unlock()
-	defer close(ended)
-	var refreshing sync.WaitGroup
-	for some := range slices.Chunk(slices.Sorted(maps.Keys(due)), wire.MaxBuckets) {
-		refreshing.Go(func() {
-			// The creation of a bucket can make the requests stale, and its first write follows at once.
-			until := time.Now().Add(quotaTimeout)
-			for foci.KindOf(g.refresh(ctx, some)) == foci.StaleLayout && time.Now().Before(until) && wait.For(ctx, adoptionRetry) {
-			}
-		})
+	defer g.mu.Unlock()
+	for prefix, ended := range g.due {
+		if g.refreshing[prefix] == nil {
+			g.refreshing[prefix], prefixes = ended, append(prefixes, prefix)
+			g.account(prefix).BeginRefresh()
+			delete(g.due, prefix)
+		}
 	}
-	refreshing.Wait()
+	return prefixes
+}
+
+// endRefresh gives an account its new figures. If buckets is nil, the refresh has failed, and the account keeps its figures.
+func (g *prefixGuard) endRefresh(prefix string, began time.Duration, buckets quota.Buckets, parts int64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if buckets != nil {
+		g.account(prefix).Refresh(began, buckets, parts)
+	}
+	close(g.refreshing[prefix])
+	delete(g.refreshing, prefix)
+	if g.due[prefix] != nil {
+		g.wake()
+	}
 }
 
 func (g *prefixGuard) usageRequest(l *layout.Snapshot) bucketusage.Request {
 	return bucketusage.Request{Layout: l, Call: g.call, IsDown: g.peer.Load().IsDown}
 }
 
-// refresh updates the accounts of some prefixes. After an error, the accounts keep their figures.
-func (g *prefixGuard) refresh(ctx context.Context, prefixes []string) error {
-	l, began := g.layout.Load(), time.Since(g.began)
-	g.mu.Lock()
-	for _, prefix := range prefixes {
-		g.account(prefix).BeginRefresh()
+// refresh collects the counters of some prefixes. It lists parts in the background, so that one tenant's uploads delay no other tenant.
+func (g *prefixGuard) refresh(ctx context.Context, prefixes []string, listing *sync.WaitGroup) {
+	began := time.Since(g.began)
+	found, err := bucketusage.CollectPrefixes(ctx, g.usageRequest(g.layout.Load()), prefixes)
+	// The creation of a bucket can make the requests stale, and its first write follows at once.
+	for foci.KindOf(err) == foci.StaleLayout && time.Since(g.began) < began+quotaTimeout && wait.For(ctx, adoptionRetry) {
+		found, err = bucketusage.CollectPrefixes(ctx, g.usageRequest(g.layout.Load()), prefixes)
 	}
-	g.mu.Unlock()
-	found, err := bucketusage.CollectPrefixes(ctx, g.usageRequest(l), prefixes)
-	ctx, cancel := context.WithTimeout(ctx, quotaTimeout)
-	defer cancel()
-	var listing errgroup.Group
-	listing.SetLimit(maxPartListings)
-	for prefix, buckets := range found {
-		listing.Go(func() error {
-			var parts int64
-			if count := g.countParts.Load(); count != nil && buckets.Total().NeedsParts(quota.PrefixLimit(l.PrefixQuotas[prefix])) {
-				parts, _ = (*count)(ctx, prefix) // A partial sum is a lower bound too.
+	l, count := g.layout.Load(), g.countParts.Load()
+	for _, prefix := range prefixes {
+		total := found[prefix].Total()
+		if count == nil || !total.NeedsParts(quota.PrefixLimit(l.PrefixQuotas[prefix])) {
+			g.endRefresh(prefix, began, found[prefix], 0)
+			continue
+		}
+		listing.Go(func() {
+			parts, err := g.listParts(ctx, *count, prefix)
+			if err != nil {
+				parts = max(parts, total.UnlistedParts())
 			}
-			g.mu.Lock()
-			defer g.mu.Unlock()
-			g.account(prefix).Refresh(began, buckets, parts)
-			return nil
+			g.endRefresh(prefix, began, found[prefix], parts)
 		})
 	}
-	_ = listing.Wait() // The functions return no errors.
-	return err
+}
+
+func (g *prefixGuard) listParts(ctx context.Context, count PartCounter, prefix string) (int64, error) {
+	ctx, cancel := context.WithTimeout(ctx, quotaTimeout)
+	defer cancel()
+	if err := g.listings.Acquire(ctx, 1); err != nil {
+		return 0, err
+	}
+	defer g.listings.Release(1)
+	return count(ctx, prefix)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/core/quota"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/store"
 )
@@ -86,10 +87,14 @@ type admission struct {
 }
 
 // admit checks a valid record against the quotas of its bucket and of the bucket's prefixes. It fails with TooLarge and the cause
-// [foci.ErrQuotaExceeded], with [quota.ErrOutdated], or with an error from reading the index.
+// [foci.ErrQuotaExceeded], with [quota.ErrOutdated], with Busy if the usage is still outdated after the wait, or with an error
+// from reading the index.
 func (g *quotaGuard) admit(b *store.Backend, m *wire.Store, how admission) (t quotaTicket, err error) {
 	r, l := &m.Record, g.layout.Load()
 	limit, prefixes := quota.Limit(l.Buckets[r.Name.Bucket].Quota), g.prefixes.use(l, r.Name.Bucket)
+	if bucket, isMarker := strings.CutPrefix(r.Name.Key, reserved.Marker); isMarker && r.Name.Bucket == reserved.Bucket {
+		g.prefixes.use(l, bucket) // The number of buckets changes.
+	}
 	hasLimit := limit != quota.Limit{}
 	if hasLimit {
 		g.mu.Lock()
@@ -108,8 +113,11 @@ func (g *quotaGuard) admit(b *store.Backend, m *wire.Store, how admission) (t qu
 		t, err = g.reserve(b, r.Name.Bucket, limit, cost)
 	}
 	if err == nil && len(prefixes) > 0 {
-		w := quota.Write{Backend: b.ID(), Bucket: r.Name.Bucket, Cost: cost, IsCopy: m.Shared, HasWaited: how.hasWaited}
-		err = g.prefixes.admit(l, prefixes, w, how.isTrial)
+		var own record.Usage
+		if own, err = b.Usage(r.Name.Bucket); err == nil {
+			w := quota.Write{Backend: b.ID(), Bucket: r.Name.Bucket, Cost: cost, IsCopy: m.Shared, IsFirst: own.Objects+own.Versions == 0, HasWaited: how.hasWaited}
+			err = g.prefixes.admit(l, prefixes, w, how.isTrial)
+		}
 	}
 	if err == nil {
 		return t, nil

@@ -244,16 +244,19 @@ func accessKeySwitch(a *command.App, disables bool) *cobra.Command {
 
   # Let the key backup of the user alice work again
   foci access-key enable alice backup`,
-		Args: checkedArgs(cobra.ExactArgs(2), auth.CheckName, account.CheckKeyName),
 	}
 	if disables {
-		c.Use, c.Short = "disable USER NAME", "Suspend a named key"
-		c.Long = `Suspend a named key, and keep its secret. The key and its temporary credentials are rejected within two
+		c = &cobra.Command{
+			Use:   "disable USER NAME",
+			Short: "Suspend a named key",
+			Long: `Suspend a named key, and keep its secret. The key and its temporary credentials are rejected within two
 seconds, and work again after foci access-key enable. If the key has leaked, remove it instead.
 
   # Suspend the key backup of the user alice
-  foci access-key disable alice backup`
+  foci access-key disable alice backup`,
+		}
 	}
+	c.Args = checkedArgs(cobra.ExactArgs(2), auth.CheckName, account.CheckKeyName)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return r.Session(c.Context(), a, func(s *client.Session) error {
 			return account.Users{Session: s}.SetKeyDisabled(c.Context(), args[0], args[1], disables)

@@ -49,8 +49,9 @@ func quotaSet(a *command.App) *cobra.Command {
 		Long: `Set the limits that the flags name, and keep the other limits. A quota below the present use refuses
 new data, and deletes nothing. The quota stays when its buckets are removed.
 
-The prefixes acme- and acme-corp- overlap, because a policy for acme-* grants access to the buckets
-of both. Such a prefix needs --yes, and a bucket then counts towards every quota that it matches.
+Two prefixes overlap if one begins with the other, as acme-corp- begins with acme-. A policy for
+acme-* then grants access to the buckets of both. Adding an overlapping prefix needs --yes, and a
+bucket then counts towards every quota that it matches.
 
   # Allow 1 TiB in up to 20 buckets
   foci quota set acme- --bytes 1TiB --buckets 20

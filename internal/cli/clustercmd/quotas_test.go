@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/operate/doctor"
+	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/auth"
 )

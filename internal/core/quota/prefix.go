@@ -34,7 +34,7 @@ func (l PrefixLimit) CheckBuckets(prefix string, others int64) error {
 type Bucket struct {
 	record.Usage
 	Exists      bool
-	IsEstimated bool // IsEstimated reports that some backends have not responded.
+	IsEstimated bool // IsEstimated reports that the usage is extrapolated, because no group is complete.
 	IsUnknown   bool // IsUnknown reports that no backend has responded.
 }
 
@@ -46,7 +46,7 @@ type Total struct {
 	Buckets        int64
 	Objects, Bytes int64 // Objects and Bytes include the noncurrent versions.
 	Uploads        int64 // Uploads is a lower bound on the size of the unfinished uploads.
-	Chunks         int64 // Chunks is the size of all chunks, and therefore an upper bound on that size.
+	Chunks         int64 // Chunks is the size of all chunks, which is an upper bound on the size of the unfinished uploads.
 	IsEstimated    bool
 }
 
@@ -62,11 +62,16 @@ func (all Buckets) Total() (t Total) {
 	return t
 }
 
-// NeedsParts reports whether unfinished uploads that the counters miss could take the prefix to its limit. The counters subtract
-// the heads from the chunks, so the heads of copies hide uploads. Only a listing of the uploads' parts finds those.
+// NeedsParts reports whether unfinished uploads that the counters miss could take the prefix to its limit. The counters compute
+// the uploads as the chunks minus the heads. A copied object adds a head but no chunks, which makes that result too low. Only a listing
+// of the uploads' parts finds the missing bytes.
 func (t Total) NeedsParts(l PrefixLimit) bool {
 	return l.Bytes > 0 && t.Chunks > t.Uploads && t.Bytes+t.Chunks > l.Bytes/2
 }
+
+// UnlistedParts replaces the size of the parts if their listing has failed. It treats all chunks beyond the objects' size as
+// uploads, because a tenant could otherwise hide parts behind uploads that take too long to list.
+func (t Total) UnlistedParts() int64 { return max(0, t.Chunks-t.Bytes) }
 
 // Account is a node's estimate of a prefix's usage. The zero value has no figures. The caller refreshes the figures as follows:
 //
@@ -80,7 +85,8 @@ type Account struct {
 	buckets Buckets // buckets is nil until the first refresh.
 	total   Total
 	began   time.Duration // began is the latest time at which the figures are known to have been true.
-	// added holds the costs that each backend has admitted since then. later is the part since the last BeginRefresh.
+	// added holds the costs that each backend has admitted since the last successful refresh began. later holds the costs since
+	// the last BeginRefresh, and replaces added when that refresh succeeds.
 	added, later map[foci.BackendID]record.Usage
 }
 
@@ -118,8 +124,10 @@ type Write struct {
 	Backend foci.BackendID
 	Bucket  string
 	Cost    record.Usage
-	// IsCopy reports that the record's chunks belong to another object, and so do not count as an upload.
+	// IsCopy reports that some of the record's chunks belong to another object, and so may not have counted as an upload.
 	IsCopy bool
+	// IsFirst reports that the backend has no object of the bucket, so the bucket may just have been removed.
+	IsFirst bool
 	// HasWaited reports that the write has already got [ErrOutdated].
 	HasWaited bool
 }
@@ -129,15 +137,20 @@ type Write struct {
 func (a *Account) Check(now time.Duration, prefix string, l PrefixLimit, w Write) error {
 	added := a.added[w.Backend]
 	used := record.Usage{Objects: a.total.Objects, Bytes: a.total.Bytes, ChunkBytes: a.total.Uploads}.Plus(added)
+	if w.IsCopy { // The record may complete an upload with a copied part, and that upload must not count twice.
+		used.ChunkBytes = max(0, used.ChunkBytes-w.Cost.Bytes)
+	}
 	err := Limit{l.Bytes, l.Objects}.check("the prefix "+prefix, raisePrefix, used, w.cost())
 	isNew := l.Buckets > 0 && !a.buckets[w.Bucket].Exists
 	if isNew && err == nil {
 		err = l.CheckBuckets(prefix, a.total.Buckets)
 	}
+	// A slow put can bring a removed bucket back. Above the limit, such puts would otherwise multiply the buckets again and again.
+	mayBeNew := isNew || w.IsFirst && l.Buckets > 0 && a.total.Buckets > l.Buckets
 	switch {
 	case err == nil && w.Cost.Objects+w.Cost.Bytes+w.Cost.ChunkBytes == 0:
 		return nil
-	case !w.HasWaited && (err != nil || isNew && w.Cost.Objects > 0 || !a.IsFresh(now)):
+	case !w.HasWaited && (err != nil || mayBeNew && w.Cost.Objects > 0 || !a.IsFresh(now)):
 		return ErrOutdated
 	case !a.IsFresh(now): // Old figures would let the prefix grow without a bound.
 		return &foci.Error{Kind: foci.Busy, Msg: "the usage of the prefix " + prefix + " is unknown, because too few disks have reported it", RetryAfter: time.Second}

@@ -62,10 +62,26 @@ func TestCopiesHideNoUploads(t *testing.T) {
 		t.Errorf("the total is %+v", total)
 	}
 	a := refreshed(buckets, 20)
-	copied := Write{Bucket: "acme-a", IsCopy: true, Cost: record.Usage{Objects: 1, Bytes: 41, HeadBytes: 41}}
-	wantCheck(t, a, 0, copied, true, foci.ErrQuotaExceeded)
 	wantCheck(t, a, 0, Write{Bucket: "acme-a", Cost: record.Usage{ChunkBytes: 41}}, true, foci.ErrQuotaExceeded)
 	wantCheck(t, a, 0, Write{Bucket: "acme-a", Cost: record.Usage{ChunkBytes: 40}}, false, nil)
+
+	// An upload with a copied part can complete, but further copies cannot ignore the other uploads.
+	a = refreshed(Buckets{"acme-a": {Exists: true, Usage: record.Usage{Bytes: 10, HeadBytes: 10, ChunkBytes: 90}}}, 0)
+	copied := func(size int64) Write {
+		return Write{Bucket: "acme-a", IsCopy: true, Cost: record.Usage{Objects: 1, Bytes: size, HeadBytes: size}}
+	}
+	wantCheck(t, a, 0, copied(90), false, nil)
+	a.Add(copied(20))
+	wantCheck(t, a, 0, copied(1), true, foci.ErrQuotaExceeded)
+}
+
+func TestSurplusBucketsAreRecounted(t *testing.T) {
+	first := put("acme-a", 1)
+	first.IsFirst = true
+	wantCheck(t, refreshed(Buckets{"acme-a": stored(1), "acme-b": stored(1)}, 0), 0, first, false, nil)
+	a := refreshed(Buckets{"acme-a": stored(1), "acme-b": stored(1), "acme-c": stored(1)}, 0)
+	wantCheck(t, a, 0, first, true, nil)
+	wantCheck(t, a, 0, put("acme-a", 1), false, nil)
 }
 
 func TestOnlyUnbrokenPollsKeepFiguresFresh(t *testing.T) {

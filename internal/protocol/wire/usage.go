@@ -14,7 +14,7 @@ type Usage struct {
 	// Buckets names at most MaxBuckets buckets, and the requester needs some right on each. If Buckets
 	// is empty, the request selects all buckets on which the requester has a right.
 	Buckets []string
-	After   string // unless Buckets has names of buckets, the name after which the page begins
+	After   string // After is the name after which the page begins. It is ignored if Buckets lists buckets.
 	// Forms also asks for [BucketUsage.Forms] and [UsageReply.Damaged]. It is omitted from the encoding when false.
 	Forms bool
 	// Mode needs feature level 6 unless it is zero. It is omitted from the encoding when zero.
@@ -33,8 +33,8 @@ const (
 	UsageOfPrefixes
 	// UsageOfMarkers selects the markers of those buckets. Each marker is reported as one object.
 	UsageOfMarkers
-	// UsageAllowed selects the objects and bytes that the quotas of prefixes allow one named bucket to have, beside the
-	// present usage of the other buckets. Zero means no limit.
+	// UsageAllowed returns how many objects and bytes one bucket may hold: the quota of its prefix minus the usage of
+	// the prefix's other buckets. Zero means no limit.
 	UsageAllowed
 	// UsageWritten selects the prefixes with quotas under which the node has recently seen a write. It reports no counters,
 	// and ignores the names, the backend and the epoch.

@@ -77,8 +77,7 @@ func (s Store) opened(ctx context.Context, bucket string, item *client.Item, bas
 	return u, nil
 }
 
-// PartBytes returns the size of the parts of the uploads in all buckets whose names begin with a prefix. It leaves out the parts
-// that share the chunks of another object. After an error, the result is the size that it has found so far.
+// PartBytes returns the size of the parts of the uploads in all buckets whose names begin with a prefix.
 func (s Store) PartBytes(ctx context.Context, prefix string) (bytes int64, _ error) {
 	for item, err := range s.List(ctx, Reserved, client.ListOptions{Prefix: uploads + prefix}) {
 		if err != nil {
@@ -93,9 +92,7 @@ func (s Store) PartBytes(ctx context.Context, prefix string) (bytes int64, _ err
 			if err != nil {
 				return bytes, err
 			}
-			if !p.IsShared() {
-				bytes += p.Size
-			}
+			bytes += p.Size
 		}
 	}
 	return bytes, nil

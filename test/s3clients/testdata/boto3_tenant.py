@@ -17,6 +17,8 @@ from botocore.exceptions import ClientError
 MIB = 1 << 20
 QUOTA, MAX_BUCKETS, MARGIN_SECONDS = 32 * MIB, 4, 5
 BLOCK = bytes(5 * MIB)
+# Replicas refresh their usage separately, so they can disagree near the limit. A client must then repeat its request.
+UNDECIDED = ("ServiceUnavailable", "InternalError", "SlowDown")
 GATEWAYS, METRICS = sys.argv[2:4], sys.argv[4:6]
 with open(sys.argv[1], encoding="utf-8") as file:
     KEY = json.load(file)
@@ -128,7 +130,7 @@ def accept(write: Callable[[], object]) -> None:
     """Makes a write that fits into the quota. The chunks of deleted objects count until they have been freed."""
     deadline = time.monotonic() + 60
     while code := code_of(write):
-        assert code == "QuotaExceeded" and time.monotonic() < deadline, code
+        assert code in ("QuotaExceeded", *UNDECIDED) and time.monotonic() < deadline, code
         time.sleep(0.1)
 
 
@@ -140,8 +142,9 @@ def fill(what: str, write: Callable[[int], object], blocks: int = 0) -> None:
     while refusals < 4:
         began = time.monotonic()
         code = code_of(lambda: write(blocks + refusals))
-        assert code == "QuotaExceeded" or not code and began < deadline, (what, code, blocks)
-        blocks, refusals = blocks + (not code), refusals + bool(code)
+        assert code in ("QuotaExceeded", *UNDECIDED) or not code and began < deadline, (what, code, blocks)
+        assert began < deadline + 60, f"{what}: the gateways give no definite refusal"
+        blocks, refusals = blocks + (not code), refusals + (code == "QuotaExceeded")
     print(f"{what}: {blocks * len(BLOCK) // MIB} of {QUOTA // MIB} MiB")
 
 
