@@ -348,3 +348,32 @@ func TestNewMachineRepairsBlockedRebuild(t *testing.T) {
 	w.mustSettle(nil)
 	w.requireTolerance(0, machines, 1, 2)
 }
+
+// TestFullDiskWithoutAShareGetsNoSlot fills a small disk with one group. The disk must then get no slot of another group,
+// although its share of that group is zero, and needs no room.
+func TestFullDiskWithoutAShareGetsNoSlot(t *testing.T) {
+	c := &Cluster{
+		Disks: []Disk{
+			{Zone: 0, Machine: 1, Node: 1, Size: 1e12, Backends: []int{1}, IsLeaving: true, MayLower: true},
+			{Zone: 3, Machine: 4, Node: 4, Size: 2e12, Room: 7.6e11, Backends: []int{2}},
+			{Zone: 0, Machine: 1, Node: 1, Size: 2e12, Room: 7.6e11, Backends: []int{0}},
+			{Zone: 0, Machine: 6, Node: 6, Size: 4e11, Room: 3.75e11},
+		},
+		Groups: []Group{{Bytes: 1e12}, {Bytes: 1e12}, {Bytes: 1e12}},
+		Sets: []Set{
+			{Groups: []int{0, 2}, Data: 1, Mark: &Mark{Quorum: [4]int{0, 0, 0, 1}, Data: [4]int{1, 1, 1, 2}, IsConfined: true}},
+			{Groups: []int{0, 1, 2}, Data: 2, Mark: &Mark{Quorum: [4]int{0, 0, 0, 1}, Data: [4]int{0, 0, 0, 1}}},
+		},
+		Ranges: []Range{{Owners: []int{2, 0, 1}}},
+	}
+	moves, _ := c.Next()
+	received := 0.0
+	for _, m := range moves {
+		if m.New == 3 {
+			received += width(m.From, m.End) * 1e12
+		}
+	}
+	if received == 0 || received > c.Disks[3].Room+1 {
+		t.Errorf("the small disk receives %g bytes: %+v", received, moves)
+	}
+}

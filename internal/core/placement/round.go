@@ -202,9 +202,10 @@ func (p *round) room(g, d int) float64 {
 	return p.disks[d].Room / p.groups[g].Bytes
 }
 
-// hasRoom reports whether a disk has room for a slot, or for a part that is worth a move.
+// hasRoom reports whether a disk has room for a slot, or for a part that is worth a move. That part is never empty, because
+// [round.split] cannot cut off an empty part, and the disk would get the complete slot.
 func (p *round) hasRoom(s *span, g, d int) bool {
-	return p.room(g, d) >= min(s.width(), minPiece*p.layerOf[g].share[d])
+	return p.room(g, d) >= min(s.width(), max(minPiece*p.layerOf[g].share[d], epsilon))
 }
 
 // hasPoints reports whether a move leaves both disks within maxRuns.
