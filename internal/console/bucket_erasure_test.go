@@ -62,8 +62,9 @@ func TestConvertBucket(t *testing.T) {
 	}
 	form := bucketValues(nil, "erasure", " 2+2 ")
 	c.console(t, "*=rw").post(t, path, form).want(t, http.StatusForbidden)
-	admin.post(t, path, form).want(t, http.StatusOK, `id="confirm"`, "keeping the data: 1 now, and 2 afterwards")
+	admin.post(t, path, form).want(t, http.StatusOK, `id="confirm"`, "erasure code 2&#43;2?", "keeping the data: 0 now") // The test's disks share a device.
 	admin.confirm(t, path, form).want(t, http.StatusSeeOther)
+	admin.get(t, "/buckets/settings?bucket=media").want(t, http.StatusOK, "2&#43;2") // The page fetches the new layout.
 	if e := admin.client.Bucket("media").Erasure; e.Code != "2+2" {
 		t.Errorf("the bucket has the code %+v", e)
 	}

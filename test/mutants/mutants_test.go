@@ -121,7 +121,13 @@ func TestRowsAreComplete(t *testing.T) {
 		}
 		delete(have, string(m[1]))
 	}
+	ofCodes, err := os.ReadFile(filepath.Join(top, "internal/core/mutant/erasure.go")) // A few of these mutants have rows too.
+	if err != nil {
+		t.Fatal(err)
+	}
 	for name := range have {
-		t.Errorf("row %s: no such mutant", name)
+		if !strings.Contains(string(ofCodes), `Name = "`+name+`"`) {
+			t.Errorf("row %s: no such mutant", name)
+		}
 	}
 }
