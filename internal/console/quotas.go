@@ -35,9 +35,12 @@ func (h *quotaHandlers) route(rt *router) {
 // of its prefix, so the viewer must be allowed to create each of those buckets.
 func (p *policy) visiblePrefixes(ctx context.Context, after string, limit int) (prefixes []string) {
 	v := visitOf(ctx)
+	seesAll := p.viewer.isAdmin() || v == nil && p.viewer.rights.Allows(rights.Write, "")
 	for _, q := range p.own.Client().PrefixQuotas() {
-		isVisible := p.viewer.isAdmin() || v == nil && p.viewer.rights.Allows(rights.Write, "") || v != nil && access.MayCreateAll(v.Client(), q.Prefix)
-		if isVisible && q.Prefix > after && len(prefixes) < limit {
+		if len(prefixes) == limit {
+			break
+		}
+		if q.Prefix > after && (seesAll || v != nil && access.MayCreateAll(v.Client(), q.Prefix)) {
 			prefixes = append(prefixes, q.Prefix)
 		}
 	}

@@ -33,13 +33,6 @@ These commands need an administrator credential.
 	return c
 }
 
-func prefixArg(c *cobra.Command, args []string) error {
-	if err := command.UsageArgs(cobra.ExactArgs(1))(c, args); err != nil {
-		return err
-	}
-	return command.Usage(layout.CheckPrefix(args[0]))
-}
-
 func quotaSet(a *command.App) *cobra.Command {
 	var r command.Remote
 	var given client.PrefixQuota
@@ -57,7 +50,7 @@ bucket then counts towards every quota that it matches.
   foci quota set acme- --bytes 1TiB --buckets 20
   # Lift only the limit on buckets
   foci quota set acme- --buckets 0`,
-		Args: prefixArg,
+		Args: checkedArgs(cobra.ExactArgs(1), layout.CheckPrefix),
 	}
 	acceptsOverlap := c.Flags().Bool("yes", false, "accept a prefix that overlaps the prefix of another quota")
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -139,7 +132,7 @@ func quotaRemove(a *command.App) *cobra.Command {
 
   # Let the buckets acme-* grow without a limit
   foci quota rm acme-`,
-		Args: prefixArg,
+		Args: checkedArgs(cobra.ExactArgs(1), layout.CheckPrefix),
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"maps"
 	"net/http"
 	"slices"
 
@@ -35,8 +34,8 @@ func (k collection) attachmentRoutes() []Route {
 // The handler starts again after a conflict, so concurrent requests keep each other's policies.
 func (k collection) editPolicies(attaches bool) handler {
 	return func(ctx context.Context, c *call) (any, error) {
-		if len(c.fields) > 0 {
-			return nil, invalid(foci.Clip(slices.Min(slices.Collect(maps.Keys(c.fields)))), "the field is unknown: send only the policy's name")
+		if err := c.refuseOtherFields("the field is unknown: send only the policy's name"); err != nil {
+			return nil, err
 		}
 		for restarts := 0; ; restarts++ {
 			patch, err := k.policiesPatch(ctx, c, attaches)

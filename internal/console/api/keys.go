@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -120,9 +119,8 @@ func (c *call) takeKey(now time.Time) (spec account.KeySpec, secret *string, err
 	if err := cmp.Or(inField("name", spec.Check(now)), errLimit, errExpires, errSecret, err); err != nil {
 		return spec, nil, err
 	}
-	if len(c.fields) > 0 {
-		unknown := slices.Min(slices.Collect(maps.Keys(c.fields)))
-		return spec, nil, invalid(foci.Clip(unknown), "the field is unknown: use one of expires, name, policies, rights, secret")
+	if err := c.refuseOtherFields("the field is unknown: use one of expires, name, policies, rights, secret"); err != nil {
+		return spec, nil, err
 	}
 	if limit != nil {
 		if *limit == "" {
@@ -215,10 +213,10 @@ func createKey(ctx context.Context, c *call) (any, error) {
 func updateKey(ctx context.Context, c *call) (any, error) {
 	disables, ok := c.fields["disabled"].(bool)
 	delete(c.fields, "disabled")
-	switch {
-	case len(c.fields) > 0:
-		return nil, invalid(foci.Clip(slices.Min(slices.Collect(maps.Keys(c.fields)))), "only the field disabled can change: create another key instead")
-	case !ok:
+	if err := c.refuseOtherFields("only the field disabled can change: create another key instead"); err != nil {
+		return nil, err
+	}
+	if !ok {
 		return nil, invalid("disabled", "want a value of the type boolean")
 	}
 	ctx, cancel := c.detach(ctx)

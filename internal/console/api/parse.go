@@ -182,6 +182,14 @@ func (c *call) takeString(field string) (*string, error) {
 	return &text, nil
 }
 
+// refuseOtherFields fails with the given message if the body has a field that no step has consumed.
+func (c *call) refuseOtherFields(message string) error {
+	if len(c.fields) == 0 {
+		return nil
+	}
+	return invalid(foci.Clip(slices.Min(slices.Collect(maps.Keys(c.fields)))), "%s", message)
+}
+
 // parseObject parses a JSON object. Unlike [json.Unmarshal], it refuses repeated members and invalid UTF-8. Its errors
 // quote no values, which could be secrets.
 func parseObject(body []byte) (map[string]any, error) {
