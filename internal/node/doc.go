@@ -15,7 +15,7 @@
 //     disks (disks.go). Its lock also guards the changes that the two watchers make.
 //   - [diskWatcher] performs the decisions of package disklife (disk_watch.go).
 //   - [indexWatcher] watches the devices of external indexes (index_devices.go).
-//   - [layoutService] runs the node's keeper, and changes and adopts layouts (layouts.go, adopt.go).
+//   - [layoutService] runs the node's keeper, and changes, adopts and migrates layouts (layouts.go, adopt.go, migration.go).
 //   - [adminService] serves status requests and starts maintenance tasks (admin.go, status.go).
 //   - [hintDelivery] sends other groups the writes that they missed (hints.go).
 //   - [evidenceFinder] validates timestamps that are ahead of the clock (evidence.go).
@@ -43,6 +43,7 @@
 //   - the checks of the clock, the readiness, the disks and the index devices;
 //   - the maintenance of the layout's members, the placement of keepers, and the reservations of disks.
 //
+// The goroutines that change data or the layout start only when the layout is migrated.
 // Close cancels these goroutines and waits for them through env.tasks. Each backend is opened on a goroutine
 // of its own, which Close abandons if the disk hangs. Only a refill request opens a backend on the request's goroutine.
 //

@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/node/groupcheck"
 	"github.com/foci-store/foci/internal/node/healer"
 	"github.com/foci-store/foci/internal/protocol/report"
+	"github.com/foci-store/foci/internal/transport/frame"
 )
 
 // Healing returns the figures of automatic healing.
@@ -44,6 +45,10 @@ func (h healerHost) Disks(ctx context.Context, node foci.NodeID) (*status.Disks,
 		return new(status.Disks), nil
 	}
 	return disks, err
+}
+
+func (h healerHost) SpeaksOtherProtocol(node foci.NodeID) bool {
+	return errors.Is(h.n.peer.Load().Paths().WhyDown(node), frame.ErrOtherProtocol)
 }
 
 func (h healerHost) Commit(ctx context.Context, base *layout.Snapshot, next *layout.Layout, why string) error {

@@ -316,7 +316,20 @@ func (ls *layoutService) buildLayout(ctx context.Context, l *layout.Snapshot, q 
 // changeLayout applies the callback to the current layout, and commits the result if commit is true.
 // It retries if another change commits first. The why argument is recorded in the layout's history,
 // and is empty for a step that continues an earlier change.
-func (ls *layoutService) changeLayout(ctx context.Context, commit bool, why string, change func(*layout.Snapshot) (*layout.Layout, error)) (*layout.Layout, error) {
+func (ls *layoutService) changeLayout(ctx context.Context, commit bool, why string, change layoutChange) (*layout.Layout, error) {
+	if ls.isUnmigrated() { // The keepers commit no other change first.
+		if err := ls.migrate(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return ls.applyChange(ctx, commit, why, change)
+}
+
+// layoutChange returns the successor of a layout.
+type layoutChange = func(*layout.Snapshot) (*layout.Layout, error)
+
+// applyChange is like [layoutService.changeLayout], but does not migrate the layout first.
+func (ls *layoutService) applyChange(ctx context.Context, commit bool, why string, change layoutChange) (*layout.Layout, error) {
 	for {
 		l := ls.layout.Load()
 		if l == nil {

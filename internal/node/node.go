@@ -167,34 +167,31 @@ func (n *Node) serve() error {
 		return err
 	}
 	n.layouts.startKeeper()
-	ctx := n.running
-	n.tasks.Go(func() { n.filler.Run(ctx) })
-	n.tasks.Go(func() { n.coder.Run(ctx) })
-	n.tasks.Go(func() { n.settler.Run(ctx) })
-	n.tasks.Go(func() { n.healer.Run(ctx) })
-	n.tasks.Go(func() { n.layouts.maintainMembers(ctx) })
-	n.tasks.Go(func() { n.layouts.spreadKeepers(ctx) })
-	n.tasks.Go(func() { n.layouts.fulfillReservations(ctx) })
-	n.tasks.Go(func() { n.layouts.copies.refresh(ctx) })
-	n.tasks.Go(func() { n.hints.deliverHints(ctx) })
-	n.tasks.Go(func() { n.backends.detector.Run(ctx) })
-	n.tasks.Go(func() { n.repairer.Run(ctx) })
-	n.tasks.Go(func() { n.collector.Run(ctx) })
-	n.tasks.Go(func() { n.replicas.quotas.run(ctx) })
-	n.tasks.Go(func() { n.replicas.quotas.prefixes.run(ctx) })
-	n.tasks.Go(func() { n.replicas.quotas.prefixes.poll(ctx) })
-	n.tasks.Go(func() { n.settler.DropRemoved(ctx, dropInterval(n.cfg.UploadAge)) })
-	n.tasks.Go(func() { n.evidence.run(ctx) })
-	n.tasks.Go(func() { n.admin.outlook.run(ctx) })
-	n.tasks.Go(func() { n.guard.watchClock(ctx) })
-	n.tasks.Go(func() { n.keyFile.run(ctx) })
-	n.tasks.Go(func() { n.readiness.watchQuorum(ctx) })
-	n.tasks.Go(func() { n.indexes.run(ctx) })
-	n.tasks.Go(func() { n.disks.watchDisks(ctx) })
+	n.runAll(n.layouts.copies.refresh, n.backends.detector.Run, n.evidence.run, n.admin.outlook.run, n.guard.watchClock,
+		n.keyFile.run, n.readiness.watchQuorum, n.indexes.run, n.disks.watchDisks, n.runDataServices)
 	n.backends.mu.Lock()
-	defer n.backends.mu.Unlock()
 	n.backends.followOpenings()
+	n.backends.mu.Unlock()
+	n.layouts.migrateIfSoleKeeper()
 	return nil
+}
+
+// runDataServices starts the services that change data or the layout, as soon as the layout is migrated.
+func (n *Node) runDataServices(ctx context.Context) {
+	if !n.layouts.awaitMigration(ctx) {
+		return
+	}
+	quotas := n.replicas.quotas
+	dropRemoved := func(ctx context.Context) { n.settler.DropRemoved(ctx, dropInterval(n.cfg.UploadAge)) }
+	n.runAll(n.filler.Run, n.coder.Run, n.settler.Run, dropRemoved, n.healer.Run, n.repairer.Run, n.collector.Run, n.hints.deliverHints,
+		n.layouts.maintainMembers, n.layouts.spreadKeepers, n.layouts.fulfillReservations, quotas.run, quotas.prefixes.run, quotas.prefixes.poll)
+}
+
+// runAll runs each service on its own goroutine, until the node stops.
+func (n *Node) runAll(services ...func(context.Context)) {
+	for _, run := range services {
+		n.tasks.Go(func() { run(n.running) })
+	}
 }
 
 // ID returns the node's ID.
@@ -236,24 +233,26 @@ func (n *Node) Close() error {
 // mesh member serves.
 func (n *Node) handlers() []serve.Handler {
 	rs := n.replicas
-	return []serve.Handler{
+	data := serve.When(n.admitsData,
 		serve.On(asyncIfLocal(rs.query)), serve.On(rs.fetch), serve.On(rs.list), serve.On(rs.buckets), serve.On(asyncIfLocal(rs.await)), // get.go
-		serve.Unwrap(wire.MethodDistribute, pathfinder.UnwrapDistribute), serve.On(n.forwardCopy), // forwarding.go
 		serve.On(rs.versionSet),                                                               // version_set.go
 		serve.On(asyncIfLocal(rs.put)), serve.On(asyncIfLocal(rs.have)), serve.On(rs.prepare), // put.go
 		serve.On(rs.hint), serve.On(rs.sums), serve.On(rs.objects), serve.On(rs.pull), serve.On(rs.unreferenced), serve.On(rs.removed), serve.On(rs.renumber), // repair.go
 		serve.On(rs.places), serve.On(rs.pullAt), // prefill.go
 		serve.On(rs.inspect),                      // coded.go
 		serve.On(rs.changes), serve.On(rs.locate), // changes.go
-		serve.On(rs.usage),                                          // usage.go
-		serve.On(asyncIfLocal(rs.objectLock)),                       // object_lock.go
-		serve.On(rs.backupKey),                                      // backup_key.go
-		serve.On(rs.openSecret),                                     // open_secret.go
-		serve.On(n.share),                                           // share.go
-		serve.On(rs.referenced),                                     // heads.go
+		serve.On(rs.usage),                    // usage.go
+		serve.On(asyncIfLocal(rs.objectLock)), // object_lock.go
+		serve.On(rs.backupKey),                // backup_key.go
+		serve.On(rs.openSecret),               // open_secret.go
+		serve.On(n.share),                     // share.go
+		serve.On(rs.referenced),               // heads.go
+	)
+	return append(data,
+		serve.Unwrap(wire.MethodDistribute, pathfinder.UnwrapDistribute), serve.On(n.forwardCopy), // forwarding.go
 		serve.On(n.layouts.serveKeeper), serve.On(n.layouts.change), // keeper_calls.go, layouts.go
 		serve.On(func(in *mesh.Incoming, m *wire.Generations) { n.backends.detector.Serve(in, m) }),
-	}
+	)
 }
 
 // layoutChanged notifies the components that depend on the layout.

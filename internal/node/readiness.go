@@ -59,6 +59,9 @@ func (r *readiness) unready(describe func() report.NodeReport) string {
 	if r.layout.Load() == nil {
 		return "no layout yet"
 	}
+	if r.isUnmigrated() {
+		return "waiting for the upgrade of the other nodes"
+	}
 	reaches, compared := r.reachesQuorum(), r.hasCompared()
 	s := describe()
 	l := r.layout.Load()

@@ -62,7 +62,7 @@ func open(ctx context.Context, remote string, certs *auth.Certificates, change f
 
 func (c *channel) greet(shielded bool, change func(*handshake.Hello)) error {
 	h := handshake.Hello{
-		MinProtocol: wire.MinProtocol, MaxProtocol: wire.MaxProtocol, Role: foci.RoleTransport, Class: foci.Reg,
+		Protocol: wire.Protocol, Role: foci.RoleTransport, Class: foci.Reg,
 		Window: frame.DefWindow, Proof: make([]byte, handshake.NonceSize), Packing: frame.AllPackings,
 	}
 	if shielded {

@@ -9,7 +9,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/core/placement"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // Choice is the result of giving all data one redundancy.
@@ -139,7 +138,7 @@ func (c *Cluster) contents() (all []Content, placements []layout.Placement) {
 
 // recodes reports whether a bucket can reach the target placement by changing its erasure code in place.
 func (c *Cluster) recodes(from, to layout.Placement) bool {
-	return from.IsCoded() && to.IsCoded() && from.Code != to.Code && c.Layout.Allows(feature.Capacity)
+	return from.IsCoded() && to.IsCoded() && from.Code != to.Code
 }
 
 // lacks simulates the conversion of the buckets one at a time, and returns the largest shortage of space on any disk.

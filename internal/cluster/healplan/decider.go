@@ -27,6 +27,8 @@ import (
 type Observation struct {
 	Up       map[foci.NodeID]bool // Up holds the nodes that respond.
 	Troubles map[foci.NodeID]healing.Trouble
+	// OtherProtocol holds the nodes that run, but refuse the handshake because they speak another protocol.
+	OtherProtocol map[foci.NodeID]bool
 	// Disks holds the latest reports about the backends, including the vacant backends. The reports of a node that is
 	// down are used only for their field Device.
 	Disks map[foci.BackendID]healing.Disk
@@ -88,7 +90,8 @@ func newPlanner(l *layout.Snapshot, o *Observation) *planner {
 		n := &l.Nodes[i]
 		nodes[n.ID] = &healing.Node{
 			ID: n.ID, Name: n.Name, Machine: p.places[n.ID].Machine, IsUp: o.Up[n.ID] && !o.Troubles[n.ID].IsStuck(), Trouble: o.Troubles[n.ID],
-			IsKeeper: slices.Contains(keepers, n.ID), IsLeaving: n.Leaving, InMaintenance: l.InMaintenance(n.ID),
+			IsKeeper: slices.Contains(keepers, n.ID), IsLeaving: n.Leaving,
+			InMaintenance: l.InMaintenance(n.ID) || o.OtherProtocol[n.ID], AwaitsUpgrade: o.OtherProtocol[n.ID],
 		}
 		p.cluster.Nodes = append(p.cluster.Nodes, nodes[n.ID])
 	}

@@ -162,7 +162,7 @@ func (p *planner) rehearse(b *healing.Backend, extra int64) *Gap {
 	for _, lost := range failed {
 		q := newPlanner(l, &seen)
 		for _, n := range q.cluster.Nodes {
-			n.InMaintenance = false // A maintenance only postpones a rebuild.
+			n.InMaintenance, n.AwaitsUpgrade = false, false // A maintenance only postpones a rebuild.
 		}
 		q.placements = p.allPlacements()
 		a := q.cluster.RebuildOf(q.backends[lost.ID])

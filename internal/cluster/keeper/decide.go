@@ -115,8 +115,11 @@ func (k *Keeper) committedEpoch(ctx context.Context) ([]byte, error) {
 // proposed layout drops a node that still runs a Raft server. state.Apply checks the proposal's
 // epoch.
 func (k *Keeper) check(ctx context.Context, s *server, r *raft.Raft, next *layout.Layout) error {
-	if next.IsReduced() { // An old node can get such a layout from an old gateway. The proposal would lower the feature level.
+	if next.IsReduced() {
 		return layout.ErrReduced
+	}
+	if next.Unmigrated != nil {
+		return layout.ErrUnmigrated
 	}
 	if current := k.c.Host.Layout(); current != nil && s.epoch() < current.Epoch {
 		// Either this server has not applied all committed entries, or the keepers have lost layouts.

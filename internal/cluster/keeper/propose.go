@@ -70,7 +70,7 @@ func (k *Keeper) Propose(ctx context.Context, base foci.Epoch, next *layout.Layo
 }
 
 // IsCurrent reports whether the keepers confirm that no layout after the given epoch was committed before the call. It
-// returns false if they have no leader, or if the leader's release does not know the request.
+// returns false if they have no leader.
 func (k *Keeper) IsCurrent(ctx context.Context, epoch foci.Epoch) bool {
 	leader := k.Leader()
 	if leader.IsZero() {

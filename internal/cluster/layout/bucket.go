@@ -39,11 +39,9 @@ type Bucket struct {
 	// Compression says which new writes are compressed. It needs feature level 5.
 	Compression Compression `json:"compression,omitempty"`
 
-	// FileSystem marks a bucket whose objects only a file system may change. Releases before protocol 4
-	// reject the field, and print its JSON name as the cause.
+	// FileSystem marks a bucket whose objects only a file system may change.
 	FileSystem bool `json:"needs_release_with_file_systems,omitempty"`
-	// FileSystemFormat is 2 if the file system may have format 2, and 0 otherwise. With format 2, the replicas refuse
-	// the clients that do not support [feature.Recovery].
+	// FileSystemFormat is 2 if the file system may have format 2, and 0 otherwise.
 	FileSystemFormat uint8 `json:"file_system_format,omitempty"`
 
 	// ObjectLock stays enabled until the bucket is removed.

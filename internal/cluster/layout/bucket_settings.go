@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
@@ -41,8 +40,7 @@ type BucketChange struct {
 
 	// ObjectLock enables object lock and replaces the default retention. No change disables object lock.
 	ObjectLock *record.BucketLock `json:"object_lock,omitempty"`
-	// KeepDefaults leaves an existing default retention and an existing default encryption unchanged. A node of release
-	// 0.5.0 ignores the field, so the caller must also check the bucket first.
+	// KeepDefaults leaves an existing default retention and an existing default encryption unchanged.
 	KeepDefaults bool `json:"keep_defaults,omitempty"`
 
 	// FileSystemFormat raises [Bucket.FileSystemFormat].
@@ -50,23 +48,6 @@ type BucketChange struct {
 
 	// LowRedundancyAccepted sets or clears [Bucket.LowRedundancyAccepted].
 	LowRedundancyAccepted *bool `json:"low_redundancy_accepted,omitempty"`
-}
-
-// Level returns the feature level that the change needs.
-func (c *BucketChange) Level() feature.Level {
-	if c.Compression.IsOn() {
-		return feature.Assurance
-	}
-	if c.LowRedundancyAccepted != nil {
-		return feature.Autonomy
-	}
-	if c.FileSystemFormat != 0 {
-		return feature.Recovery
-	}
-	if c.ObjectLock != nil || c.Encryption != nil && *c.Encryption != "" {
-		return feature.Protection
-	}
-	return feature.ObjectModel
 }
 
 func (c *BucketChange) apply(b Bucket) Bucket {
@@ -100,7 +81,7 @@ func (c *BucketChange) apply(b Bucket) Bucket {
 	return b
 }
 
-// hasSettings reports whether the bucket uses a field that needs at least [feature.ObjectModel].
+// hasSettings reports whether the bucket has a setting that only an existing bucket can have.
 func (b *Bucket) hasSettings() bool {
 	return b.Versioning != record.VersioningOff || b.Migrating || b.Quota != Quota{} || b.FileSystem || b.Encryption != "" ||
 		b.Compression != NeverCompressed
@@ -109,8 +90,7 @@ func (b *Bucket) hasSettings() bool {
 func (b *Bucket) clearSettings() {
 	b.Versioning, b.Migrating, b.Quota, b.FileSystem = record.VersioningOff, false, Quota{}, false
 	b.FileSystemFormat, b.LowRedundancyAccepted, b.Export = 0, false, nil
-	b.Compression = NeverCompressed
-	b.clearProtection()
+	b.Compression, b.ObjectLock, b.Encryption = NeverCompressed, record.BucketLock{}, ""
 }
 
 // ErrFileSystemVersioning returns the error for an attempt to give a file system's bucket a versioning state.

@@ -9,7 +9,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // Limits on a layout's encoded size and contents, in addition to the limits in
@@ -21,8 +20,7 @@ const (
 	MaxDirLen  = 1024
 )
 
-// stored is the encoded form of a layout. The order of its fields must never change, because [Snapshot.Sum] has to be
-// equal in all releases.
+// stored is the encoded form of a layout.
 type stored struct {
 	Cluster       string        `json:"cluster"`
 	Epoch         foci.Epoch    `json:"epoch"`
@@ -38,7 +36,7 @@ type stored struct {
 	Ended         []Ended       `json:"ended,omitempty"`
 	History       []Event       `json:"history,omitempty"`
 
-	StoredLevel
+	StoredFormat
 	DataKeys DataKeys `json:"data_keys,omitempty"`
 
 	Regroup    *Regroup   `json:"regroup,omitempty"`
@@ -67,7 +65,7 @@ func newStored(l *Layout) *stored {
 	return &stored{
 		Cluster: l.Cluster, Epoch: l.Epoch, DefaultGroups: l.DefaultGroups, Nodes: l.Nodes, Backends: l.Backends, Buckets: l.Buckets,
 		Keepers: l.Keepers, Moves: l.Moves, Since: l.Since, Recent: l.Recent,
-		Lineage: l.Lineage, Ended: l.Ended, History: l.History, StoredLevel: l.StoredLevel, DataKeys: l.DataKeys,
+		Lineage: l.Lineage, Ended: l.Ended, History: l.History, StoredFormat: l.storedFormat(), DataKeys: l.DataKeys,
 		Regroup: l.Regroup, Regrouped: l.Regrouped, Renumbered: l.Renumbered, DefaultErasure: l.DefaultErasure,
 		Policy: l.Policy, Maintenance: l.Maintenance, Vacancies: l.Vacancies, Dropping: l.Dropping, AcceptedRisks: l.AcceptedRisks,
 		Automatic: l.Automatic, DefaultCompression: l.DefaultCompression, PrefixQuotas: l.PrefixQuotas,
@@ -95,8 +93,7 @@ func (l *Layout) Marshal() ([]byte, error) {
 	if err := json.Indent(&indented, compact, "", " "); err != nil {
 		return nil, foci.Errorf(foci.Internal, "encoding the layout: %w", err)
 	}
-	// At lower feature levels the threshold must stay MaxSize, because all releases must compute the same [Snapshot.Sum].
-	if n := indented.Len(); n > MaxSize || n >= packFrom && l.Allows(feature.Assurance) {
+	if indented.Len() >= packFrom {
 		return compact, nil
 	}
 	return indented.Bytes(), nil
@@ -126,12 +123,12 @@ func Parse(b []byte) (*Layout, error) {
 			Regroup: f.Regroup.regroup(), Regrouped: f.Regrouped, Renumbered: f.Renumbered, Dropping: f.Dropping,
 			DefaultCompression: f.DefaultCompression, PrefixQuotas: f.PrefixQuotas,
 		},
-		StoredLevel: f.StoredLevel,
-		DataKeys:    DataKeys(f.DataKeys),
-		Healing:     Healing{Policy: f.Policy, Maintenance: f.Maintenance, Vacancies: f.Vacancies},
+		DataKeys: DataKeys(f.DataKeys),
+		Healing:  Healing{Policy: f.Policy, Maintenance: f.Maintenance, Vacancies: f.Vacancies},
 
 		AcceptedRisks: AcceptedRisks(f.AcceptedRisks),
 		Automatic:     f.Automatic,
+		Unmigrated:    f.unmigrated(),
 	}
 	for i, n := range f.Nodes {
 		l.Nodes[i] = Node{ID: n.ID, Name: n.Name, Addrs: n.Addrs, Leaving: n.Leaving, Place: n.Place, SparedAt: n.SparedAt}
@@ -162,7 +159,7 @@ type file struct {
 	Ended         endedList   `json:"ended"`
 	History       eventList   `json:"history"`
 
-	StoredLevel
+	StoredFormat
 	DataKeys keyList `json:"data_keys"`
 
 	Regroup    *fileRegroup `json:"regroup"`

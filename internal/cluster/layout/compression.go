@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
@@ -42,14 +41,6 @@ func (c Compression) UnknownError() error {
 	return &foci.Error{Kind: foci.Invalid, Msg: fmt.Sprintf("unknown compression setting %.40q", string(c)), Fix: "use on, off or all"}
 }
 
-// CheckCompression fails if a requested setting is unknown, or needs a feature level that the layout does not have.
-func (l *Layout) CheckCompression(requested Compression) error {
-	if requested.IsOn() && !l.Allows(feature.Assurance) {
-		return feature.Assurance.Refuse("compression")
-	}
-	return requested.Check()
-}
-
 // changedTo returns the state after a request. An empty request changes nothing.
 func (c Compression) changedTo(requested Compression) Compression {
 	if requested == NeverCompressed || requested == CompressNothing && c == NeverCompressed {
@@ -66,7 +57,7 @@ func (cat *Catalog) CompressionFor(requested Compression) Compression {
 // SetDefaultCompression returns a layout with another default for new buckets. Every request with an older epoch becomes
 // stale, so that all S3 gateways learn of the change.
 func (ed BucketEditor) SetDefaultCompression(requested Compression) (*Layout, error) {
-	if err := ed.base.CheckCompression(requested); err != nil {
+	if err := requested.Check(); err != nil {
 		return nil, err
 	}
 	next := newDraft(ed.base)
@@ -75,17 +66,6 @@ func (ed BucketEditor) SetDefaultCompression(requested Compression) (*Layout, er
 		next.switchSettings()
 	}
 	return next.validated()
-}
-
-// hideCompression clears the compression settings in a copy of a layout.
-func (cat *Catalog) hideCompression() {
-	cat.DefaultCompression = NeverCompressed
-	cat.editBuckets(func(b *Bucket) {
-		b.Compression = NeverCompressed
-		if b.Creating != nil {
-			b.Creating.Compression = NeverCompressed
-		}
-	})
 }
 
 // checkCompression validates the current and the pending compression of a bucket.
@@ -97,8 +77,8 @@ func (v *validator) checkCompression(name string, b *Bucket) error {
 	switch {
 	case state == NeverCompressed:
 		return nil
-	case !v.Allows(feature.Assurance) || rights.IsReserved(name) || b.DefinedExport() != nil:
-		return foci.Errorf(foci.Invalid, "bucket %s: compression needs feature level 5, and is not available for reserved buckets or exports", name)
+	case rights.IsReserved(name) || b.DefinedExport() != nil:
+		return foci.Errorf(foci.Invalid, "bucket %s: compression is not available for reserved buckets or exports", name)
 	case state.Check() != nil:
 		return foci.Errorf(foci.Invalid, "bucket %s: %w", name, state.UnknownError())
 	}
@@ -106,8 +86,8 @@ func (v *validator) checkCompression(name string, b *Bucket) error {
 }
 
 func (v *validator) checkDefaultCompression() error {
-	if c := v.DefaultCompression; c != NeverCompressed && (!c.IsOn() || !v.Allows(feature.Assurance)) {
-		return foci.Errorf(foci.Invalid, "default_compression %.40q: want on or all, and feature level 5", string(c))
+	if c := v.DefaultCompression; c != NeverCompressed && !c.IsOn() {
+		return foci.Errorf(foci.Invalid, "default_compression %.40q: want on or all", string(c))
 	}
 	return nil
 }

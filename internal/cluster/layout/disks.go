@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // In an automatic cluster, the operator names disks and a planner places the data; see docs/internals/placement.md.
@@ -88,46 +87,9 @@ func (ms *Members) RecordedPlaces() Places {
 	return places
 }
 
-// hideDisks clears the fields of automatic placement in a copy of a layout. It also omits the idle backends, which
-// older releases would reject. Vacancies stay, so that older clients do not wait for a node whose disks were rebuilt.
-func (l *Layout) hideDisks() {
-	if slices.ContainsFunc(l.Backends, func(b Backend) bool { return b.isIdle() }) {
-		l.pinKeepers()
-	}
-	l.Automatic = nil
-	for i := range l.Nodes {
-		l.Nodes[i].Place, l.Nodes[i].SparedAt = Place{}, 0
-	}
-	for i := range l.Backends {
-		l.Backends[i].DiskFields = DiskFields{}
-	}
-	draft{l}.dropUnusedBackends()
-	listed := make(map[foci.BackendID]bool, len(l.Backends))
-	for i := range l.Backends {
-		listed[l.Backends[i].ID] = true
-	}
-	l.Vacancies = slices.DeleteFunc(l.Vacancies, func(v Vacancy) bool { return v.State != Vacant && !listed[v.ID] })
-	groups := l.groups()
-	for i := range l.Vacancies {
-		v := &l.Vacancies[i]
-		v.DiskFields = DiskFields{}
-		if !groups[v.Group] {
-			v.Group = l.DefaultGroups[0]
-		}
-	}
-}
-
 // checkDisks validates the fields of automatic placement.
 func (v *validator) checkDisks() error {
-	isUsed := v.IsAutomatic() || slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Place != Place{} || n.SparedAt != 0 }) ||
-		slices.ContainsFunc(v.Backends, func(b Backend) bool { return b.DiskFields != DiskFields{} }) ||
-		slices.ContainsFunc(v.Vacancies, func(va Vacancy) bool { return va.DiskFields != DiskFields{} })
-	switch {
-	case !isUsed:
-		return nil
-	case !v.Allows(feature.Assurance):
-		return foci.Errorf(foci.Invalid, "the layout has fields of automatic placement, but does not record that all nodes support it")
-	case v.IsAutomatic() && (v.Automatic.Replicas < 1 || v.Automatic.Replicas > foci.MaxGroups):
+	if v.IsAutomatic() && (v.Automatic.Replicas < 1 || v.Automatic.Replicas > foci.MaxGroups) {
 		return foci.Errorf(foci.Invalid, "%d replicas, want 1 to %d", v.Automatic.Replicas, foci.MaxGroups)
 	}
 	nodeOf, isPlanned := make(map[foci.BackendID]foci.NodeID), make(map[foci.Group]bool)

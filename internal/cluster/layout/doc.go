@@ -17,7 +17,6 @@
 //   - [Catalog] owns the default groups, the default erasure code and the running
 //     change of groups. It embeds [Buckets], which owns each bucket's groups,
 //     settings and erasure coding.
-//   - [StoredLevel] owns the feature level.
 //   - [DataKeys] owns the wrapped encryption keys.
 //   - [Healing] owns the policy of automatic healing, the maintenance entries, and the backends that may return.
 //   - [AcceptedRisks] owns the risks that an operator has accepted.
@@ -34,7 +33,7 @@
 //	next, err := l.EditBuckets().RemoveBucket("photos")
 //
 // The editors are [MemberEditor], [MoveEditor], [KeeperEditor], [BucketEditor],
-// [GroupEditor], [ErasureEditor], [KeyEditor], [HealingEditor] and [LevelEditor]. An edit copies the
+// [GroupEditor], [ErasureEditor], [KeyEditor] and [HealingEditor]. An edit copies the
 // base into a draft with the next epoch, changes the draft's parts, ends the
 // stages of group changes and conversions that are complete, and validates the
 // result. Before the caller proposes the result, it may still change the result in
@@ -54,10 +53,10 @@
 // # Encoding, validation and previews
 //
 // The encoding does not depend on the parts. The type [stored] defines the fields that [Layout.Marshal] writes, and
-// their order. The type [file] limits the input of [Parse]. The table [reductions] hides new fields from older
-// clients. The type [validator] has the rules that [Layout.Validate] checks. A [Forecast] predicts the state after
+// their order. The type [file] limits the input of [Parse].
+// The type [validator] has the rules that [Layout.Validate] checks. A [Forecast] predicts the state after
 // the running changes.
 //
-// To add a field, add it to its part and to that part's clone method. Then add the field to [stored], [file],
-// [reductions] and [validator], and use it in a new golden file in testdata/golden.
+// To add a field, add it to its part and to that part's clone method. Then add the field to [stored], [file]
+// and [validator], and use it in a new golden file in testdata/golden. If the current [Format] has been released, raise it.
 package layout

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // A removed bucket keeps its entry, because readers must find a late write on the bucket's groups and decode its shards.
@@ -30,7 +29,7 @@ func (l *Layout) DroppableBuckets() (names []string) {
 // already reported that it has none.
 func (l *Layout) MayDrop(name string) bool {
 	b := l.Buckets[name]
-	return b.Removed && b.Creating == nil && l.Allows(feature.Assurance) && len(l.Moves) == 0 && l.Regroup == nil && !l.IsChanging(name)
+	return b.Removed && b.Creating == nil && len(l.Moves) == 0 && l.Regroup == nil && !l.IsChanging(name)
 }
 
 // UsesAllDefaultGroups reports whether a bucket's groups include the default groups.
@@ -68,16 +67,6 @@ func (v *validator) checkDropping() error {
 		return foci.Errorf(foci.Invalid, "dropping: too many buckets are paused, or one of them cannot be dropped")
 	}
 	return nil
-}
-
-// hideDropping shows each paused bucket as being created, which makes an older client wait too.
-func (l *Layout) hideDropping() {
-	for _, name := range l.Dropping {
-		b := l.Buckets[name]
-		b.Creating = &Creating{Epoch: l.Epoch, Groups: l.DefaultGroups}
-		l.Buckets[name] = b
-	}
-	l.Dropping = nil
 }
 
 type droppingList []string

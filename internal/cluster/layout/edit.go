@@ -1,7 +1,5 @@
 package layout
 
-import "github.com/foci-store/foci/internal/protocol/feature"
-
 // draft is a layout that an editor is building, and that nothing else uses yet. Its methods change several parts in place.
 type draft struct{ *Layout }
 
@@ -26,17 +24,3 @@ func (next draft) validated() (*Layout, error) {
 
 // switchWholeRing makes every request with an older epoch stale.
 func (next draft) switchWholeRing() { next.recordWholeRing(next.Epoch) }
-
-// LevelEditor raises the feature level.
-type LevelEditor struct{ base *Layout }
-
-// EditLevel returns the [LevelEditor] whose edits start from l.
-func (l *Layout) EditLevel() LevelEditor { return LevelEditor{l} }
-
-// Raise returns a layout that has at least the given feature level. The caller must have checked that all
-// nodes support the level.
-func (ed LevelEditor) Raise(level feature.Level) (*Layout, error) {
-	next := newDraft(ed.base)
-	next.raise(level)
-	return next.validated()
-}

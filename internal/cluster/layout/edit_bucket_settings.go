@@ -12,15 +12,11 @@ import (
 )
 
 // SetBucket returns a layout in which a bucket has new settings. A bucket that the layout does not
-// list is added, on the groups that it already uses. SetBucket also raises the level to c.Level, so the
-// caller must have checked that all nodes support that level. A zero change only raises the level.
+// list is added, on the groups that it already uses.
 //
 // If a setting other than the quota changes, every request with an older epoch becomes stale.
 func (ed BucketEditor) SetBucket(c *BucketChange) (*Layout, error) {
-	if *c == (BucketChange{}) {
-		return ed.base.EditLevel().Raise(c.Level())
-	}
-	if err := ed.base.CheckCompression(c.Compression); err != nil {
+	if err := c.Compression.Check(); err != nil {
 		return nil, err
 	}
 	next := newDraft(ed.base)
@@ -39,7 +35,7 @@ func (ed BucketEditor) SetBucket(c *BucketChange) (*Layout, error) {
 		return nil, ErrFileSystemVersioning(c.Name)
 	case (!known || old.Removed) && c.Migrating != nil && !*c.Migrating:
 		return nil, refuse(foci.NotFound, where, "the bucket was removed during its migration", "")
-	case !known && len(next.Buckets) >= MaxBuckets-1, !known && len(next.Buckets) >= MaxBuckets-2 && ed.base.HasFileSystems(): // Reduced needs one entry for each mark
+	case !known && len(next.Buckets) >= MaxBuckets:
 		return nil, refuse(foci.TooLarge, where, "the layout has "+strconv.Itoa(len(next.Buckets))+" buckets including removed ones, which is the limit", "remove buckets that are no longer needed")
 	case !known:
 		old.Groups = append(old.Groups, next.DefaultGroups...)
@@ -49,7 +45,6 @@ func (ed BucketEditor) SetBucket(c *BucketChange) (*Layout, error) {
 		b.FileSystemFormat != old.FileSystemFormat || b.Compression != old.Compression {
 		next.switchSettings()
 	}
-	next.raise(c.Level())
 	next.setBucket(c.Name, b)
 	return next.validated()
 }

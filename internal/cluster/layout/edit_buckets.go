@@ -7,7 +7,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/erasure"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
@@ -34,7 +33,7 @@ func (ed BucketEditor) Create(n *NewBucket) (created *Layout, err error) {
 	p, old := ed.base.PlacementFor(n), ed.base.SchemeOf(n.Name)
 	ed.isCoded, ed.isFixed = p.IsCoded(), n.Replicas > 0
 	ed.compression = ed.base.CompressionFor(n.Compression)
-	if err := ed.base.CheckCompression(n.Compression); err != nil {
+	if err := n.Compression.Check(); err != nil {
 		return nil, err
 	}
 	if err := ed.base.CheckMinSize(n.Name, n.ErasureMinSize, p, n.FileSystem); err != nil {
@@ -51,7 +50,7 @@ func (ed BucketEditor) Create(n *NewBucket) (created *Layout, err error) {
 	next := draft{created}
 	var scheme *erasure.Scheme
 	if p.IsCoded() {
-		if scheme, err = ed.base.newScheme(p); err != nil {
+		if scheme, err = newScheme(p); err != nil {
 			return nil, err
 		}
 		scheme = scheme.WithMinSize(cmp.Or(uint32(n.ErasureMinSize), erasure.DefaultMinSize(p.Code, n.FileSystem)))
@@ -106,7 +105,7 @@ func (ed BucketEditor) CreateBucket(name string, groups []foci.Group, r *Retenti
 		return nil, refuse(foci.TooLarge, where, "the layout has "+strconv.Itoa(MaxBuckets)+" buckets including removed ones, which is the limit", "do not create the bucket explicitly: storing its first object creates it")
 	}
 	have := next.configuredGroups(name)
-	willStay := (ed.isCoded || ed.isFixed) && ed.base.areFormerDefaults(groups) && ed.base.Allows(feature.Autonomy)
+	willStay := (ed.isCoded || ed.isFixed) && ed.base.areFormerDefaults(groups)
 	switch r := ed.base.Regroup; {
 	case r == nil || willStay:
 	case r.Bucket == name || ed.base.areFormerDefaults(groups): // The bucket would follow the change and leave the requested groups.
@@ -137,9 +136,8 @@ func (ed BucketEditor) CreateBucket(name string, groups []foci.Group, r *Retenti
 	return next.validated()
 }
 
-// CreateFileSystem is like [BucketEditor.CreateBucket], and marks the new bucket as a file system. It also
-// raises the level to [feature.ObjectModel]. The caller must have checked that all nodes support that level,
-// and that the bucket has no objects.
+// CreateFileSystem is like [BucketEditor.CreateBucket], and marks the new bucket as a file system. The caller
+// must have checked that the bucket has no objects.
 //
 // Every request with an older epoch becomes stale, so that all clients learn of the mark.
 func (ed BucketEditor) CreateFileSystem(name string, groups []foci.Group) (*Layout, error) {
@@ -155,11 +153,7 @@ func (ed BucketEditor) CreateFileSystem(name string, groups []foci.Group) (*Layo
 		b.FileSystem = true
 		next.switchSettings()
 	}
-	if len(next.Buckets) > MaxBuckets-2 { // Reduced needs two entries
-		return nil, refuse(foci.TooLarge, "bucket "+name, "the layout has "+strconv.Itoa(len(ed.base.Buckets))+" buckets including removed ones, which is the limit", "remove buckets that are no longer needed")
-	}
 	next.Buckets[name] = b
-	next.raise(feature.ObjectModel)
 	return next.validated()
 }
 
@@ -179,7 +173,7 @@ func (ed BucketEditor) DecideBucket(name string, empty bool) (*Layout, error) {
 			FixedReplicas: c.FixedReplicas, Compression: c.Compression,
 		}
 		if p := (Placement{c.Erasure, c.Groups}); p.IsCoded() {
-			scheme, err := ed.base.newScheme(p)
+			scheme, err := newScheme(p)
 			if err != nil {
 				return nil, err
 			}

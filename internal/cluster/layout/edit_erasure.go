@@ -6,7 +6,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/erasure"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
@@ -39,7 +38,7 @@ func (ed ErasureEditor) WithFailed(backends []foci.BackendID) ErasureEditor {
 //
 // A bucket that is expanding its shards, or is changing its code, can return to the code and groups that it had.
 func (ed ErasureEditor) StartCoding(bucket string, c record.Code, target, absent []foci.Group) (*Layout, error) {
-	if err := cmp.Or(ed.base.RefuseExport(bucket), ed.checkCodable(bucket), ed.base.checkCode(c)); err != nil {
+	if err := cmp.Or(ed.base.RefuseExport(bucket), ed.checkCodable(bucket)); err != nil {
 		return nil, err
 	}
 	if err := ed.base.CheckMinSize(bucket, ed.minSize, Placement{Code: c}, ed.base.Buckets[bucket].FileSystem); err != nil {
@@ -160,7 +159,7 @@ func (ed ErasureEditor) SetDefaultErasure(p Placement) (*Layout, error) {
 		if len(p.Groups) == 0 {
 			p.Groups = ed.base.GroupsForCode(p.Code, ed.base.DefaultGroups)
 		}
-		if _, err := ed.base.newScheme(p); err != nil {
+		if _, err := newScheme(p); err != nil {
 			return nil, err
 		}
 		next.DefaultErasure = &Placement{p.Code, sortedGroups(p.Groups)}
@@ -181,8 +180,6 @@ func (ed ErasureEditor) SetDefaultErasure(p Placement) (*Layout, error) {
 // checkCodable returns an error if a bucket's erasure coding cannot change.
 func (ed ErasureEditor) checkCodable(bucket string) error {
 	switch where := RegroupSubject(bucket); {
-	case !ed.base.Allows(feature.Recovery):
-		return errErasureLevel()
 	case rights.IsReserved(bucket):
 		return refuse(foci.Invalid, where, "the cluster's own buckets are always replicated", "name another bucket")
 	case ed.base.Buckets[bucket].Creating != nil:
@@ -225,4 +222,9 @@ func (next draft) setScheme(bucket string, s *erasure.Scheme) {
 	}
 	next.setBucket(bucket, b)
 	next.switchSettings()
+}
+
+// newScheme returns the scheme of a bucket that has a code from its start.
+func newScheme(p Placement) (*erasure.Scheme, error) {
+	return erasure.Start(p.Code, p.Groups, p.Groups)
 }

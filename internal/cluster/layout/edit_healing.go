@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // HealingEditor changes the policy and the maintenance entries, and makes the changes that healing decides on. The edits
@@ -15,11 +14,8 @@ type HealingEditor struct{ base *Layout }
 // EditHealing returns the [HealingEditor] whose edits start from l.
 func (l *Layout) EditHealing() HealingEditor { return HealingEditor{l} }
 
-// edit applies a change to a new draft. It fails if the feature level is too low.
+// edit applies a change to a new draft.
 func (ed HealingEditor) edit(change func(next draft) error) (*Layout, error) {
-	if !ed.base.Allows(feature.Autonomy) {
-		return nil, feature.Autonomy.Refuse("automatic healing")
-	}
 	next := newDraft(ed.base)
 	if err := change(next); err != nil {
 		return nil, err

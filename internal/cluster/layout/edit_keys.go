@@ -2,7 +2,6 @@ package layout
 
 import (
 	"github.com/foci-store/foci/internal/base/keyring"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // KeyEditor adds and replaces data keys.
@@ -12,8 +11,7 @@ type KeyEditor struct{ base *Layout }
 func (l *Layout) EditKeys() KeyEditor { return KeyEditor{l} }
 
 // PutKeys returns a layout with the given data keys. A key replaces the key that has the same ID. No change
-// removes a data key, because a stored record may need it. PutKeys also raises the feature level, so the
-// caller must have checked that all nodes support encryption.
+// removes a data key, because a stored record may need it.
 //
 // Every request with an older epoch becomes stale, so that all clients learn of the keys.
 func (ed KeyEditor) PutKeys(keys []keyring.DataKey) (*Layout, error) {
@@ -24,7 +22,6 @@ func (ed KeyEditor) PutKeys(keys []keyring.DataKey) (*Layout, error) {
 }
 
 func (next draft) putKeys(keys []keyring.DataKey) {
-	next.raise(feature.Protection)
 	for _, d := range keys {
 		if old := next.DataKey(d.ID); old != nil {
 			*old = d
@@ -58,6 +55,5 @@ func (ed KeyEditor) WithKeysOf(other *Layout, available []keyring.Master) *Layou
 			own.Master, own.Wrapped = d.Master, d.Wrapped
 		}
 	}
-	c.raise(other.Level()) // Records of that level may already exist.
 	return c
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/placement"
 	"github.com/foci-store/foci/internal/core/ring"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // RemoveLostNodes removes nodes that will never return, and accepts the loss of data that only they held.
@@ -38,11 +37,6 @@ func (ed MemberEditor) RemoveLostPartner(node foci.NodeID, down ...foci.BackendI
 }
 
 func (mc *memberChange) removeLostNodes(nodes []foci.NodeID, down []foci.BackendID) (*Layout, error) {
-	if !mc.Allows(feature.Recovery) {
-		err := feature.Recovery.Refuse("removing lost nodes")
-		err.Fix = "upgrade the remaining nodes, then run foci upgrade finalize with --skip for each lost node"
-		return nil, err
-	}
 	for i := range mc.Nodes { // Mark all nodes first, so that no lost node replaces another as a keeper.
 		if n := &mc.Nodes[i]; slices.Contains(nodes, n.ID) {
 			n.Leaving = true

@@ -6,16 +6,12 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // MakeAutomatic hands all groups to the planner, except for the pinned groups, and turns healing on. Each backend of
 // those groups becomes a disk, and keeps its token ranges. In an automatic cluster, MakeAutomatic adds the groups that
 // are not pinned anymore.
 func (ed MemberEditor) MakeAutomatic() (*Layout, error) {
-	if !ed.base.Allows(feature.Assurance) {
-		return nil, feature.Assurance.Refuse("automatic placement")
-	}
 	next, pinned := newDraft(ed.base), ed.base.pinnedGroups()
 	for i := range next.Backends {
 		b := &next.Backends[i]

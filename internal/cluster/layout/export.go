@@ -8,7 +8,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -53,13 +52,6 @@ func (b *Bucket) DefinedExport() *Export {
 	return b.Export
 }
 
-func (b *Bucket) clearExport() {
-	b.Export = nil
-	if b.Creating != nil {
-		b.Creating.Export = nil
-	}
-}
-
 // ExportsOf lists the exports of a file system, including those that are being created.
 func (bs Buckets) ExportsOf(fileSystem string) (names []string) {
 	for name, b := range bs {
@@ -101,9 +93,6 @@ func (bs Buckets) CheckExportRemoval(name string) error {
 // Creating state, in which the replicas refuse writes and confirm that the name has no objects. An export therefore
 // never hides an acknowledged write.
 func (ed BucketEditor) CreateExport(name string, e Export) (*Layout, error) {
-	if !ed.base.Allows(feature.Autonomy) {
-		return nil, feature.Autonomy.Refuse("exporting a file system")
-	}
 	var groups []foci.Group // An export stores nothing, so it need not keep the groups of a removed bucket in use.
 	if !sameGroups(ed.base.configuredGroups(name), ed.base.DefaultGroups) {
 		groups = ed.base.DefaultGroups
@@ -120,8 +109,6 @@ func (v *validator) checkExport(name string, b *Bucket) error {
 		return refuse(foci.Invalid, where, "a bucket that is removed or being created cannot be an export", "")
 	case e == nil:
 		return nil
-	case !v.Allows(feature.Autonomy):
-		return refuse(foci.Invalid, where, "an export needs feature level 4", "")
 	case !v.Buckets[e.FileSystem].FileSystem:
 		return refuse(foci.NotFound, where, "there is no file system "+foci.Clip(e.FileSystem), "foci fs ls lists the file systems")
 	case b.Export != nil && (b.hasSettings() || b.Retention != nil || b.Erasure != nil),

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // Healing is the part of a layout that controls automatic healing and records its work. All of its fields need feature
@@ -48,13 +47,12 @@ const (
 	MaxMaintenance  = 30 * 24 * time.Hour
 )
 
-// HealingPolicy returns the policy in effect. Unless an operator has set a policy, healing is on only in a cluster
-// that was created at feature level 4 or later.
+// HealingPolicy returns the policy in effect. Healing is on by default.
 func (l *Layout) HealingPolicy() HealingPolicy {
 	if l.Policy != nil {
 		return *l.Policy
 	}
-	return HealingPolicy{Enabled: l.Initial >= feature.Autonomy, DiskDelay: DefaultDiskDelay, NodeDelay: DefaultNodeDelay, Margin: DefaultMargin}
+	return HealingPolicy{Enabled: true, DiskDelay: DefaultDiskDelay, NodeDelay: DefaultNodeDelay, Margin: DefaultMargin}
 }
 
 // Maintenance suspends healing for one node or for the whole cluster. The entry is in effect until healing removes it
@@ -154,12 +152,4 @@ func (l *Layout) IsBeingRemoved(b *Backend) bool {
 		return err == nil && main.Leaving
 	}
 	return !l.isIn(b.ID, Draining) && l.IsGivingUpAll(b)
-}
-
-// hideHealing clears the fields of healing in a copy of a layout.
-func (l *Layout) hideHealing() {
-	l.Healing = Healing{}
-	for i := range l.Moves {
-		l.Moves[i].Healing, l.Moves[i].Held = false, false
-	}
 }

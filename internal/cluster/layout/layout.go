@@ -8,8 +8,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/core/regroup"
-	"github.com/foci-store/foci/internal/protocol/feature"
-	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
@@ -22,28 +20,29 @@ type Layout struct {
 	Moves
 	Switches
 	Catalog
-	StoredLevel
 	DataKeys
 	Healing
 	AcceptedRisks
 	Automatic *Automatic // Automatic is nil in a manual cluster. The struct that it points to is immutable.
+	// Unmigrated is the immutable format of a layout that an earlier release has written. It is nil in the current [Format].
+	Unmigrated *StoredFormat
 }
 
 // Clone returns a deep copy from which to build the next layout.
 func (l *Layout) Clone() *Layout {
 	return &Layout{
-		Cluster:     l.Cluster,
-		Timeline:    l.Timeline.clone(),
-		Members:     l.Members.clone(),
-		Moves:       l.Moves.clone(),
-		Switches:    l.Switches.clone(),
-		Catalog:     l.Catalog.clone(),
-		StoredLevel: l.StoredLevel,
-		DataKeys:    slices.Clone(l.DataKeys),
-		Healing:     l.Healing.clone(),
+		Cluster:  l.Cluster,
+		Timeline: l.Timeline.clone(),
+		Members:  l.Members.clone(),
+		Moves:    l.Moves.clone(),
+		Switches: l.Switches.clone(),
+		Catalog:  l.Catalog.clone(),
+		DataKeys: slices.Clone(l.DataKeys),
+		Healing:  l.Healing.clone(),
 
 		AcceptedRisks: l.AcceptedRisks,
 		Automatic:     l.Automatic,
+		Unmigrated:    l.Unmigrated,
 	}
 }
 
@@ -90,9 +89,6 @@ func (l *Layout) UnusedGroups() []foci.Group {
 
 // HasObjectLock reports whether any bucket has object lock.
 func (l *Layout) HasObjectLock() bool {
-	if !l.Allows(feature.Protection) {
-		return false
-	}
 	for _, b := range l.Buckets {
 		if b.ObjectLock.Enabled {
 			return true
@@ -103,22 +99,13 @@ func (l *Layout) HasObjectLock() bool {
 
 // IsLocked reports whether a bucket has object lock.
 func (l *Layout) IsLocked(bucket string) bool {
-	return l.Allows(feature.Protection) && l.Buckets[bucket].ObjectLock.Enabled
+	return l.Buckets[bucket].ObjectLock.Enabled
 }
 
 // IsNodeOwned reports whether only storage nodes may write to a bucket. That is true for all lock records,
 // and for the reference records of a bucket with object lock.
 func (l *Layout) IsNodeOwned(bucket string) bool {
 	return rights.IsLocks(bucket) || rights.IsReferences(bucket) && l.IsLocked(l.placedLike(bucket))
-}
-
-// DefaultFileSystemFormat returns the format of a new file system in a bucket. A cluster that an older release has
-// created may still have hosts that can mount only format 1.
-func (l *Layout) DefaultFileSystemFormat(bucket string) int {
-	if l.Initial >= feature.Recovery || l.Buckets[bucket].FileSystemFormat != 0 {
-		return fsformat.Format2
-	}
-	return fsformat.Format1
 }
 
 // PlacementFor fills in the groups and the code of a new bucket. Both default to those of a removed bucket with the
@@ -148,10 +135,7 @@ func (l *Layout) PlacementFor(n *NewBucket) Placement {
 
 // CheckRetentionChange fails if a bucket's retention cannot be changed.
 func (l *Layout) CheckRetentionChange(name string) error {
-	switch {
-	case !l.Allows(feature.Recovery):
-		return feature.Recovery.Refuse("changing a bucket's retention")
-	case l.Buckets[name].FileSystem:
+	if l.Buckets[name].FileSystem {
 		return refuse(foci.Invalid, "bucket "+name, "a file system keeps no history, so it has no retention", "use snapshots instead")
 	}
 	return cmp.Or(foci.ValidateBucket(name), l.RefuseExport(name))
@@ -166,8 +150,6 @@ func (l *Layout) checkNewGroups(bucket string, target, absent []foci.Group) erro
 	switch err := checkGroups(where, target, l.groups()); {
 	case err != nil:
 		return err
-	case !l.Allows(feature.Recovery):
-		return feature.Recovery.Refuse("changing groups")
 	case rights.IsReserved(bucket):
 		return refuse(foci.Invalid, where, "the cluster's own buckets cannot move separately", "change the default groups with foci layout groups")
 	case l.Buckets[bucket].Export != nil:
@@ -186,14 +168,8 @@ func (l *Layout) checkNewGroups(bucket string, target, absent []foci.Group) erro
 
 // checkShardsStay fails if a change of the subject's groups would move a bucket that has erasure coding.
 func (l *Layout) checkShardsStay(subject string) error {
-	switch {
-	case l.SchemeOf(subject) != nil:
+	if l.SchemeOf(subject) != nil {
 		return l.refuseRecoding(subject)
-	case subject != "" || l.Allows(feature.Autonomy):
-		return nil
-	}
-	if coded := l.CodedOnDefaultGroups(); len(coded) > 0 {
-		return feature.Autonomy.Refuse("changing the default groups while bucket " + coded[0] + " stores its shards on them")
 	}
 	return nil
 }

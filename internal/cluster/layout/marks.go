@@ -8,7 +8,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/placement"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // Marks keep new hardware from taking space away; see docs/internals/placement.md. Healing records them whenever the
@@ -50,9 +49,6 @@ func (ms Marks) find(redundancy string) *Mark {
 func (v *validator) checkMarks() error {
 	if !v.IsAutomatic() || len(v.Automatic.Marks) == 0 {
 		return nil
-	}
-	if !v.Allows(feature.Capacity) {
-		return foci.Errorf(foci.Invalid, "the layout has marks, but does not record that all nodes support them")
 	}
 	if slices.ContainsFunc(v.Automatic.Marks, func(m Mark) bool { return m.Usable < 0 || len(m.Redundancy) > MaxNameLen }) {
 		return foci.Errorf(foci.Invalid, "a mark has a negative space, or too long a name")
@@ -210,7 +206,7 @@ func (m *Model) AdmitDefaults(l *Layout, target Placement) error {
 // RecordMarks raises the marks to those of a final placement. It returns nil if the marks stay as they are.
 func (ed HealingEditor) RecordMarks(m *Model) (*Layout, error) {
 	l := ed.base
-	if !l.Allows(feature.Capacity) || slices.ContainsFunc(l.Backends, func(b Backend) bool { return b.IsMain() && (b.Size == 0 || b.Leaving) }) {
+	if slices.ContainsFunc(l.Backends, func(b Backend) bool { return b.IsMain() && (b.Size == 0 || b.Leaving) }) {
 		return nil, nil
 	}
 	marks, isUsed := l.marks(), map[string]bool{}

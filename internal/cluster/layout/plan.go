@@ -12,7 +12,6 @@ import (
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // Plan is the content of the nodes file, which an operator writes to create a cluster.
@@ -102,8 +101,8 @@ func Init(p *Plan, random io.Reader) (*Layout, error) {
 	if err := p.checkKind(); err != nil {
 		return nil, err
 	}
-	l := &Layout{Cluster: p.Cluster, StoredLevel: StoreLevel(feature.Newest)}
-	l.Epoch, l.DefaultGroups, l.Initial = 1, slices.Clone(p.DefaultGroups), feature.Newest
+	l := &Layout{Cluster: p.Cluster}
+	l.Epoch, l.DefaultGroups = 1, slices.Clone(p.DefaultGroups)
 	for i := range p.Nodes {
 		pn := &p.Nodes[i]
 		id, err := foci.NewUUID(random)

@@ -8,15 +8,11 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
 // MaxPrefixQuotas keeps the quotas far below the room that a layout reserves for the hardware.
 const MaxPrefixQuotas = 10_000
-
-// PrefixQuotaAction names the feature in the error for a cluster below [feature.Capacity].
-const PrefixQuotaAction = "a quota for a prefix of bucket names"
 
 // PrefixQuota limits all buckets whose names begin with a prefix. A zero field means no limit.
 type PrefixQuota struct {
@@ -93,8 +89,6 @@ func (ed BucketEditor) SetPrefixQuota(c *PrefixQuotaChange) (*Layout, error) {
 	}
 	q, exists := ed.base.PrefixQuotas[c.Prefix]
 	switch where, overlap := "prefix "+c.Prefix, Overlap(c.Prefix, ed.base.PrefixQuotas); {
-	case !ed.base.Allows(feature.Capacity):
-		return nil, feature.Capacity.Refuse(PrefixQuotaAction)
 	case c.Remove && !exists:
 		return nil, refuse(foci.NotFound, where, "the prefix has no quota", "list the quotas with foci quota ls")
 	case c.IfAbsent && exists:
@@ -119,11 +113,8 @@ func (ed BucketEditor) SetPrefixQuota(c *PrefixQuotaChange) (*Layout, error) {
 }
 
 func (v *validator) checkPrefixQuotas() error {
-	switch n := len(v.PrefixQuotas); {
-	case n > MaxPrefixQuotas:
+	if len(v.PrefixQuotas) > MaxPrefixQuotas {
 		return refuse(foci.TooLarge, "", fmt.Sprintf("at most %d prefixes can have a quota", MaxPrefixQuotas), "remove unused quotas with foci quota rm")
-	case n > 0 && !v.Allows(feature.Capacity):
-		return foci.Errorf(foci.Invalid, "%s needs feature level 6", PrefixQuotaAction)
 	}
 	for prefix, q := range v.PrefixQuotas {
 		if err := CheckPrefix(prefix); err != nil {

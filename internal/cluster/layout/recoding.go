@@ -6,7 +6,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/erasure"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // This file has the layout's part in a conversion between two erasure codes. Package erasure explains the states.
@@ -14,9 +13,6 @@ import (
 // startRecoding begins to convert a steady bucket to another code.
 func (ed ErasureEditor) startRecoding(bucket string, to Placement, absent []foci.Group) (*Layout, error) {
 	l := ed.base
-	if !l.Allows(feature.Capacity) {
-		return nil, feature.Capacity.Refuse("changing an erasure code without --erasure off")
-	}
 	old := l.SchemeOf(bucket)
 	minSize := old.Threshold()
 	if ed.minSize > int64(minSize) { // The check of the free space does not count the full copies that a higher size needs.

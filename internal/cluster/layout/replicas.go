@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
@@ -65,7 +64,7 @@ func (l *Layout) ChooseTarget(bucket string, replicas int, code *record.Code) ([
 	switch {
 	case replicas != 0:
 		return l.targetForReplicas(bucket, replicas)
-	case code != nil && *code != record.Code{} && s.IsCoding() && l.Allows(feature.Capacity):
+	case code != nil && *code != record.Code{} && s.IsCoding():
 		return l.groupsForRecoding(bucket, code.Shards())
 	case code == nil || bucket == "" || l.IsPinned(bucket):
 	case *code == record.Code{}:

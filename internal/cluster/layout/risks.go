@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 const (
@@ -39,14 +38,8 @@ type RiskChange struct {
 	Revoke []string `json:"revoke,omitempty"`
 }
 
-// ErrRiskLevel is the error for a [RiskChange] in a cluster whose upgrade is not finalized.
-var ErrRiskLevel = feature.Assurance.Refuse("accepting risks")
-
 // Apply returns the layout that follows base.
 func (c *RiskChange) Apply(base *Layout) (*Layout, error) {
-	if !base.Allows(feature.Assurance) {
-		return nil, ErrRiskLevel
-	}
 	revoked := slices.Sorted(slices.Values(c.Revoke))
 	kept := slices.DeleteFunc(slices.Concat(base.AcceptedRisks, c.Accept), func(id string) bool {
 		_, isRevoked := slices.BinarySearch(revoked, id)
@@ -58,9 +51,6 @@ func (c *RiskChange) Apply(base *Layout) (*Layout, error) {
 }
 
 func (v *validator) checkRisks() error {
-	if len(v.AcceptedRisks) > 0 && !v.Allows(feature.Assurance) {
-		return ErrRiskLevel
-	}
 	if len(v.AcceptedRisks) > MaxAcceptedRisks {
 		return refuse(foci.TooLarge, "", fmt.Sprintf("a cluster can have at most %d accepted risks", MaxAcceptedRisks),
 			"run foci doctor revoke --all, and accept only the present risks again")

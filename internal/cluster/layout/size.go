@@ -8,15 +8,13 @@ import (
 	"io"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
-// No release can send or parse more than [MaxSize] bytes, and a layout without room could not replace a failed disk.
+// No process can send or parse more than [MaxSize] bytes, and a layout without room could not replace a failed disk.
 // Two rules keep room for changes of the hardware:
 //
 //  1. The buckets stop growing well below MaxSize; see [Snapshot.CheckRoom].
-//  2. Older releases lack the first rule, so a layout may be full already. From [feature.Assurance] on, such a layout
-//     is encoded with compressed buckets. Older clients cannot read that form, so compression is a last resort.
+//  2. A migrated layout may be full already. Such a layout is encoded with compressed buckets.
 const (
 	// newBucketsBelow is the size at which a layout stops accepting new buckets.
 	newBucketsBelow = 12 << 20
@@ -55,7 +53,7 @@ func jsonSize(v any) int {
 // MarshalJSON is like [Layout.Marshal], but never indents. Its receiver makes package json use it for values and pointers.
 func (l Layout) MarshalJSON() ([]byte, error) {
 	b, err := json.Marshal(newStored(&l))
-	if err == nil && len(b) >= packFrom && len(b) < maxUnpacked && l.Allows(feature.Assurance) {
+	if err == nil && len(b) >= packFrom && len(b) < maxUnpacked {
 		b, err = l.marshalPacked()
 	}
 	if err != nil {
@@ -64,14 +62,8 @@ func (l Layout) MarshalJSON() ([]byte, error) {
 	if len(b) < MaxSize {
 		return append(b, '\n'), nil
 	}
-	fix := "remove buckets that have settings"
-	switch {
-	case l.IsReduced():
-		fix = "upgrade this client to release " + feature.Assurance.Info().Release + " or later"
-	case !l.Allows(feature.Assurance):
-		fix += ", or run foci upgrade finalize, which allows a compressed layout"
-	}
-	return nil, refuse(foci.TooLarge, "", fmt.Sprintf("the layout takes %d bytes, want at most %d", len(b), MaxSize), fix)
+	return nil, refuse(foci.TooLarge, "", fmt.Sprintf("the layout takes %d bytes, want at most %d", len(b), MaxSize),
+		"remove buckets that have settings")
 }
 
 func (l *Layout) marshalPacked() ([]byte, error) {
@@ -96,8 +88,8 @@ func (f *file) unpack() error {
 	if f.PackedBuckets == nil {
 		return nil
 	}
-	if f.Buckets != nil || !f.Allows(feature.Assurance) {
-		return foci.Errorf(foci.Invalid, "the field needs feature level 5, and excludes the field buckets")
+	if f.Buckets != nil {
+		return foci.Errorf(foci.Invalid, "the field excludes the field buckets")
 	}
 	text, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(f.PackedBuckets)), maxUnpacked+1))
 	if err != nil {

@@ -1,6 +1,7 @@
 package layout
 
 import (
+	"bytes"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -46,13 +47,13 @@ func NewSnapshot(l *Layout) (*Snapshot, error) {
 	}
 	s := &Snapshot{
 		Layout: l, Ring: r, switchEpochs: epochsOf(l.Since, l.Recent), retentions: l.retentions(), sets: l.findSets(),
-		sum:      sync.OnceValue(l.sum),
 		size:     sync.OnceValue(func() int { return jsonSize(newStored(l)) }),
 		coded:    sync.OnceValue(l.CodedBuckets),
 		compact:  sync.OnceValues(l.MarshalJSON),
 		nodes:    make(map[foci.NodeID]*Node, len(l.Nodes)),
 		backends: make(map[foci.BackendID]*Backend, len(l.Backends)),
 	}
+	s.sum = sync.OnceValue(s.computeSum)
 	for i := range l.Nodes {
 		s.nodes[l.Nodes[i].ID] = &l.Nodes[i]
 	}
@@ -64,21 +65,21 @@ func NewSnapshot(l *Layout) (*Snapshot, error) {
 }
 
 // Sum returns a checksum of the encoded layout. Two layouts with the same epoch
-// must have the same checksum. The checksum covers the [Layout.Reduced] form, so that
-// old clients compute the same value. A change to the omitted fields still alters the
-// checksum, through its history event.
+// must have the same checksum.
 func (s *Snapshot) Sum() uint64 { return s.sum() }
 
 // Compact returns the layout as JSON without indentation, for sending to peers. All callers share the
 // result and must not modify it. Compact fails like [Layout.Marshal].
 func (s *Snapshot) Compact() ([]byte, error) { return s.compact() }
 
-func (l *Layout) sum() uint64 {
-	b, err := l.Reduced().Marshal()
+func (s *Snapshot) computeSum() uint64 {
+	b, err := s.compact()
 	if err != nil {
 		return 0 // unknown
 	}
-	return xxh3.Hash(b)
+	// Package json escapes invalid UTF-8, but not the replacement character that it decodes to. Without this
+	// step, the proposer of a layout and its receivers could compute different sums.
+	return xxh3.Hash(bytes.ReplaceAll(b, []byte(`\ufffd`), []byte("\ufffd")))
 }
 
 // CodedBuckets is like [Buckets.CodedBuckets], but scans the buckets only once, because idle nodes poll the result.

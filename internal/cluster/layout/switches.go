@@ -105,10 +105,3 @@ func (sw *Switches) OwnersSwitched(e foci.Epoch) (once, twice bool) {
 	}
 	return len(all) > 0, twice
 }
-
-// hideOnlySettings clears [Switch.OnlySettings] in a copy of a layout.
-func (sw *Switches) hideOnlySettings() {
-	for i := range sw.Recent {
-		sw.Recent[i].OnlySettings = false
-	}
-}

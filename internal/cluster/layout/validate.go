@@ -9,7 +9,6 @@ import (
 	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // Validate returns the first rule that the layout violates. It checks the
@@ -39,7 +38,7 @@ func (v *validator) check() error {
 		return foci.Errorf(foci.Invalid, "layout of %s: epoch 0 is invalid: epochs start at 1", v.Cluster)
 	}
 	for _, check := range []func() error{
-		v.checkNodes, v.checkKeepers, v.checkRecent, v.checkEnded, v.checkHistory, v.checkLevel, v.checkKeys, v.checkBackends,
+		v.checkNodes, v.checkKeepers, v.checkRecent, v.checkEnded, v.checkHistory, v.checkFormat, v.checkKeys, v.checkBackends,
 		v.checkDisks, v.checkHealing,
 	} {
 		if err := check(); err != nil {
@@ -174,21 +173,6 @@ func (v *validator) checkHistory() error {
 	return nil
 }
 
-// checkLevel validates the feature level.
-func (v *validator) checkLevel() error {
-	level := v.Level()
-	// A reduced layout has one placeholder bucket for each hidden level, and one for file systems.
-	switch limit := MaxBuckets - int(level) - 1; {
-	case level > feature.Newest:
-		return errNewerLevel(level)
-	case v.StoredLevel != v.at(level):
-		return foci.Errorf(foci.Invalid, "the fields that record the feature level contradict each other")
-	case level >= feature.Protection && len(v.Buckets) > limit:
-		return foci.Errorf(foci.TooLarge, "%d buckets including removed ones, want at most %d", len(v.Buckets), limit)
-	}
-	return nil
-}
-
 // checkKeys validates the data keys and the buckets' default encryption.
 func (v *validator) checkKeys() error {
 	if len(v.DataKeys) > keyring.MaxDataKeys {
@@ -199,8 +183,8 @@ func (v *validator) checkKeys() error {
 		if err := d.Check(); err != nil {
 			return err
 		}
-		if ids[d.ID] || !v.Allows(feature.Protection) {
-			return foci.Errorf(foci.Invalid, "data key %v is listed twice, or the layout does not record that all nodes support encryption", d.ID)
+		if ids[d.ID] {
+			return foci.Errorf(foci.Invalid, "data key %v is listed twice", d.ID)
 		}
 		if ids[d.ID] = true; !d.Retired {
 			current[d.Name]++

@@ -8,7 +8,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/core/erasure"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
@@ -61,16 +60,12 @@ func (v *validator) checkBuckets() error {
 func (v *validator) checkSettings(name string, b *Bucket) error {
 	var problem string
 	switch {
-	case b.Creating != nil && b.Creating.FileSystem && (!v.Allows(feature.ObjectModel) || b.Creating.Retention != nil):
-		problem = "a new file system needs the support of all nodes, and cannot have its own retention"
+	case b.Creating != nil && b.Creating.FileSystem && b.Creating.Retention != nil:
+		problem = "a new file system cannot have its own retention"
 	case b.FileSystem && (b.Versioning != record.VersioningOff || b.Retention != nil):
 		problem = "a file system cannot have versioning or its own retention"
-	case b.FileSystemFormat != 0 && (b.FileSystemFormat != fsformat.Format2 || !b.FileSystem || !v.Allows(feature.Recovery)):
-		problem = "the file system format must be 2, and needs a file system and feature level 3"
-	case b.LowRedundancyAccepted && !v.Allows(feature.Autonomy):
-		problem = "accepting low redundancy needs feature level 4"
-	case b.hasFixedReplicas() && !v.Allows(feature.Assurance):
-		problem = "a fixed number of replicas needs feature level 5"
+	case b.FileSystemFormat != 0 && (b.FileSystemFormat != fsformat.Format2 || !b.FileSystem):
+		problem = "the file system format must be 2, and needs a file system"
 	case !b.hasSettings():
 		return nil
 	case b.Versioning > record.VersioningSuspended:
@@ -81,8 +76,6 @@ func (v *validator) checkSettings(name string, b *Bucket) error {
 		problem = "a bucket without versioning has no versions to migrate"
 	case b.Removed || b.Creating != nil:
 		problem = "a bucket that is removed or being created cannot have versioning or a quota, or hold a file system"
-	case !v.Allows(feature.ObjectModel):
-		problem = "versioning and quotas need the support of all nodes, which the layout does not record"
 	default:
 		return nil
 	}
@@ -97,8 +90,6 @@ func (v *validator) checkObjectLock(name string, b *Bucket) error {
 		return refuse(foci.Invalid, where, err.Error(), "")
 	case !b.ObjectLock.Enabled:
 		return nil
-	case !v.Allows(feature.Protection):
-		return refuse(foci.Invalid, where, "object lock needs the support of all nodes, which the layout does not record", "")
 	case b.Versioning == record.VersioningSuspended:
 		return refuse(foci.Invalid, where, "versioning cannot be suspended in a bucket with object lock", "keep versioning enabled")
 	case b.Versioning != record.VersioningEnabled:
@@ -117,8 +108,8 @@ func (v *validator) checkPastRetention(name string, b *Bucket) error {
 	invalid := func(f compaction.Former) bool {
 		return (*Retention)(&f.Retention).check() != nil || f.Ended < 0 || f.Ended >= foci.MaxTime || f.Ended == 0 && p.Pending == 0
 	}
-	if !v.Allows(feature.Recovery) || b.Retention == nil || p.Pending > v.Epoch || len(p.Former) > maxFormer || slices.ContainsFunc(p.Former, invalid) {
-		return foci.Errorf(foci.Invalid, "bucket %s: the former retentions are out of range, or lack a current retention or feature level 3", name)
+	if b.Retention == nil || p.Pending > v.Epoch || len(p.Former) > maxFormer || slices.ContainsFunc(p.Former, invalid) {
+		return foci.Errorf(foci.Invalid, "bucket %s: the former retentions are out of range, or lack a current retention", name)
 	}
 	return nil
 }
@@ -134,13 +125,13 @@ func (v *validator) checkErasure(name string, b *Bucket) error {
 	}
 	var err error
 	switch {
-	case !v.Allows(feature.Recovery) || rights.IsReserved(name):
-		err = foci.Errorf(foci.Invalid, "erasure coding needs feature level 3 and a name that is not reserved")
+	case rights.IsReserved(name):
+		err = foci.Errorf(foci.Invalid, "a reserved bucket cannot have erasure coding")
 	case isCreated:
-		_, err = v.newScheme(Placement{b.Creating.Erasure, b.Creating.Groups})
+		_, err = newScheme(Placement{b.Creating.Erasure, b.Creating.Groups})
 	}
 	if err == nil && e != nil {
-		if err = cmp.Or(e.Check(), v.checkCode(e.Code)); err == nil && !v.fitsState(name, b) {
+		if err = e.Check(); err == nil && !v.fitsState(name, b) {
 			err = foci.Errorf(foci.Invalid, "the erasure coding has groups or an epoch that do not fit its state %q", e.State)
 		}
 	}
@@ -153,7 +144,7 @@ func (v *validator) checkErasure(name string, b *Bucket) error {
 func (v *validator) fitsState(name string, b *Bucket) bool {
 	e, r := b.Erasure, v.RegroupOf(name)
 	if e.Since == 0 || e.Since > v.Epoch || !slices.IsSorted(e.Groups) || !slices.Equal(slices.Compact(sortedGroups(e.Keep)), e.Keep) ||
-		len(e.Done) > 0 && e.State != erasure.Expanding && !e.IsRecoding() || e.HasTwoCodes() && !v.Allows(feature.Capacity) {
+		len(e.Done) > 0 && e.State != erasure.Expanding && !e.IsRecoding() {
 		return false
 	}
 	movesAlone := r != nil && r.Bucket == name
@@ -180,7 +171,7 @@ func (v *validator) checkDefaultErasure() error {
 	if p == nil {
 		return nil
 	}
-	if _, err := v.newScheme(*p); err != nil {
+	if _, err := newScheme(*p); err != nil {
 		return err
 	}
 	return checkGroups("default erasure code", p.Groups, v.knownGroups)
@@ -189,8 +180,8 @@ func (v *validator) checkDefaultErasure() error {
 // checkRegroup validates the running change, and checks that the layout will be valid when the change ends.
 func (v *validator) checkRegroup() error {
 	r := v.Regroup
-	if v.Regrouped > v.Epoch || v.Renumbered > v.Regrouped || v.Regrouped != 0 && !v.Allows(feature.Recovery) {
-		return foci.Errorf(foci.Invalid, "the last change of groups is newer than the layout, or needs a higher feature level")
+	if v.Regrouped > v.Epoch || v.Renumbered > v.Regrouped {
+		return foci.Errorf(foci.Invalid, "the last change of groups is newer than the layout")
 	}
 	if r == nil {
 		return nil
@@ -202,24 +193,10 @@ func (v *validator) checkRegroup() error {
 	}
 	_, known := v.Buckets[r.Bucket]
 	if len(r.Target) == 0 || len(r.Groups) == 0 || v.Regrouped == 0 || r.Since < v.Regrouped || r.Since > v.Epoch ||
-		(len(r.Down) > 0 || r.FlippedFixed) && !v.Allows(feature.Assurance) || r.Bucket != "" && !known || !sameGroups(r.From, v.configuredGroups(r.Bucket)) {
+		r.Bucket != "" && !known || !sameGroups(r.From, v.configuredGroups(r.Bucket)) {
 		return foci.Errorf(foci.Invalid, "the change of %s does not fit the layout's buckets or epoch", RegroupSubject(r.Bucket))
 	}
 	final := v.Catalog.clone()
 	final.dropRegroup(r.Target)
-	return cmp.Or(r.Check(), final.checkSets(), v.checkStaying())
-}
-
-// checkStaying validates a change of the default groups beside buckets with erasure coding.
-func (v *validator) checkStaying() error {
-	switch {
-	case !v.hasStayingBuckets():
-		return nil
-	case !v.Allows(feature.Autonomy):
-		return foci.Errorf(foci.Invalid, "a change of the default groups beside a bucket with erasure coding needs feature level 4")
-	case len(v.standIns()) < neededStandIns:
-		return refuse(foci.TooLarge, RegroupSubject(""), "buckets use nearly every subset of groups "+GroupList(v.Regroup.Involved)+", so older clients cannot follow the change",
-			"move some buckets to a set of groups that another bucket already uses")
-	}
-	return nil
+	return cmp.Or(r.Check(), final.checkSets())
 }

@@ -7,24 +7,15 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/ring"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // checkHealing validates the policy, the maintenance entries and the vacancies.
 func (v *validator) checkHealing() error {
-	isUsed := v.Policy != nil || len(v.Maintenance)+len(v.Vacancies) > 0
 	for i := range v.Moves {
 		m := &v.Moves[i]
 		if m.Held && (!m.Healing || m.Switched != 0) {
 			return foci.Errorf(foci.Invalid, "move to backend %v: only a copying move of healing can be held", m.To)
 		}
-		isUsed = isUsed || m.Healing
-	}
-	switch {
-	case !isUsed:
-		return nil
-	case !v.Allows(feature.Autonomy):
-		return foci.Errorf(foci.Invalid, "the layout has fields of healing, but does not record that all nodes support healing")
 	}
 	return cmp.Or(v.HealingPolicy().check(), v.checkMaintenance(), v.checkVacancies())
 }

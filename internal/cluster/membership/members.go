@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -92,8 +91,6 @@ type Members struct {
 	watch
 	watchers
 	quota
-
-	refusedOld atomic.Uint64 // incarnation of the old node that serveLayout last logged
 
 	visits visits
 }
@@ -204,5 +201,5 @@ func (m *Members) learn(from *mesh.Identity, entries []wire.Route) {
 // Learn merges routes that a node has sent. If proofs are required, routes
 // without a valid proof are dropped.
 func (m *Members) Learn(from foci.NodeID, entries []wire.Route) {
-	m.learn(&mesh.Identity{Node: from, Protocol: wire.MaxProtocol}, entries)
+	m.learn(&mesh.Identity{Node: from}, entries)
 }

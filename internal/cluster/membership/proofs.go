@@ -2,7 +2,6 @@ package membership
 
 import (
 	"bytes"
-	"log/slog"
 	"slices"
 	"time"
 
@@ -21,13 +20,9 @@ type prover interface {
 	VerifyMember(cert, msg, sig []byte, now time.Time) (foci.NodeID, error)
 }
 
-// protocolProofs is the first protocol in which routes have proofs.
-const protocolProofs = 2
-
-// verifies reports whether a peer checks route proofs. Transport clients and
-// protocol 1 nodes accept every route.
+// verifies reports whether a peer checks route proofs. Transport clients accept every route.
 func verifies(peer mesh.Identity) bool {
-	return peer.Role != foci.RoleTransport && peer.Protocol >= protocolProofs
+	return peer.Role != foci.RoleTransport
 }
 
 // maxBadProofs is the number of invalid proofs after which the rest of a
@@ -104,18 +99,13 @@ func (p *proofs) verifiedRoutes(from *mesh.Identity, entries []wire.Route) []wir
 	bad := 0
 	for i := range candidates {
 		e := &candidates[i]
-		err := p.verify(from, e, time.Unix(0, now))
+		err := p.verify(e, time.Unix(0, now))
 		if err == nil {
 			good = append(good, *e)
 			continue
 		}
-		level := slog.LevelWarn
-		if e.Proof.IsZero() && from.Protocol < protocolProofs {
-			level = slog.LevelDebug // a protocol 1 node announces its route directly
-		} else {
-			bad++
-		}
-		p.log.Log(p.ctx, level, "route refused", "node", e.Node, "told by", from.Node, "err", err)
+		bad++
+		p.log.Warn("route refused", "node", e.Node, "told by", from.Node, "err", err)
 		if bad >= maxBadProofs {
 			break
 		}
@@ -124,13 +114,8 @@ func (p *proofs) verifiedRoutes(from *mesh.Identity, entries []wire.Route) []wir
 }
 
 // verify checks an entry's proof.
-func (p *proofs) verify(from *mesh.Identity, e *wire.Route, now time.Time) error {
+func (p *proofs) verify(e *wire.Route, now time.Time) error {
 	if e.Proof.IsZero() {
-		// A protocol 1 node does not sign. It has authenticated on its own channel, so
-		// its route is trusted there, but not when another node forwards it.
-		if from.Node == e.Node && from.Protocol < protocolProofs && from.Principal.IsNode() {
-			return nil
-		}
 		return foci.Errorf(foci.Denied, "the route is not signed by its node")
 	}
 	signer, err := p.prover.VerifyMember(e.Proof.Cert, e.Signed(), e.Proof.Sig, now)

@@ -56,29 +56,14 @@ func (m *Members) observeEpoch(in *mesh.Incoming, epoch foci.Epoch) {
 }
 
 // serveLayout responds with the current layout. It can be slow, because a
-// layout can be large. A client of an older protocol gets a reduced
-// form. An old storage node gets an error instead, because it must not serve a
-// layout whose records it cannot store.
+// layout can be large.
 func (m *Members) serveLayout(in *mesh.Incoming, _ *wire.AskLayout) {
 	s := m.cfg.Layout.Load()
 	if s == nil {
 		in.Fail(foci.Errorf(foci.NotReady, "this node has no layout"))
 		return
 	}
-	l := s.ForProtocol(in.From.Protocol)
-	if l != s.Layout && in.From.Role == foci.RoleData {
-		err := s.Level().RefuseNode()
-		if run := uint64(in.From.Incarnation); m.refusedOld.Swap(run) != run {
-			m.log.Warn("a node cannot join the cluster", "peer", in.From.Node, "err", err)
-		}
-		in.Fail(err)
-		return
-	}
-	encode := s.Compact
-	if l != s.Layout {
-		encode = l.Marshal
-	}
-	b, err := encode()
+	b, err := s.Compact()
 	if err != nil {
 		in.Fail(err)
 		return

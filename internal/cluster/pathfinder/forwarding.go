@@ -53,8 +53,7 @@ func (p *Paths) Copy(in *mesh.Incoming, m *wire.Copy) {
 	}
 	to := &mesh.CopyTo{Ticket: m.Ticket, Node: m.Node}
 	to.Method, to.Head = p.copyHead(&in.From, m.Head)
-	// A target of protocol 1 checks no rights, so it gets no copies.
-	if l := p.Link(m.Node); l != nil && l.Up() && l.Peer().Protocol >= 2 {
+	if l := p.Link(m.Node); l != nil && l.Up() {
 		to.Target = l
 	}
 	if trace := m.Store.Trace; trace.Noted() {

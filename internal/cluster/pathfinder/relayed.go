@@ -3,7 +3,6 @@ package pathfinder
 import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/codec"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/handshake"
@@ -13,30 +12,19 @@ import (
 // relayed returns the message that a relay sends to the target node. Normally the request is
 // wrapped with the requester's identity, so that it runs with the requester's rights.
 //
-// The request is sent unwrapped, and so runs with the relay's rights, in three cases: the
-// requester is a member, peers are not authenticated, or the target speaks protocol 1, which
-// has no rights. The first two cases do not apply if the target needs the requester's protocol version.
-func relayed(in *mesh.Incoming, protocol uint16, f *wire.Forward) (wire.Method, []byte) {
+// The request is sent unwrapped, and so runs with the relay's rights, if the requester is a member, or if
+// peers are not authenticated.
+func relayed(in *mesh.Incoming, f *wire.Forward) (wire.Method, []byte) {
 	requester := &in.From
-	if protocol < 2 || requester.Rights.Everything() && (requester.Principal == "" || requester.Principal.IsNode()) && !needsProtocol(requester, protocol, f.Method) {
+	if requester.Rights.Everything() && (requester.Principal == "" || requester.Principal.IsNode()) {
 		return f.Method, f.Head
 	}
 	return wrapped(requester, wire.Relayed{Method: f.Method, Head: f.Head})
 }
 
-// needsProtocol reports whether a request comes from a client that is older than the target, and reads or writes
-// objects. The target refuses such a request if the client does not know the format of the data.
-func needsProtocol(requester *mesh.Identity, target uint16, m wire.Method) bool {
-	switch m {
-	case wire.MethodQuery, wire.MethodFetch, wire.MethodPrepare, wire.MethodStore, wire.MethodPull:
-		return requester.Role != foci.RoleData && feature.OfPeer(requester.Protocol) < feature.OfPeer(target)
-	}
-	return false
-}
-
 // wrapped adds the requester's identity to the request m, and encodes the result.
 func wrapped(requester *mesh.Identity, m wire.Relayed) (wire.Method, []byte) {
-	m.Requester, m.Rights, m.Protocol = requester.Principal, requester.Rights, requester.Protocol
+	m.Requester, m.Rights = requester.Principal, requester.Rights
 	return wire.MethodRelayed, m.Append(make([]byte, 0, len(m.Head)+256))
 }
 
@@ -61,7 +49,7 @@ func Unwrap(in *mesh.Incoming, certs *auth.Certificates) bool {
 	relay := in.From
 	in.Method, in.Head, in.Buffered = m.Method, m.Head, m.Buffered
 	in.From = mesh.Identity{
-		Table: relay.Table, Addr: relay.Addr + handshake.RelaySuffix, Protocol: m.Protocol, Principal: m.Requester, Rights: m.Rights,
+		Table: relay.Table, Addr: relay.Addr + handshake.RelaySuffix, Principal: m.Requester, Rights: m.Rights,
 		Relay: relay.Principal,
 	}
 	if err := certs.DeniedName(m.Requester); err != nil {

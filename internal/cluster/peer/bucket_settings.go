@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
@@ -48,13 +50,13 @@ func (p *Peer) AnyNode(call func(foci.NodeID) error) error {
 	return first
 }
 
-// SetBucket changes the settings of a bucket in the layout, and raises the feature level if
-// necessary. It retries while the keepers are busy with other changes. It returns when this process has
+// SetBucket changes the settings of a bucket in the layout.
+// It retries while the keepers are busy with other changes. It returns when this process has
 // the new layout and no majority of any object's owners accepts a write under an older layout.
 func (p *Peer) SetBucket(ctx context.Context, c *layout.BucketChange, why string) error {
 	ctx, cancel := context.WithTimeout(ctx, setBucketTimeout)
 	defer cancel()
-	if err := p.CheckBucketChange(ctx, p.Layout(), c); err != nil { // an old node would not understand the request
+	if err := p.CheckBucketChange(ctx, p.Layout(), c); err != nil {
 		return err
 	}
 	epoch, err := p.changeIdempotently(ctx, p.senderOf(&status.ChangeRequest{SetBucket: c, Why: why}))
@@ -107,12 +109,50 @@ func (p *Peer) changeIdempotently(ctx context.Context, send changeSender) (epoch
 	}
 }
 
-// CheckBucketChange fails unless every node of l supports the settings that c changes.
+// CheckBucketChange fails with Unreachable if c enables object lock, and a node of l does not respond. The lock takes effect
+// only when every node has confirmed it. Vacated nodes need not respond.
 func (p *Peer) CheckBucketChange(ctx context.Context, l *layout.Snapshot, c *layout.BucketChange) error {
-	if c.ObjectLock != nil && !l.IsLocked(c.Name) {
-		return p.checkNodes(ctx, l, c.Level(), "enabling object lock for a bucket needs all nodes")
+	if c.ObjectLock == nil || l.IsLocked(c.Name) {
+		return nil
 	}
-	return p.CheckLevel(ctx, l, c.Level())
+	errs := make([]error, len(l.Nodes))
+	var eg errgroup.Group
+	eg.SetLimit(maxAsked)
+	for i := range l.Nodes {
+		eg.Go(func() error {
+			errs[i] = whileUnreachable(ctx, func() error {
+				_, err := p.epochOf(ctx, l.Nodes[i].ID)
+				return err
+			})
+			return nil
+		})
+	}
+	_ = eg.Wait() // The goroutines return no errors.
+	var silent []string
+	for i, n := range l.Nodes {
+		if errs[i] != nil && !l.IsVacated(n.ID) {
+			silent = append(silent, n.Name)
+		}
+	}
+	if len(silent) == 0 {
+		return nil
+	}
+	return &foci.Error{
+		Kind: foci.Unreachable, Err: cmp.Or(errs...), Fix: "start these nodes or remove them from the layout",
+		Msg: "enabling object lock for a bucket needs all nodes, but these nodes do not respond: " + nameList(silent),
+	}
+}
+
+// epochOf returns the epoch of the layout that a node uses.
+func (p *Peer) epochOf(ctx context.Context, node foci.NodeID) (foci.Epoch, error) {
+	if node == p.cfg.Mesh.Node {
+		return p.cfg.Layout.Epoch(), nil
+	}
+	var reported struct {
+		Epoch foci.Epoch `json:"epoch"`
+	}
+	err := p.Ask(ctx, node, status.AskNode, &reported)
+	return reported.Epoch, err
 }
 
 // AwaitOwners waits until no majority of the owners of any object of a bucket has a layout older than
@@ -193,7 +233,7 @@ func errNotInEffect(bucket, why string, cause error) error {
 // pollEpoch waits until a node reports at least the given epoch. It returns false if ctx ends first.
 func (p *Peer) pollEpoch(ctx context.Context, node foci.NodeID, epoch foci.Epoch) bool {
 	for attempt := 0; ; attempt++ {
-		if s, err := p.reportOf(ctx, node); err == nil && s.Epoch >= epoch {
+		if reported, err := p.epochOf(ctx, node); err == nil && reported >= epoch {
 			return true
 		}
 		if !wait.For(ctx, pollBackoff.Delay(attempt)) {

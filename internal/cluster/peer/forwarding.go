@@ -5,7 +5,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/txn"
-	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
@@ -28,9 +27,6 @@ func (p *Peer) forwarderKind(node foci.NodeID) txn.PeerKind {
 
 // kindOf classifies a node by the latest handshake with it.
 func kindOf(node mesh.Identity) txn.PeerKind {
-	if node.Protocol < wire.ProtocolForwarding {
-		return txn.PlainPeer
-	}
 	if addr, err := netip.ParseAddrPort(node.Addr); err == nil && addr.Addr().Unmap().IsLoopback() {
 		return txn.LoopbackPeer
 	}

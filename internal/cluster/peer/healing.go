@@ -7,7 +7,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/status"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // leaderPatience is how long [Peer.AskHealing] waits for the leader after another keeper has responded.
@@ -16,9 +15,6 @@ const leaderPatience = 3 * time.Second
 // ChangeHealing sends a request that changes the policy of healing or a maintenance. It returns when this process and the
 // connected nodes have the new layout. It may be repeated after any error.
 func (p *Peer) ChangeHealing(ctx context.Context, q *status.ChangeRequest) error {
-	if !p.Layout().Allows(feature.Autonomy) { // An old node would not understand the request.
-		return feature.Autonomy.Refuse("automatic healing")
-	}
 	return p.ChangeSetting(ctx, q)
 }
 

@@ -12,26 +12,21 @@ import (
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// RequireKey makes sure that the cluster can encrypt records under the named master key. With an empty name,
-// it only makes sure that all nodes support encryption. A writer must call it before it sends a record that
-// is marked for encryption, because an old replica would ignore the mark.
+// RequireKey makes sure that the cluster can encrypt records under the named master key. A writer must call it before it
+// sends a record that is marked for encryption.
 //
 // RequireKey sends no request if the layout already has the name's data key. Otherwise it asks a node to
 // create the data key, which needs the right to write to the bucket, and needs all nodes to be up. It fails
-// with Invalid if a node lacks the master key or runs an older release.
+// with Invalid if a node lacks the master key.
 func (p *Peer) RequireKey(ctx context.Context, bucket, name string) error {
-	l := p.Layout()
-	if l.Allows(feature.Protection) && (name == "" || l.CurrentKey(name) != nil) {
+	if name == "" || p.Layout().CurrentKey(name) != nil {
 		return nil
 	}
-	if name != "" {
-		if err := keyring.CheckName(name); err != nil {
-			return err
-		}
+	if err := keyring.CheckName(name); err != nil {
+		return err
 	}
 	_, err := p.changeKeys(ctx, func(ctx context.Context, n foci.NodeID) (epoch foci.Epoch, err error) {
 		err = p.ask(ctx, n, wire.MethodStatus, &wire.Ask{What: wire.AskKey + bucket + "/" + name}, &epoch)
@@ -53,9 +48,6 @@ func (p *Peer) RotateKey(ctx context.Context, name, why string) (foci.Epoch, err
 func (p *Peer) changeKeys(ctx context.Context, send changeSender) (foci.Epoch, error) {
 	ctx, cancel := context.WithTimeout(ctx, setBucketTimeout)
 	defer cancel()
-	if err := p.CheckLevel(ctx, p.Layout(), feature.Protection); err != nil { // an old node would not understand the request
-		return 0, err
-	}
 	epoch, err := p.changeIdempotently(ctx, send)
 	if err != nil {
 		return 0, err

@@ -12,7 +12,6 @@ import (
 	"github.com/foci-store/foci/internal/core/path"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/txn"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
@@ -40,7 +39,6 @@ func (p *Peer) config(bucket string, id foci.ID, level foci.Level, work path.Wor
 		Plan: plan, Level: level, Deadline: work.Deadline, Hedge: advice.Hedge,
 		Hedging: quorum.Hedging{Budget: hedgeBudget{p}, Token: id.Prefix(), Escape: advice.Escape, Measured: advice.Measured, Bytes: work.Bytes},
 		Clock:   func() int64 { return time.Now().UnixNano() }, Nonce: nonce, Name: p.names, NewSalt: newSalt,
-		Unmarked: !l.Allows(feature.Recovery),
 	}, advice, nil
 }
 

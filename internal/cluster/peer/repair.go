@@ -12,7 +12,6 @@ import (
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/repair"
 	"github.com/foci-store/foci/internal/protocol/codec"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -27,7 +26,7 @@ func (p *Peer) Repair(job repair.Job, timeout time.Duration, done func(repair.Re
 	}
 	cfg := quorum.Config{
 		Plan: quorum.Plan{Epoch: l.Epoch}, Deadline: p.Now() + timeout,
-		Clock: func() int64 { return time.Now().UnixNano() }, Nonce: nonce, CopiesStubs: l.Allows(feature.Recovery),
+		Clock: func() int64 { return time.Now().UnixNano() }, Nonce: nonce, CopiesStubs: true,
 	}
 	p.continueRepair(repair.New(cfg, job, repairCluster{p, job.ID, cfg.Deadline}), job.ID, done)
 }

@@ -11,7 +11,7 @@ import (
 func (p *Peer) SetRetention(ctx context.Context, q *status.RetentionRequest, why string, dryRun bool) (plan *status.RetentionPlan, err error) {
 	ctx, cancel := context.WithTimeout(ctx, setBucketTimeout)
 	defer cancel()
-	if err := p.Layout().CheckRetentionChange(q.Bucket); err != nil { // An old node would not understand the request.
+	if err := p.Layout().CheckRetentionChange(q.Bucket); err != nil {
 		return nil, err
 	}
 	epoch, err := p.changeIdempotently(ctx, func(ctx context.Context, n foci.NodeID) (foci.Epoch, error) {

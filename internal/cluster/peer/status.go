@@ -17,7 +17,7 @@ import (
 func (p *Peer) Status() report.NodeReport {
 	s := report.NodeReport{
 		ID: p.cfg.Mesh.Node, Incarnation: p.cfg.Mesh.Incarnation, Role: p.cfg.Mesh.Role, Epoch: p.cfg.Layout.Epoch(),
-		Uptime: p.Now(), Protocols: report.Protocols(wire.Spoken()), Build: release.Version, Backends: []report.BackendReport{},
+		Uptime: p.Now(), Protocols: wire.Spoken(), Build: release.Version, Backends: []report.BackendReport{},
 	}
 	if certs := p.cfg.Mesh.Auth.Certificates(); certs != nil {
 		s.Certificate, s.CertificateLifetime, s.DenyError = certs.Ends(), certs.Lifetime(), certs.DenyError()
@@ -125,6 +125,3 @@ type (
 	// RouteCounters count a process's messages about routes.
 	RouteCounters = membership.RouteCounters
 )
-
-// OldestProtocol returns the lowest protocol version of any process that is connected to this process, or 0.
-func (p *Peer) OldestProtocol() uint16 { return p.mesh.OldestProtocol() }

@@ -10,7 +10,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/claims"
 	"github.com/foci-store/foci/internal/core/quorum"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -20,8 +19,7 @@ const (
 	freeWindow    = 16               // number of chunks of one upload that are freed at a time
 )
 
-// Uploads runs the operations of package claims. They need the rights of a member, and a layout that
-// allows [feature.ObjectModel].
+// Uploads runs the operations of package claims. They need the rights of a member.
 type Uploads struct {
 	p     *Peer
 	class foci.Class
@@ -31,9 +29,6 @@ type Uploads struct {
 func (p *Peer) Uploads(class foci.Class) Uploads { return Uploads{p, class} }
 
 func runClaims[T any](ctx context.Context, us Uploads, u claims.Upload, machine func(quorum.Config) *claims.Machine[T]) (none T, err error) {
-	if l := us.p.Layout(); l == nil || !l.Allows(feature.ObjectModel) {
-		return none, claims.ErrSharingOff
-	}
 	id := foci.ObjectID(u.RecordName())
 	cfg, err := us.p.Config(u.Bucket, id, foci.Quorum, us.p.Now()+claimsTimeout)
 	if err != nil {
@@ -151,7 +146,3 @@ func (us Uploads) free(ctx context.Context, origin foci.Name, m *record.Manifest
 	}
 	return err == nil, err
 }
-
-// CanShare reports whether the layout allows a head to be sent as shared. A shared head must never reach
-// an old replica, which would store the head without a claim.
-func (p *Peer) CanShare() bool { return p.Layout().Allows(feature.ObjectModel) }

@@ -134,7 +134,7 @@ func (w *Watch) changeLayout(q status.ChangeRequest, send func(*status.ChangeReq
 	case err == nil:
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.bucket, w.hasWritten = done.Bucket, true // A node of a release before 0.8.0 returns no condition.
+		w.bucket, w.hasWritten = done.Bucket, true
 	case foci.KindOf(err) == foci.Conflict:
 		err = w.Conflict()
 	}

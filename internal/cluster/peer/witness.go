@@ -9,7 +9,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/quorum"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -24,7 +23,7 @@ const (
 // KeepsWitnesses reports whether replicas store witnesses under a layout; see package witness. With only one group, no
 // replica would remain for a witness to confirm.
 func KeepsWitnesses(l *layout.Snapshot) bool {
-	return l != nil && l.Allows(feature.Assurance) && len(l.Backends) >= minWitnessBackends && len(l.GroupsOf(reserved.Bucket)) > 1
+	return l != nil && len(l.Backends) >= minWitnessBackends && len(l.GroupsOf(reserved.Bucket)) > 1
 }
 
 // TrustWitnesses records that a search which began under layout l has given every record its witness. [KeepsWitnesses] must

@@ -82,7 +82,7 @@ func Requester(in *mesh.Incoming) *access.Requester {
 }
 
 func requester(in *mesh.Incoming) access.Requester {
-	return access.Requester{Principal: in.From.Principal, Rights: in.From.Rights, Protocol: in.From.Protocol}
+	return access.Requester{Principal: in.From.Principal, Rights: in.From.Rights}
 }
 
 // Handlers is the table of the handlers of one process.

@@ -5,8 +5,6 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
@@ -57,9 +55,6 @@ type Source interface {
 // Serve responds to a status request. If it fails the request, it also returns the error.
 func Serve(in *mesh.Incoming, q *wire.Ask, s Source) error {
 	v, err := answer(s, q.What)
-	if l, is := v.(*Layout); is && err == nil && feature.OfPeer(in.From.Protocol) < feature.Newest {
-		err = l.reduce(in.From.Protocol)
-	}
 	var b []byte
 	if err == nil {
 		b, err = json.Marshal(v)
@@ -70,15 +65,6 @@ func Serve(in *mesh.Incoming, q *wire.Ask, s Source) error {
 	}
 	in.Reply(nil, b)
 	return nil
-}
-
-// reduce rewrites the layout in the form that a client of an older protocol can parse.
-func (l *Layout) reduce(protocol uint16) error {
-	parsed, err := layout.Parse(l.Layout)
-	if err == nil {
-		l.Layout, err = parsed.ForProtocol(protocol).Marshal()
-	}
-	return err
 }
 
 func answer(s Source, what string) (any, error) {

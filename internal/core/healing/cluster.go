@@ -92,7 +92,9 @@ type Node struct {
 	Trouble       Trouble
 	IsKeeper      bool
 	IsLeaving     bool
-	InMaintenance bool // InMaintenance includes the maintenance of the cluster.
+	InMaintenance bool // InMaintenance includes the maintenance of the cluster, and is also set while the node awaits its upgrade.
+	// AwaitsUpgrade means that the node runs, but speaks another protocol. Such a node is not up, and has not failed.
+	AwaitsUpgrade bool
 }
 
 // Backend describes a backend.

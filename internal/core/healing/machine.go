@@ -118,6 +118,8 @@ func (s *step) suspension(n *Node) *Obstacle {
 	switch {
 	case !s.Policy.Enabled:
 		return &Obstacle{Disabled, "automatic healing is off", "turn it on with foci healing on"}
+	case n.AwaitsUpgrade:
+		return &Obstacle{InMaintenance, "the node runs a release with another protocol", "run the same release on all nodes"}
 	case n.InMaintenance:
 		return &Obstacle{InMaintenance, "healing is suspended for maintenance", "when the work is done, run foci maintenance end"}
 	case s.isOutage:

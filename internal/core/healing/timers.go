@@ -71,7 +71,7 @@ func (m *Machine) observe(now time.Duration, c *Cluster) {
 	nodes := make(map[foci.NodeID]*timer, len(c.Nodes))
 	for _, n := range c.Nodes {
 		t := m.nodes[n.ID]
-		if t == nil {
+		if t == nil || n.AwaitsUpgrade { // The restart that upgrades the node gets the full delay.
 			t = new(timer)
 		}
 		t.observe(conditionOf(n.IsUp, !n.IsUp), elapsed, forget)

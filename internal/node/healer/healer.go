@@ -24,6 +24,8 @@ type Host interface {
 	Leader() foci.NodeID
 	// Disks asks a node, which may be this node, for the state of its disks. An error means that the node is down.
 	Disks(ctx context.Context, node foci.NodeID) (*status.Disks, error)
+	// SpeaksOtherProtocol reports whether the last attempt to connect to a node has failed because of the node's protocol.
+	SpeaksOtherProtocol(node foci.NodeID) bool
 	// Commit makes next the successor of base, and records why in the history unless why is empty. It fails with
 	// [foci.StaleLayout] if the layout has changed since base.
 	Commit(ctx context.Context, base *layout.Snapshot, next *layout.Layout, why string) error

@@ -36,7 +36,7 @@ func Observe(ctx context.Context, host Host, l *layout.Snapshot, former *healpla
 
 	o := &healplan.Observation{
 		Up: map[foci.NodeID]bool{}, Troubles: map[foci.NodeID]healing.Trouble{},
-		Disks: map[foci.BackendID]healing.Disk{}, Places: layout.Places{},
+		Disks: map[foci.BackendID]healing.Disk{}, Places: layout.Places{}, OtherProtocol: map[foci.NodeID]bool{},
 	}
 	reports := make(map[foci.NodeID]map[foci.BackendID]status.Disk, len(l.Nodes))
 	for i, r := range responses {
@@ -47,6 +47,8 @@ func Observe(ctx context.Context, host Host, l *layout.Snapshot, former *healpla
 			if r.Place.Machine != "" {
 				place = r.Place
 			}
+		} else if host.SpeaksOtherProtocol(id) {
+			o.OtherProtocol[id] = true
 		}
 		if place.Machine != "" {
 			o.Places[id] = place

@@ -31,6 +31,8 @@ const (
 	CauseNoSpace    Cause = 1 // [foci.ErrNoSpace]
 	CauseFileSystem Cause = 2 // [foci.ErrFileSystem]
 	CauseLocked     Cause = 3 // [foci.ErrLocked]
+	CauseNoReserve  Cause = 4 // [foci.ErrNoReserve]
+	CauseProtocol   Cause = 5 // The text names both sides' protocols, and the side to upgrade.
 )
 
 // Overload says which kind of overload made a node refuse a request. Zero means that the

@@ -44,14 +44,13 @@ const MaxPrincipal = 128
 // maxEnvelope is the maximum number of bytes that Relayed adds to the head of a request.
 const maxEnvelope = 8 << 10
 
-// Relayed is the form that a [Forward] takes on the second hop, from protocol 2
-// on. It carries the original requester's principal and rights. The destination
+// Relayed is the form that a [Forward] takes on the second hop.
+// It carries the original requester's principal and rights. The destination
 // accepts it only from a member, and applies the requester's rights instead of
 // the relay's. Its body is the inner request's body.
 type Relayed struct {
 	Requester rights.Principal
 	Rights    rights.Rights
-	Protocol  uint16 // Protocol is the protocol version of the channel from the requester to the relay.
 	Method    Method
 	Head      []byte // Head is the head of the relayed request.
 	// Buffered reports that the sender is a forwarder, which keeps the whole body in memory. The
@@ -62,7 +61,7 @@ type Relayed struct {
 // Append appends the binary encoding to b.
 func (m *Relayed) Append(b []byte) []byte {
 	b = codec.AppendString(codec.AppendString(b, string(m.Requester)), m.Rights.String())
-	b = codec.AppendBytes(codec.AppendU16(codec.AppendU16(b, m.Protocol), uint16(m.Method)), m.Head)
+	b = codec.AppendBytes(codec.AppendU16(b, uint16(m.Method)), m.Head)
 	if m.Buffered {
 		b = codec.AppendBool(b, true)
 	}
@@ -76,7 +75,6 @@ func (m *Relayed) Decode(r *codec.Reader) {
 	if m.Rights, err = rights.Parse(r.String(rights.MaxText)); err != nil {
 		r.Fail()
 	}
-	m.Protocol = r.U16()
 	m.Method = Method(r.U16())
 	m.Head = r.Bytes(maxForwarded)
 	m.Buffered = r.More() && r.U8() == 1

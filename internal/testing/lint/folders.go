@@ -11,6 +11,7 @@ var folderOrder = [][]string{
 	{"internal/base"},
 	{"internal/storage", "internal/transport"},
 	{"internal/cluster"},
+	{"internal/migrate/layouts"},
 	{"client", "internal/node"},
 	{"internal/remote"},
 	{"internal/filesys"},

@@ -88,6 +88,7 @@ var layers = []layer{
 	{"internal/cluster/status", 13},
 	{"internal/cluster/peer", 15},
 	{"internal/cluster", 14},
+	{"internal/migrate/layouts", 13},
 
 	{"internal/node/metrics", 18},
 	{"internal/node", 16},

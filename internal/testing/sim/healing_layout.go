@@ -12,7 +12,6 @@ import (
 	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/testing/sim/engine"
 )
@@ -45,7 +44,7 @@ func (h *healingRun) driveOf(id foci.BackendID) *drive { return h.byID[id] }
 
 // firstLayout draws the hardware and the bucket's placement.
 func (h *healingRun) firstLayout() *layout {
-	l := &production.Layout{Cluster: bucket, StoredLevel: production.StoreLevel(feature.Newest)}
+	l := &production.Layout{Cluster: bucket}
 	l.Epoch, l.Policy, h.places = 1, new(healingPolicy), production.Places{}
 	if h.placing != nil {
 		l = h.placing.drawCluster(l)

@@ -110,9 +110,6 @@ func (c *Cluster) init(port int) error {
 			c.Layout.Backends[i].Points = []layout.Point{layout.Point(i/c.cfg.Groups) * width}
 		}
 	}
-	if c.cfg.Level != nil {
-		c.Layout.StoredLevel = layout.StoreLevel(*c.cfg.Level)
-	}
 	for i := range c.Nodes {
 		if err := c.Start(i); err != nil {
 			return err

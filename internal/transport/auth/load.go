@@ -55,7 +55,7 @@ func LoadCredential(fsys files.FS, path string, log *slog.Logger) (*Credentials,
 		return WithCertificates(c, nil), nil
 	case bytes.Contains(text, []byte(oldClientPrefix)):
 		return nil, &foci.Error{
-			Kind: foci.Invalid, Where: path, Msg: "the file is a protocol 1 client key, which protocol 2 does not accept",
+			Kind: foci.Invalid, Where: path, Msg: "the file is a client key of release 0.1.0, and not a certificate",
 			Fix: "create a new credential with foci client-credential NAME --key cluster.key",
 		}
 	case !bytes.Contains(text, []byte(keyPrefix)):

@@ -3,6 +3,5 @@ package auth
 // Authentication methods, as sent in a hello.
 const (
 	StepNone = 0 // no authentication; for loopback only
-	StepKey  = 1 // the key proof of protocol 1, which nodes reject
 	StepTLS  = 2 // certificates; the hello and all later frames are sent over TLS 1.3
 )

@@ -2,13 +2,15 @@ package frame
 
 import (
 	"errors"
-	"strings"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
+
+// ErrOtherProtocol is the cause of a failed handshake with a running peer that has another protocol number.
+var ErrOtherProtocol = errors.New("the peer speaks another protocol")
 
 // PeerError is an error returned by the peer, as opposed to a failure of the
 // connection.
@@ -49,10 +51,12 @@ func DecodeError(peer foci.NodeID, head []byte) error {
 	switch {
 	case w.OverQuota:
 		e.err.Err = foci.Cause(foci.ErrQuotaExceeded)
-	case w.Cause == wire.CauseNoSpace && strings.Contains(w.Text, foci.ErrNoReserve.Error()): // Older clients must see CauseNoSpace.
+	case w.Cause == wire.CauseNoReserve:
 		e.err.Err = foci.Cause(foci.ErrNoReserve)
 	case w.Cause == wire.CauseNoSpace:
 		e.err.Err = foci.Cause(foci.ErrNoSpace)
+	case w.Cause == wire.CauseProtocol:
+		e.err.Err = foci.Cause(ErrOtherProtocol)
 	case w.Cause == wire.CauseLocked:
 		e.err.Err = foci.Cause(foci.ErrLocked)
 	case w.Cause == wire.CauseFileSystem:
@@ -75,6 +79,10 @@ func (o overloaded) Unwrap() error { return o.error }
 func EncodeError(err error) wire.Error {
 	w := wire.Error{Kind: foci.KindOf(err), Text: err.Error(), OverQuota: errors.Is(err, foci.ErrQuotaExceeded)}
 	switch {
+	case errors.Is(err, ErrOtherProtocol):
+		w.Cause = wire.CauseProtocol
+	case errors.Is(err, foci.ErrNoReserve):
+		w.Cause = wire.CauseNoReserve
 	case errors.Is(err, foci.ErrNoSpace):
 		w.Cause = wire.CauseNoSpace
 	case errors.Is(err, foci.ErrLocked):

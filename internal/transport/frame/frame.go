@@ -66,10 +66,10 @@ const (
 	Cancel  Type = 8  // cancels a request; the peer must still reply, to end the stream
 	Abort   Type = 9  // ends an incomplete message; carries an Error
 	Ping    Type = 10 // liveness check with up to 16 bytes to echo
-	Pong    Type = 11 // the echoed bytes and, from protocol 2, the responder's clock
+	Pong    Type = 11 // the echoed bytes and the responder's clock
 	GoAway  Type = 12 // asks the dialling side to send no new requests
 
-	// Types 13 and 14 were used by the key proof of protocol 1.
+	// Types 13 and 14 are unused.
 )
 
 // FlagError marks a reply whose head is a [wire.Error].

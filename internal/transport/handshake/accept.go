@@ -6,6 +6,7 @@ import (
 	"net"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/release"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/frame"
@@ -36,14 +37,14 @@ func (e *Endpoint) Accept(raw net.Conn, table foci.Table) (*Arrival, error) {
 	if h.Type != frame.Hello {
 		return nil, foci.Errorf(foci.Protocol, "the channel begins with a frame of type %d", h.Type)
 	}
-	hello, protocol, err := e.parseHello(contents)
+	hello, err := e.parseHello(contents)
 	if err == nil {
 		err = e.checkHello(&hello, cert.Name())
 	}
 	if err != nil {
 		return nil, withPeer(cert, refuse(conn, err))
 	}
-	peer := identity(cert.Name(), conn, Identity{Node: hello.Node, Incarnation: hello.Incarnation, Role: hello.Role, Table: table, Protocol: protocol})
+	peer := identity(cert.Name(), conn, Identity{Node: hello.Node, Incarnation: hello.Incarnation, Role: hello.Role, Table: table})
 	if !peer.Node.IsZero() {
 		if err := e.checkIncarnation(&peer); err != nil {
 			return nil, withPeer(cert, refuse(conn, err))
@@ -55,7 +56,7 @@ func (e *Endpoint) Accept(raw net.Conn, table foci.Table) (*Arrival, error) {
 			Window: hello.Window, Streams: e.cfg.Streams, Packing: hello.Packing,
 		},
 		welcome: Welcome{
-			Protocol: protocol, Cluster: e.Cluster(), Node: e.cfg.Node, Incarnation: e.cfg.Incarnation, Role: e.cfg.Role,
+			Protocol: e.cfg.Protocol, Cluster: e.Cluster(), Node: e.cfg.Node, Incarnation: e.cfg.Incarnation, Role: e.cfg.Role,
 			Table: table, Window: e.cfg.Window, Streams: e.cfg.Streams, Auth: hello.Auth, Packing: frame.AllPackings,
 		},
 	}
@@ -76,34 +77,29 @@ func (a *Arrival) Welcome() error {
 // error.
 func (a *Arrival) Refuse(cause error) error { return refuse(a.Conn, cause) }
 
-// parseHello decodes a hello and chooses the protocol. It reads the versions first, so
-// that a peer with other versions gets a clear error.
-func (e *Endpoint) parseHello(contents []byte) (hello Hello, protocol uint16, err error) {
+// parseHello decodes a hello. It compares the protocols first, because the other fields may differ between protocols.
+func (e *Endpoint) parseHello(contents []byte) (hello Hello, err error) {
 	r := codec.NewReader(contents)
-	hello.MinProtocol, hello.MaxProtocol = r.U16(), r.U16()
-	ours := e.cfg.Protocols
-	protocol, known := ours.Common(hello.Protocols())
-	if r.Bad() || !known {
-		return hello, 0, &foci.Error{
-			Kind: foci.Protocol,
-			Msg: fmt.Sprintf("the dialling side speaks protocol %d to %d, node %s speaks %d to %d",
-				hello.MinProtocol, hello.MaxProtocol, e.cfg.Node.Short(), ours.Min, ours.Max),
-			Fix: upgradeOlder,
-		}
+	if theirs := readProtocol(r); !r.Bad() && theirs != e.cfg.Protocol {
+		return hello, e.otherProtocol(theirs)
 	}
-	if err := codec.Unmarshal(contents, &hello); err != nil {
-		return hello, 0, err
-	}
-	if hello.Early {
-		return hello, 0, &foci.Error{
-			Kind: foci.Protocol, Fix: upgradeOlder,
-			Msg: "the dialling side speaks an older revision of protocol 1 than node " + e.cfg.Node.Short() + " supports",
-		}
-	}
-	return hello, protocol, nil
+	err = codec.Unmarshal(contents, &hello)
+	return hello, err
 }
 
-const upgradeOlder = "upgrade the older side to a build that speaks protocol 2; see docs/reference/upgrade-notes.md"
+// otherProtocol returns the refusal for a dialer that has another protocol. Both sides log the text.
+func (e *Endpoint) otherProtocol(theirs uint16) error {
+	node := "node " + e.cfg.Node.Short()
+	err := &foci.Error{
+		Kind: foci.Protocol, Err: foci.Cause(frame.ErrOtherProtocol),
+		Msg: fmt.Sprintf("the connecting program speaks protocol %d, and %s speaks protocol %d", theirs, node, e.cfg.Protocol),
+		Fix: "upgrade the connecting program to release " + release.Version,
+	}
+	if theirs > e.cfg.Protocol {
+		err.Fix = "upgrade " + node + ", which runs release " + release.Version
+	}
+	return err
+}
 
 // checkHello validates a hello. With TLS, the certName argument is the name in the peer's certificate.
 func (e *Endpoint) checkHello(h *Hello, certName auth.Name) error {
@@ -137,9 +133,6 @@ func (e *Endpoint) wrongStep(theirs uint8) error {
 	switch ours := e.cfg.Auth.Step(); {
 	case ours == auth.StepNone && theirs == auth.StepTLS:
 		err.Msg, err.Fix = "this side uses TLS, but "+node+" has neither key nor certificate", "set key or [tls] in that node's foci.toml, or connect without a credential"
-	case theirs == auth.StepKey:
-		err.Msg = "this side uses the key authentication of protocol 1 without TLS, which " + node + " does not accept"
-		err.Fix = "upgrade this side and create a new credential for it; for this upgrade, a cluster with a key must be stopped and restarted as a whole (docs/reference/upgrade-notes.md)"
 	default:
 		err.Msg = node + " requires TLS and a certificate"
 		err.Fix = "clients: --credential FILE or FOCI_CREDENTIAL; nodes: key or [tls] in foci.toml"

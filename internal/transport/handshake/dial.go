@@ -1,10 +1,13 @@
 package handshake
 
 import (
+	"errors"
+	"fmt"
 	"io"
 	"net"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/release"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/frame"
@@ -25,8 +28,8 @@ func (e *Endpoint) Dial(conn net.Conn, to Target) (*Opened, error) {
 		return nil, err
 	}
 	hello := &Hello{
-		MinProtocol: e.cfg.Protocols.Min, MaxProtocol: e.cfg.Protocols.Max,
-		Cluster: e.Cluster(), Node: e.cfg.Node, Incarnation: e.cfg.Incarnation, Role: e.cfg.Role,
+		Protocol: e.cfg.Protocol,
+		Cluster:  e.Cluster(), Node: e.cfg.Node, Incarnation: e.cfg.Incarnation, Role: e.cfg.Role,
 		Expect: to.Node, Class: to.Class, Index: uint16(to.Index), Table: to.Table, Window: e.cfg.Window,
 		Auth: e.cfg.Auth.Step(), Packing: frame.AllPackings,
 	}
@@ -34,7 +37,7 @@ func (e *Endpoint) Dial(conn net.Conn, to Target) (*Opened, error) {
 	if err != nil {
 		return nil, err
 	}
-	peer := identity(cert.Name(), conn, Identity{Node: w.Node, Incarnation: w.Incarnation, Role: w.Role, Table: w.Table, Protocol: w.Protocol})
+	peer := identity(cert.Name(), conn, Identity{Node: w.Node, Incarnation: w.Incarnation, Role: w.Role, Table: w.Table})
 	if err := e.checkWelcome(w, hello, cert.Name()); err != nil {
 		return nil, err
 	}
@@ -62,7 +65,7 @@ func (e *Endpoint) sendHello(conn net.Conn, hello *Hello) (*Welcome, error) {
 	case h.Type == frame.Refuse && e.selfDials.received(nonce):
 		return nil, ErrSelf
 	case h.Type == frame.Refuse:
-		return nil, frame.DecodeError(foci.NodeID{}, contents)
+		return nil, e.refusal(contents)
 	case h.Type != frame.Welcome:
 		return nil, foci.Errorf(foci.Protocol, "the peer answered the hello with a frame of type %d", h.Type)
 	}
@@ -70,14 +73,27 @@ func (e *Endpoint) sendHello(conn net.Conn, hello *Hello) (*Welcome, error) {
 	return w, codec.Unmarshal(contents, w)
 }
 
+// refusal decodes the reason why a peer has refused the hello. A node up to release 0.8.0 refuses another protocol
+// without a cause, and without naming the side to upgrade.
+func (e *Endpoint) refusal(contents []byte) error {
+	err := frame.DecodeError(foci.NodeID{}, contents)
+	_, isDecoded := errors.AsType[*frame.PeerError](err)
+	if !isDecoded || foci.KindOf(err) != foci.Protocol || errors.Is(err, frame.ErrOtherProtocol) {
+		return err
+	}
+	return &foci.Error{
+		Kind: foci.Protocol, Err: foci.Cause(frame.ErrOtherProtocol),
+		Msg: fmt.Sprintf("this program speaks protocol %d, and the node speaks an older protocol", e.cfg.Protocol),
+		Fix: "upgrade the node to release " + release.Version + ", or use a program of the node's release",
+	}
+}
+
 // checkWelcome validates a welcome. With TLS, the certName argument is the name in the peer's
 // certificate.
 func (e *Endpoint) checkWelcome(w *Welcome, hello *Hello, certName auth.Name) error {
 	switch {
-	case w.Protocol < hello.MinProtocol || w.Protocol > hello.MaxProtocol:
-		return foci.Errorf(foci.Protocol, "the peer chose protocol %d, but this process speaks %d to %d", w.Protocol, hello.MinProtocol, hello.MaxProtocol)
-	case w.Early:
-		return &foci.Error{Kind: foci.Protocol, Msg: "the peer speaks an older revision of protocol 1 than this process supports", Fix: upgradeOlder}
+	case w.Protocol != hello.Protocol:
+		return foci.Errorf(foci.Protocol, "the peer has welcomed protocol %d, but this program speaks protocol %d", w.Protocol, hello.Protocol)
 	case w.Auth != hello.Auth:
 		return foci.Errorf(foci.Denied, "the peer uses authentication step %d, but this process requested step %d", w.Auth, hello.Auth)
 	case w.Node.IsZero():

@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/frame"
 )
@@ -17,7 +16,7 @@ type Config struct {
 	Node        foci.NodeID
 	Incarnation foci.Incarnation
 	Role        foci.Role
-	Protocols   wire.Protocols
+	Protocol    uint16
 	Auth        *auth.Credentials // nil disables authentication
 	Window      uint32            // initial credit of each stream that this process receives
 	Streams     uint32            // maximum requests in flight on a channel that this process accepts

@@ -16,8 +16,7 @@ const NonceSize = 32
 
 // Hello is the first message of a channel, from the dialling side.
 type Hello struct {
-	MinProtocol, MaxProtocol uint16
-
+	Protocol    uint16
 	Cluster     string // "" = any
 	Node        foci.NodeID
 	Incarnation foci.Incarnation
@@ -31,29 +30,22 @@ type Hello struct {
 	Proof       []byte // a fresh nonce, by which a process detects that it dials itself
 
 	Packing frame.Packing // compression formats that the dialler can read
-	// Early marks a hello that lacks the Packing field. The earliest builds sent such
-	// hellos. They also claim protocol 1, but use a different message format.
-	Early bool
 }
 
 // Append implements [codec.Message].
 func (h *Hello) Append(b []byte) []byte {
-	b = codec.AppendU16(codec.AppendU16(b, h.MinProtocol), h.MaxProtocol)
+	b = codec.AppendU16(codec.AppendU16(b, h.Protocol), h.Protocol)
 	b = append(codec.AppendString(b, h.Cluster), h.Node[:]...)
 	b = append(codec.AppendU64(b, uint64(h.Incarnation)), byte(h.Role))
 	b = append(append(b, h.Expect[:]...), byte(h.Class))
 	b = codec.AppendU32(codec.AppendU16(b, h.Index), uint32(h.Table))
 	b = codec.AppendBytes(append(codec.AppendU32(b, h.Window), h.Auth), h.Proof)
-	if h.Early {
-		return b
-	}
 	return append(b, byte(h.Packing))
 }
 
-// Decode implements [codec.Message]. The range of protocol versions comes first, so that the later
-// fields can differ between versions.
+// Decode implements [codec.Message].
 func (h *Hello) Decode(r *codec.Reader) {
-	h.MinProtocol, h.MaxProtocol = r.U16(), r.U16()
+	h.Protocol = readProtocol(r)
 	h.Cluster = r.String(wire.MaxCluster)
 	r.Fixed(h.Node[:])
 	h.Incarnation = foci.Incarnation(r.U64())
@@ -65,17 +57,18 @@ func (h *Hello) Decode(r *codec.Reader) {
 	h.Window = r.U32()
 	h.Auth = r.U8()
 	h.Proof = r.Bytes(MaxProof)
-	packing, present := readPacking(r)
-	h.Packing, h.Early = packing, !present
+	h.Packing = frame.Packing(r.U8()) & frame.AllPackings
 	if h.Role >= foci.NumRoles || h.Class >= foci.NumClasses || h.Table >= foci.MaxTable ||
-		h.Window < frame.MinWindow || h.Window > frame.MaxWindow || h.MinProtocol > h.MaxProtocol {
+		h.Window < frame.MinWindow || h.Window > frame.MaxWindow {
 		r.Fail()
 	}
 }
 
-// Protocols returns the range of protocol versions that the dialler supports.
-func (h *Hello) Protocols() wire.Protocols {
-	return wire.Protocols{Min: h.MinProtocol, Max: h.MaxProtocol}
+// readProtocol reads the start of a hello, which is the same in every release, so that any two releases can name
+// their mismatch. The start has the lowest and the highest protocol of the sender. From protocol 11 on, both are equal.
+func readProtocol(r *codec.Reader) uint16 {
+	r.U16()
+	return r.U16()
 }
 
 // Welcome is the response to a hello; the channel is open once it has been read.
@@ -92,7 +85,6 @@ type Welcome struct {
 	Proof       []byte // digest of the authorities that the listener trusts; see auth.Certificates.Digest
 
 	Packing frame.Packing // compression formats that the listener can read
-	Early   bool          // see Hello.Early
 }
 
 // Append implements [codec.Message].
@@ -102,9 +94,6 @@ func (w *Welcome) Append(b []byte) []byte {
 	b = codec.AppendU32(append(b, byte(w.Role)), uint32(w.Table))
 	b = codec.AppendU32(codec.AppendU32(b, w.Window), w.Streams)
 	b = codec.AppendBytes(append(b, w.Auth), w.Proof)
-	if w.Early {
-		return b
-	}
 	return append(b, byte(w.Packing))
 }
 
@@ -120,19 +109,9 @@ func (w *Welcome) Decode(r *codec.Reader) {
 	w.Streams = r.U32()
 	w.Auth = r.U8()
 	w.Proof = r.Bytes(MaxProof)
-	packing, present := readPacking(r)
-	w.Packing, w.Early = packing, !present
+	w.Packing = frame.Packing(r.U8()) & frame.AllPackings
 	if w.Role >= foci.NumRoles || w.Table >= foci.MaxTable || w.Window < frame.MinWindow || w.Window > frame.MaxWindow ||
 		w.Streams == 0 || w.Streams > frame.MaxStreams {
 		r.Fail()
 	}
-}
-
-// readPacking reads the optional Packing field at the end of a hello or welcome, and reports whether
-// the field is present. It ignores unknown formats.
-func readPacking(r *codec.Reader) (p frame.Packing, present bool) {
-	if !r.More() {
-		return 0, false
-	}
-	return frame.Packing(r.U8()) & frame.AllPackings, true
 }

@@ -18,7 +18,7 @@ type Identity struct {
 	Role        foci.Role
 	Table       foci.Table // the route table of the listener that was dialled
 	Addr        string     // remote host:port
-	Protocol    uint16     // the protocol version negotiated for this channel
+	Protocol    uint16     // This field goes with its last readers.
 
 	Principal rights.Principal // empty without authentication
 	Rights    rights.Rights    // full rights without authentication
@@ -30,7 +30,7 @@ type Identity struct {
 func (id Identity) Report() report.Peer {
 	return report.Peer{
 		Node: id.Node, Incarnation: id.Incarnation, Role: id.Role, Table: id.Table,
-		Addr: id.Addr, Protocol: id.Protocol, Principal: string(id.Principal),
+		Addr: id.Addr, Principal: string(id.Principal),
 	}
 }
 

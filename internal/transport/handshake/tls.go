@@ -42,8 +42,8 @@ func (e *Endpoint) dialTLS(conn net.Conn) (net.Conn, *auth.PeerCertificate, erro
 		return c.Conn, cert, err
 	case errors.As(err, &plain) && string(plain.RecordHeader[:4]) == "FOC1":
 		err = &foci.Error{
-			Kind: foci.Denied, Msg: "the node does not use TLS: it has neither key nor certificate, or it has a key and speaks protocol 1",
-			Fix: "set key or [tls] in that node's foci.toml, or connect without a credential; for the upgrade from protocol 1 see docs/reference/upgrade-notes.md",
+			Kind: foci.Denied, Msg: "the node does not use TLS: it has neither key nor certificate",
+			Fix: "set key or [tls] in that node's foci.toml, or connect without a credential",
 		}
 	case errors.As(err, &alert):
 		err = foci.Errorf(foci.Denied, "TLS: %w", err)
@@ -206,7 +206,7 @@ func (e *Endpoint) refusePlain(conn net.Conn) error {
 	if h.Type != frame.Hello {
 		return foci.Errorf(foci.Protocol, "the channel begins with a frame of type %d", h.Type)
 	}
-	hello, _, err := e.parseHello(contents)
+	hello, err := e.parseHello(contents)
 	if err == nil {
 		err = e.wrongStep(hello.Auth)
 	}

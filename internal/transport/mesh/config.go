@@ -22,7 +22,7 @@ type Config struct {
 	Node        foci.NodeID // zero for transport clients
 	Incarnation foci.Incarnation
 	Role        foci.Role
-	Protocols   wire.Protocols // supported versions; zero = all that this build knows
+	Protocol    uint16 // Protocol is wire.Protocol if it is zero. Only tests of a mismatch set it.
 
 	// Auth authenticates this process and its peers. If Auth is nil, any peer that
 	// can connect may read and write everything, so the mesh listens only on
@@ -174,7 +174,7 @@ func (c Config) withDefaults() (Config, error) {
 		or(&c.Classes[i].QueueBytes, or0(c.Limits.LinkBytes, 128<<20))
 	}
 	or(&c.Window, frame.DefWindow)
-	or(&c.Protocols, wire.Spoken())
+	or(&c.Protocol, wire.Protocol)
 	l, t := &c.Limits, &c.Timing
 	or(&l.ChannelRequests, 4096)
 	or(&l.ChannelBytes, 64<<20)

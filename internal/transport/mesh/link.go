@@ -262,7 +262,7 @@ func (l *Link) addChannel(class foci.Class) {
 }
 
 // ClockOffset returns the offset of the peer's clock from the local clock, as measured by the last
-// pong. The offset is unknown if the peer is unreachable or speaks protocol 1.
+// pong. The offset is unknown if the peer is unreachable.
 func (l *Link) ClockOffset() (o version.Offset, known bool) {
 	c := l.clock.Load()
 	t := &l.mesh.cfg.Timing

@@ -72,7 +72,7 @@ func New(cfg Config) (*Mesh, error) {
 	}
 	m.ctx, m.stop = context.WithCancel(context.Background())
 	m.handshakes = handshake.New(handshake.Config{
-		Cluster: cfg.Cluster, Node: cfg.Node, Incarnation: cfg.Incarnation, Role: cfg.Role, Protocols: cfg.Protocols, Auth: cfg.Auth,
+		Cluster: cfg.Cluster, Node: cfg.Node, Incarnation: cfg.Incarnation, Role: cfg.Role, Protocol: cfg.Protocol, Auth: cfg.Auth,
 		Window: cfg.Window, Streams: uint32(cfg.Limits.ChannelRequests), Unauthenticated: cfg.Limits.Unauthenticated,
 		Now: cfg.Now, HasChannel: m.hasChannel, Invited: cfg.Invited,
 	})

@@ -109,13 +109,3 @@ func hostPorts(addrs []route.Address) []string {
 func (m *Mesh) HasDataPeer() bool {
 	return slices.ContainsFunc(m.accepted(), func(ch *stream.Server) bool { return ch.Peer.Role == foci.RoleData })
 }
-
-// OldestProtocol returns the lowest protocol version of any incoming channel, or 0 if there is no such channel.
-func (m *Mesh) OldestProtocol() (oldest uint16) {
-	for _, ch := range m.accepted() {
-		if oldest == 0 || ch.Peer.Protocol < oldest {
-			oldest = ch.Peer.Protocol
-		}
-	}
-	return oldest
-}

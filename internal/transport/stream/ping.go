@@ -97,12 +97,8 @@ func (c *conn) answerPing(contents []byte) (int64, error) {
 	return int64(frame.HeaderSize + len(pong)), nil
 }
 
-// withClock returns the payload of a pong: the ping's payload and, from protocol 2 on, the local
-// clock.
+// withClock returns the payload of a pong: the ping's payload and the local clock.
 func (c *conn) withClock(ping []byte) []byte {
-	if c.Peer.Protocol < 2 {
-		return ping
-	}
 	pong := make([]byte, 0, frame.MaxPing+frame.PongClock)
 	return binary.LittleEndian.AppendUint64(append(pong, ping...), uint64(c.cfg.Host.Now()))
 }
