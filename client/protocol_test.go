@@ -8,7 +8,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
@@ -17,7 +16,7 @@ import (
 func TestNoCommonProtocol(t *testing.T) {
 	t.Parallel()
 	m, err := mesh.New(mesh.Config{
-		Cluster: "test", Node: foci.NodeID{1}, Incarnation: 1, Role: foci.RoleData, Protocols: wire.Protocols{Min: 98, Max: 99},
+		Cluster: "test", Node: foci.NodeID{1}, Incarnation: 1, Role: foci.RoleData, Protocol: 99,
 		Listen: []mesh.Listener{{Addr: "127.0.0.1:0"}}, Handler: mesh.HandlerFunc(func(in *mesh.Incoming) { in.Reply(nil, nil) }),
 	})
 	if err != nil {
@@ -27,7 +26,7 @@ func TestNoCommonProtocol(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	_, err = client.Dial(ctx, client.Config{Remotes: []string{m.Addrs()[0].String() + ":2"}})
-	if foci.KindOf(err) != foci.Protocol || !strings.Contains(err.Error(), "speaks 98 to 99") || !strings.Contains(err.Error(), "upgrade the older side") {
+	if foci.KindOf(err) != foci.Protocol || !strings.Contains(err.Error(), "speaks protocol 99") || !strings.Contains(err.Error(), "upgrade the connecting program") {
 		t.Errorf("got %v", err)
 	}
 	if ctx.Err() != nil {

@@ -2,7 +2,6 @@ package healplan
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -10,7 +9,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/healing"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/testing/story"
 )
 
@@ -97,10 +95,7 @@ func (p *player) event(words []string) (effects []string) {
 
 func (p *player) create(args []string) {
 	p.forecaster = Forecaster{}
-	p.world = newWorld(p.T, slices.DeleteFunc(slices.Clone(args), func(word string) bool { return word == "upgraded" }))
-	if slices.Contains(args, "upgraded") {
-		p.l.Initial = feature.Recovery
-	}
+	p.world = newWorld(p.T, args)
 }
 
 // change applies an event to the model.
@@ -112,9 +107,10 @@ func (p *player) change(event string, args []string) {
 		}
 	}
 	switch event {
-	case "down", "up":
+	case "down", "up", "other-protocol":
 		for _, name := range args {
-			p.isDown[p.node(name)] = event == "down"
+			p.isDown[p.node(name)] = event != "up"
+			p.otherProtocol[p.node(name)] = event == "other-protocol"
 		}
 	case "trouble":
 		p.troubles[p.node(args[0])] = healing.Trouble(append(args, "")[1])

@@ -153,14 +153,12 @@ func (w *walker) checkLayout() {
 	if w.dice.IntN(10) > 0 {
 		return
 	}
-	for _, l := range []*layout.Layout{w.l.Layout, w.l.Reduced()} {
-		text, err := l.Marshal()
-		if err == nil {
-			_, err = layout.Parse(text)
-		}
-		if err != nil {
-			w.T.Fatal(err)
-		}
+	text, err := w.l.Marshal()
+	if err == nil {
+		_, err = layout.Parse(text)
+	}
+	if err != nil {
+		w.T.Fatal(err)
 	}
 }
 

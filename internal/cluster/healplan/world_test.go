@@ -30,11 +30,12 @@ type world struct {
 	random  *rand.ChaCha8
 	size    int64
 
-	disks    map[foci.BackendID]*disk
-	named    map[string]foci.BackendID
-	isDown   map[foci.NodeID]bool
-	places   layout.Places
-	troubles map[foci.NodeID]healing.Trouble
+	disks         map[foci.BackendID]*disk
+	named         map[string]foci.BackendID
+	isDown        map[foci.NodeID]bool
+	otherProtocol map[foci.NodeID]bool
+	places        layout.Places
+	troubles      map[foci.NodeID]healing.Trouble
 }
 
 // disk is the model of a backend's disk.
@@ -56,7 +57,8 @@ func newWorld(t testing.TB, nodes []string) *world {
 	w := &world{
 		t: t, decider: New(), random: rand.NewChaCha8([32]byte{}), size: groupSize,
 		disks: map[foci.BackendID]*disk{}, named: map[string]foci.BackendID{}, isDown: map[foci.NodeID]bool{}, places: layout.Places{},
-		troubles: map[foci.NodeID]healing.Trouble{},
+		otherProtocol: map[foci.NodeID]bool{},
+		troubles:      map[foci.NodeID]healing.Trouble{},
 	}
 	plan := &layout.Plan{Cluster: "home", DefaultGroups: []foci.Group{1, 2, 3}}
 	for i, word := range nodes {
@@ -128,7 +130,7 @@ func (w *world) mount(d *disk, state healing.State) {
 // observe returns the nodes' reports. Like a node, it empties the disk of a vacant backend, and opens an empty disk once
 // the layout has the disk's generation.
 func (w *world) observe() *Observation {
-	o := &Observation{Up: map[foci.NodeID]bool{}, Disks: map[foci.BackendID]healing.Disk{}, Places: w.places}
+	o := &Observation{Up: map[foci.NodeID]bool{}, Disks: map[foci.BackendID]healing.Disk{}, Places: w.places, OtherProtocol: w.otherProtocol}
 	o.Troubles = map[foci.NodeID]healing.Trouble{}
 	for _, n := range w.l.Nodes {
 		if !w.isDown[n.ID] {

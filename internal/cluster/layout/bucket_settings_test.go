@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
@@ -39,8 +38,8 @@ func TestBucketSettings(t *testing.T) {
 		s.want(s.now.Epoch, true, 1, 2, 3)
 	}
 	s.step(s.now.EditBuckets().RemoveBucket("photos"))
-	if b := s.now.Buckets["photos"]; b.hasSettings() || snapshot(t, s.now).LastSwitch() != s.now.Epoch || !s.now.Allows(feature.ObjectModel) {
-		t.Errorf("after the removal: %+v, last switch %d, object model %v", b, snapshot(t, s.now).LastSwitch(), s.now.Allows(feature.ObjectModel))
+	if b := s.now.Buckets["photos"]; b.hasSettings() || snapshot(t, s.now).LastSwitch() != s.now.Epoch {
+		t.Errorf("after the removal: %+v, last switch %d", b, snapshot(t, s.now).LastSwitch())
 	}
 }
 
@@ -80,25 +79,6 @@ func TestInvalidBucketSettings(t *testing.T) {
 		if _, err := Parse([]byte(strings.Replace(string(text), old, bad, 1))); foci.KindOf(err) != foci.Invalid {
 			t.Errorf("with %s: %v, want %v", bad, err, foci.Invalid)
 		}
-	}
-}
-
-func TestReducedLayout(t *testing.T) {
-	before, limit := atLevel(t, feature.Base), int64(1)
-	full := must(t)(before.EditBuckets().SetBucket(&BucketChange{Name: "photos", Versioning: record.VersioningEnabled, Legacy: true, QuotaBytes: &limit}))
-	for _, l := range []*Layout{before, full.Reduced()} {
-		text, _ := l.Marshal()
-		for _, field := range []string{"versioning", "migrating", "quota", "object_model"} {
-			if strings.Contains(string(text), field) {
-				t.Errorf("release 0.3.0 cannot parse %s in the layout of epoch %d", field, l.Epoch)
-			}
-		}
-	}
-	if before.Reduced().IsReduced() || full.IsReduced() || !full.Reduced().IsReduced() {
-		t.Error("only a layout that lacks fields must be marked as reduced")
-	}
-	if snapshot(t, full).Sum() != snapshot(t, full.Reduced()).Sum() {
-		t.Error("an old node client would see a diverged layout")
 	}
 }
 

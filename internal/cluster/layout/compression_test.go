@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 func withCompression(l *Layout, bucket string, c Compression) (*Layout, error) {
@@ -13,7 +12,7 @@ func withCompression(l *Layout, bucket string, c Compression) (*Layout, error) {
 }
 
 func TestCompressionChanges(t *testing.T) {
-	l := atLevel(t, feature.Assurance)
+	l := made(t, plan(3, 3))
 	for _, step := range []struct{ requested, want Compression }{
 		{CompressNothing, NeverCompressed},
 		{CompressPlain, CompressPlain},
@@ -35,7 +34,7 @@ func TestCompressionChanges(t *testing.T) {
 }
 
 func TestNewBucketsGetDefaultCompression(t *testing.T) {
-	before := must(t)(atLevel(t, feature.Assurance).EditBuckets().Create(&NewBucket{Name: "before"}))
+	before := must(t)(made(t, plan(3, 3)).EditBuckets().Create(&NewBucket{Name: "before"}))
 	l := must(t)(Parse([]byte(encoded(t, must(t)(before.EditBuckets().SetDefaultCompression(CompressPlain))))))
 	if l.DefaultCompression != CompressPlain || l.Buckets["before"].Compression != NeverCompressed || !l.switchesWholeRing(l.Epoch) {
 		t.Fatalf("the default is %q, and the existing bucket is %+v", l.DefaultCompression, l.Buckets["before"])
@@ -66,28 +65,11 @@ func TestNewBucketsGetDefaultCompression(t *testing.T) {
 }
 
 func TestInvalidCompression(t *testing.T) {
-	old, l := atLevel(t, feature.Autonomy), atLevel(t, feature.Assurance)
-	refusalWith(t, "feature level 5")(withCompression(old, "logs", CompressPlain))
-	refusalWith(t, "feature level 5")(old.EditBuckets().SetDefaultCompression(CompressAll))
-	refusalWith(t, "feature level 5")(old.EditBuckets().Create(&NewBucket{Name: "logs", Compression: CompressPlain}))
+	l := made(t, plan(3, 3))
 	refusalWith(t, "unknown compression")(withCompression(l, "logs", "zstd"))
 	refusalWith(t, "unknown compression")(l.EditBuckets().SetDefaultCompression("zstd"))
 	refusalWith(t, "reserved")(withCompression(l, "foci.s3", CompressPlain))
 	for _, valid := range []*Layout{must(t)(withCompression(l, "logs", CompressAll)), must(t)(l.EditBuckets().SetDefaultCompression(CompressAll))} {
 		refusalWith(t, "zstd")(Parse([]byte(strings.Replace(encoded(t, valid), `compression": "all"`, `compression": "zstd"`, 1))))
-		valid.StoredLevel = old.StoredLevel
-		refusalWith(t, "feature level 5")(nil, valid.Validate())
-	}
-}
-
-func TestCompressionIsHiddenFromOlderClients(t *testing.T) {
-	l := must(t)(atLevel(t, feature.Assurance).EditBuckets().SetDefaultCompression(CompressPlain))
-	l = must(t)(l.EditBuckets().Create(&NewBucket{Name: "ready"}))
-	l = must(t)(l.EditBuckets().Create(&NewBucket{Name: "pending", Groups: []foci.Group{2}}))
-	if text := encoded(t, l.ForProtocol(feature.Autonomy.Info().Protocol)); strings.Contains(text, "compression") {
-		t.Errorf("release 0.6.0 cannot parse %s", text)
-	}
-	if n := strings.Count(encoded(t, l), `compression"`); n != 3 {
-		t.Errorf("the full layout has %d compression settings, want 3", n)
 	}
 }

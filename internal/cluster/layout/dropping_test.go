@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/internal/core/erasure"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // dropping returns a layout in which the removed bucket "named" is paused.
@@ -13,17 +12,10 @@ func dropping(t testing.TB) *Layout {
 	return must(t)(removed.EditBuckets().BeginDrop([]string{"named"}))
 }
 
-func TestDropPausesClientsOfAllReleases(t *testing.T) {
-	paused := dropping(t)
-	for level := range feature.Newest + 1 {
-		text, err := paused.reducedTo(level).Marshal()
-		if err != nil {
-			t.Fatal(err)
-		}
-		l := must(t)(Parse(text))
-		if epoch, _ := l.PlannedBy("named"); epoch >= l.LastSwitch() || l.sum() != paused.sum() {
-			t.Errorf("level %d: requests with epoch %d are not stale, or the checksum differs", level, epoch)
-		}
+func TestDropPausesClients(t *testing.T) {
+	l := must(t)(Parse([]byte(encoded(t, dropping(t)))))
+	if epoch, _ := l.PlannedBy("named"); epoch >= l.LastSwitch() {
+		t.Errorf("requests with epoch %d are not stale", epoch)
 	}
 }
 

@@ -3,13 +3,11 @@ package layout
 import (
 	"fmt"
 	"math/rand/v2"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // diskPlan returns a nodes file with n nodes of one disk each, and without groups.
@@ -99,10 +97,11 @@ func TestSwitchWaitsForChanges(t *testing.T) {
 	failsWith(t, "change of groups")(must(t)(l.EditGroups().ChangeGroups("", []foci.Group{1, 2}, nil)).EditMembers().MakeAutomatic())
 	reservation := &Change{AddBackends: []Backend{{Node: l.Nodes[0].ID, Group: reservedGroups + 2}}}
 	failsWith(t, "layout spread")(must(t)(l.EditMembers().Change(reservation, source(""))).EditMembers().MakeAutomatic())
-	failsWith(t, "feature level 5")(l.reducedTo(feature.Autonomy).EditMembers().MakeAutomatic())
 
 	vacant := foci.BackendID{1}
-	l.Initial, l.Vacancies = 0, []Vacancy{{ID: vacant, Node: l.Nodes[0].ID, Group: 2, Weight: 1, State: Vacant, Cause: DiskFailed}}
+	off := l.HealingPolicy()
+	off.Enabled = false
+	l.Policy, l.Vacancies = &off, []Vacancy{{ID: vacant, Node: l.Nodes[0].ID, Group: 2, Weight: 1, State: Vacant, Cause: DiskFailed}}
 	l = must(t)(l.EditMembers().MakeAutomatic())
 	if !l.HealingPolicy().Enabled || l.VacancyOf(vacant).Disk != vacant {
 		t.Errorf("healing is off, or the vacant backend is no disk: %s", encoded(t, l))
@@ -131,7 +130,6 @@ func TestManualWeightsKeepTheData(t *testing.T) {
 // TestOperatorsWalk mixes the operator's edits with the planner's moves, in both kinds of placement.
 func TestOperatorsWalk(t *testing.T) {
 	applied := make(map[string]int)
-	newFields := regexp.MustCompile(`"(disk|limit|may_lower|automatic|spared_at)"`)
 	for seed := range 20 {
 		ids := source(fmt.Sprint(seed))
 		r, l := rand.New(ids), must(t)(initFrom(diskPlan(4+seed%4)))
@@ -148,9 +146,8 @@ func TestOperatorsWalk(t *testing.T) {
 			}
 			l = next
 			applied[name]++
-			reduced := encoded(t, l.reducedTo(feature.Autonomy))
-			if old := must(t)(Parse([]byte(reduced))); newFields.MatchString(reduced) || old.sum() != l.sum() || !slices.Equal(old.KeeperIDs(), l.KeeperIDs()) {
-				t.Fatalf("seed %d, %s: the reduced layout has a new field, another checksum or other keepers: %s", seed, name, reduced)
+			if parsed := must(t)(Parse([]byte(encoded(t, l)))); snapshot(t, parsed).Sum() != snapshot(t, l).Sum() {
+				t.Fatalf("seed %d, %s: the receivers of the layout compute another checksum", seed, name)
 			}
 		}
 	}

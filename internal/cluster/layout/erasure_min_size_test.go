@@ -1,18 +1,15 @@
 package layout
 
 import (
-	"bytes"
-	"encoding/json"
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 // withMinSizes returns a layout with a bucket that is growing into its code, and a bucket that is being created.
 func withMinSizes(t *testing.T) *Layout {
-	l := must(t)(onThreeOfSix(t).EditLevel().Raise(feature.Autonomy))
+	l := onThreeOfSix(t)
 	l = must(t)(l.EditErasure().WithMinSize(record.MinCodable).StartCoding("named", code42, groupsOf("123456"), nil))
 	return must(t)(l.EditBuckets().Create(&NewBucket{Name: "photos", Groups: groupsOf("123456"), Erasure: &code42, ErasureMinSize: 32 << 10}))
 }
@@ -47,21 +44,5 @@ func TestMinSizeChanges(t *testing.T) {
 		if _, err := l.EditBuckets().Create(n); foci.KindOf(err) != foci.Invalid {
 			t.Errorf("%s: %v, want invalid", name, err)
 		}
-	}
-}
-
-func TestMinSizeNeedsLevel4(t *testing.T) {
-	l := withMinSizes(t)
-	old := l.ForProtocol(feature.Recovery.Info().Protocol)
-	if text, err := json.Marshal(old); err != nil || bytes.Contains(text, []byte("min_size")) {
-		t.Errorf("an old client gets the layout %s (%v)", text, err)
-	}
-	if l.SchemeOf("named").MinSize == 0 || l.Buckets["photos"].Creating.ErasureMinSize == 0 {
-		t.Error("the reduction has changed the original layout")
-	}
-	below := l.Clone()
-	below.StoredLevel = StoreLevel(feature.Recovery)
-	if _, err := (draft{below}).validated(); err == nil {
-		t.Error("a layout of level 3 may have a minimum size")
 	}
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/erasure"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 )
@@ -80,9 +79,6 @@ func TestConversionPassesThroughItsStates(t *testing.T) {
 		text := encoded(t, l)
 		if again := encoded(t, must(t)(Parse([]byte(text)))); again != text {
 			t.Fatalf("the layout %s is read as %s", text, again)
-		}
-		if old := encoded(t, l.reducedTo(feature.Protection)); strings.Contains(old, "erasure") {
-			t.Fatalf("0.4.0 cannot parse %s", old)
 		}
 		if err := all[i].CheckSuccessor(l); err != nil {
 			t.Fatal(err)
@@ -170,7 +166,6 @@ func TestInvalidErasureIsNotParsed(t *testing.T) {
 		"done when coding": func(l *Layout, e *Erasure) { e.Done = []foci.BackendID{l.Backends[0].ID} },
 		"growing at rest":  func(_ *Layout, e *Erasure) { e.State, e.Keep = erasure.Growing, groupsOf("123456") },
 		"keeps a stranger": func(_ *Layout, e *Erasure) { e.State, e.Keep = erasure.Expanding, groupsOf("127") },
-		"low level":        func(l *Layout, _ *Erasure) { l.StoredLevel = StoreLevel(feature.Protection) },
 		"bad default":      func(l *Layout, _ *Erasure) { l.DefaultErasure = &Placement{code42, groupsOf("123457")} },
 	} {
 		l := codedOnDefaults(t)
@@ -183,13 +178,6 @@ func TestInvalidErasureIsNotParsed(t *testing.T) {
 			t.Errorf("%s: the layout is accepted", name)
 		}
 	}
-}
-
-func TestErasureNeedsFeatureLevel(t *testing.T) {
-	l, code, want := atLevel(t, feature.Protection), record.Code{Data: 2, Parity: 1}, refusalWith(t, "foci upgrade finalize")
-	want(l.EditErasure().StartCoding("named", code, l.DefaultGroups, nil))
-	want(l.EditBuckets().Create(&NewBucket{Name: "named", Erasure: &code}))
-	want(l.EditErasure().SetDefaultErasure(Placement{Code: code}))
 }
 
 func TestDefaultErasure(t *testing.T) {

@@ -6,14 +6,13 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 var homeExport = Export{FileSystem: "home", FileSystemID: strings.Repeat("ab", 16), Directory: "/videos", UID: 1000, GID: 100}
 
 func TestExportLifecycle(t *testing.T) {
-	s := tale{t, atLevel(t, feature.Autonomy)}
+	s := tale{t, made(t, plan(3, 3))}
 	s.step(s.now.EditBuckets().CreateFileSystem("home", nil))
 	s.step(s.now.EditBuckets().CreateExport("videos", homeExport))
 	if _, usable := s.now.PlannedBy("videos"); usable || s.now.Buckets["videos"].Export != nil || s.now.LastSwitch() != s.now.Epoch {
@@ -53,11 +52,7 @@ func TestExportLifecycle(t *testing.T) {
 }
 
 func TestInvalidExports(t *testing.T) {
-	old := must(t)(atLevel(t, feature.Recovery).EditBuckets().CreateFileSystem("home", nil))
-	if _, err := old.EditBuckets().CreateExport("videos", homeExport); err == nil {
-		t.Error("an export was created below feature level 4")
-	}
-	l := must(t)(old.EditLevel().Raise(feature.Autonomy))
+	l := must(t)(made(t, plan(3, 3)).EditBuckets().CreateFileSystem("home", nil))
 	for _, spoil := range []func(*Export){
 		func(e *Export) { e.FileSystem = "missing" },
 		func(e *Export) { e.FileSystemID = "ab" },

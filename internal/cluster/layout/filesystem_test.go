@@ -1,13 +1,11 @@
 package layout
 
 import (
-	"bytes"
 	"errors"
 	"testing"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/compaction"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
@@ -38,29 +36,5 @@ func TestFileSystemMark(t *testing.T) {
 				t.Errorf("second removal: %v", err)
 			}
 		}
-	}
-}
-
-// Old clients must be able to parse their form of the layout and compute the same checksum from it, and
-// no current process may adopt that form.
-func TestFileSystemsAreHiddenFromOldClients(t *testing.T) {
-	plain := atLevel(t, feature.ObjectModel)
-	if plain.ForProtocol(3) != plain {
-		t.Error("a layout without file systems was changed for protocol 3")
-	}
-	l := must(t)(must(t)(plain.EditBuckets().CreateFileSystem("home", nil)).EditBuckets().CreateFileSystem("pending", []foci.Group{1}))
-	for _, protocol := range []uint16{2, 3} {
-		text, err := l.ForProtocol(protocol).Marshal()
-		if err != nil || bytes.Contains(text, []byte("needs_release_with_file_systems")) {
-			t.Fatalf("protocol %d: %v\n%s", protocol, err, text)
-		}
-		old := must(t)(Parse(text))
-		_, refusedByProtocol3 := old.Buckets[reductions[feature.ObjectModel].mark]
-		if !old.IsReduced() || old.sum() != l.sum() || refusedByProtocol3 != (protocol == 2) {
-			t.Errorf("protocol %d: checksum %x, want %x; buckets %+v", protocol, old.sum(), l.sum(), old.Buckets)
-		}
-	}
-	if l.ForProtocol(4) != l || l.IsReduced() || !l.Buckets["home"].FileSystem || !l.Buckets["pending"].Creating.FileSystem {
-		t.Errorf("the layout itself has changed: %+v", l.Buckets)
 	}
 }

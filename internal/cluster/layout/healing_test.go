@@ -3,33 +3,14 @@ package layout
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // The stories of package healplan test the edits that move ranges.
 
-func TestHealingIsOnOnlyInNewClusters(t *testing.T) {
-	l := made(t, plan(3, 3))
-	if !l.HealingPolicy().Enabled {
-		t.Error("healing is off in a new cluster")
-	}
-	l.StoredLevel = l.at(feature.Recovery)
-	if _, err := l.EditHealing().BeginMaintenance(foci.NodeID{}, time.Hour); err == nil || !strings.Contains(err.Error(), "finalize") {
-		t.Errorf("maintenance at level 3: %v, want a refusal that mentions finalize", err)
-	}
-	if must(t)(l.EditLevel().Raise(feature.Autonomy)).HealingPolicy().Enabled {
-		t.Error("healing is on in an upgraded cluster")
-	}
-}
-
 func TestInvalidHealingIsRefused(t *testing.T) {
 	for want, change := range map[string]func(*Layout){
-		"all nodes support healing": func(l *Layout) {
-			l.Catalog, l.StoredLevel = must(t)(Parse(golden(t, "level3"))).Catalog, l.at(feature.Recovery)
-		},
 		"disk delay":                  func(l *Layout) { l.Policy.DiskDelay = 0 },
 		"node delay":                  func(l *Layout) { l.Policy.NodeDelay = MaxHealingDelay + 1 },
 		"margin":                      func(l *Layout) { l.Policy.Margin = 100 },

@@ -1,13 +1,10 @@
 package layout
 
 import (
-	"bytes"
-	"reflect"
 	"slices"
 	"testing"
 
 	"github.com/foci-store/foci/internal/base/keyring"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 func newDataKey(t *testing.T, m *keyring.Masters) keyring.DataKey {
@@ -22,7 +19,7 @@ func newDataKey(t *testing.T, m *keyring.Masters) keyring.DataKey {
 // encrypting returns a layout whose bucket "secret" has a default encryption.
 func encrypting(t *testing.T) *Layout {
 	t.Helper()
-	l := must(t)(atLevel(t, feature.Base).EditKeys().PutKeys([]keyring.DataKey{newDataKey(t, keyring.Generate(keyring.Default))}))
+	l := must(t)(made(t, plan(3, 3)).EditKeys().PutKeys([]keyring.DataKey{newDataKey(t, keyring.Generate(keyring.Default))}))
 	return must(t)(l.EditBuckets().SetBucket(&BucketChange{Name: "secret", Encryption: new(keyring.Default)}))
 }
 
@@ -38,32 +35,9 @@ func TestDefaultEncryptionMakesOlderEpochsStale(t *testing.T) {
 	}
 }
 
-func TestEncryptionIsHiddenFromOldClients(t *testing.T) {
-	if plain := atLevel(t, feature.Base); plain.ForProtocol(4) != plain {
-		t.Error("a layout without encryption was changed for protocol 4")
-	}
-	for _, l := range []*Layout{encrypting(t), must(t)(encrypting(t).EditBuckets().CreateFileSystem("home", nil))} {
-		for protocol := uint16(2); protocol <= 5; protocol++ {
-			text, err := l.ForProtocol(protocol).Marshal()
-			if err != nil {
-				t.Fatal(err)
-			}
-			got, old := must(t)(Parse(text)), protocol < 5
-			hidden := !bytes.Contains(text, []byte("encryption")) && !bytes.Contains(text, []byte("data_keys"))
-			if hidden != old || got.IsReduced() != old || got.sum() != l.sum() {
-				t.Errorf("protocol %d: hidden %t, reduced %t, checksum %x, want %x", protocol, hidden, got.IsReduced(), got.sum(), l.sum())
-			}
-			if !old && (!reflect.DeepEqual(got.DataKeys, l.DataKeys) || got.Buckets["secret"].Encryption != keyring.Default) {
-				t.Errorf("the keys or the default did not survive encoding:\n%s", text)
-			}
-		}
-	}
-}
-
 func TestInvalidDataKeys(t *testing.T) {
 	second := newDataKey(t, keyring.Generate(keyring.Default))
 	for name, damage := range map[string]func(*Layout){
-		"no protection":         func(l *Layout) { l.StoredLevel = StoreLevel(feature.ObjectModel) },
 		"default without a key": func(l *Layout) { l.DataKeys = nil },
 		"two current keys":      func(l *Layout) { l.DataKeys = append(l.DataKeys, second) },
 		"no current key":        func(l *Layout) { l.DataKeys[0].Retired = true },
@@ -84,7 +58,7 @@ func TestInvalidDataKeys(t *testing.T) {
 func TestKeysOfADiscardedRotation(t *testing.T) {
 	old, next := keyring.Generate(keyring.Default), keyring.Generate(keyring.Default)
 	first := newDataKey(t, old)
-	before := must(t)(atLevel(t, feature.Base).EditKeys().PutKeys([]keyring.DataKey{first}))
+	before := must(t)(made(t, plan(3, 3)).EditKeys().PutKeys([]keyring.DataKey{first}))
 	rewrapped, err := next.Join(old).Rewrap(first, next.List()[0].Fingerprint)
 	if err != nil {
 		t.Fatal(err)

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/foci-store/foci"
@@ -110,9 +109,6 @@ func TestRemoveLostNodesAcceptsOnlyBlockedMoves(t *testing.T) {
 	} {
 		if len(c.after.Moves) == 0 {
 			t.Errorf("%s: the layout has no moves", name)
-		}
-		if strings.Contains(encoded(t, c.after.ForProtocol(6)), "await_all") {
-			t.Errorf("%s: a client of 0.4.0 cannot parse the layout", name)
 		}
 		for _, m := range must(t)(Parse([]byte(encoded(t, c.after)))).Moves {
 			if m.Accepted != c.accepted || m.AwaitAll != c.accepted {

@@ -2,8 +2,6 @@ package layout
 
 import (
 	"testing"
-
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 func TestOwnersSwitched(t *testing.T) {
@@ -39,9 +37,6 @@ func TestOwnersSwitched(t *testing.T) {
 		}
 		if once, twice := l.OwnersSwitched(start); once != tc.once || twice != tc.twice {
 			t.Errorf("%s: got %v and %v, want %v and %v", name, once, twice, tc.once, tc.twice)
-		}
-		if once, _ := l.reducedTo(feature.Autonomy).OwnersSwitched(start); !once {
-			t.Errorf("%s: an older client receives the mark of settings", name)
 		}
 	}
 }

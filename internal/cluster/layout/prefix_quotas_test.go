@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/internal/core/erasure"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 func TestPrefixQuotas(t *testing.T) {
@@ -27,10 +26,4 @@ func TestPrefixQuotas(t *testing.T) {
 	} {
 		refusalWith(t, want)(l.EditBuckets().SetPrefixQuota(&c))
 	}
-	old := l.reducedTo(feature.Assurance)
-	if old.PrefixQuotas != nil {
-		t.Error("an older client gets the quotas")
-	}
-	old.StoredLevel = StoreLevel(feature.Assurance)
-	refusalWith(t, "feature level 6")(old.EditBuckets().SetPrefixQuota(&PrefixQuotaChange{Prefix: "a"}))
 }

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/internal/core/erasure"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
@@ -25,10 +24,6 @@ func recode(t *testing.T, before *Layout, to Placement) (all []*Layout) {
 		}
 		if text := encoded(t, l); encoded(t, must(t)(Parse([]byte(text)))) != text {
 			t.Fatalf("the layout %s changes when it is read", text)
-		}
-		old := must(t)(Parse([]byte(encoded(t, l.reducedTo(feature.Assurance)))))
-		if old.SchemeOf("named").HasTwoCodes() || !sameGroups(old.GroupsOf("named"), l.GroupsOf("named")) {
-			t.Fatalf("an older client gets %s", encoded(t, old))
 		}
 		all = append(all, l)
 		if !l.IsChanging("named") {
@@ -61,27 +56,4 @@ func TestRecodingPassesThroughItsStates(t *testing.T) {
 		refusalWith(t, "still running")(l.EditErasure().StopCoding("named", groupsOf("123"), nil))
 	}
 	refusalWith(t, "cannot replace groups")(down[len(down)-1].EditErasure().StartCoding("named", code32, groupsOf("23456"), nil))
-}
-
-func TestRecodingNeedsLevel6(t *testing.T) {
-	l := inState(t, erasure.Coding)
-	l.StoredLevel = StoreLevel(feature.Assurance)
-	refusalWith(t, "without --erasure off needs feature level 6")(l.EditErasure().StartCoding("named", onFour.Code, onFour.Groups, nil))
-}
-
-// TestHiddenCodeStaysOnItsGroups changes the default groups away from a bucket that an older client sees as replicated.
-func TestHiddenCodeStaysOnItsGroups(t *testing.T) {
-	l := must(t)(inState(t, erasure.Coding).EditGroups().ChangeGroups("", onSix.Groups, nil))
-	for l.Regroup != nil {
-		l = afterWork(t, l)
-	}
-	l = must(t)(l.EditErasure().StartCoding("named", code51, onSix.Groups, nil))
-	for l = must(t)(l.EditGroups().ChangeGroups("", groupsOf("123"), nil)); l.Regroup != nil; l = afterWork(t, l) {
-		for level := feature.Protection; level < feature.Capacity; level++ {
-			old := must(t)(Parse([]byte(encoded(t, l.reducedTo(level)))))
-			if !sameGroups(old.GroupsOf("named"), onSix.Groups) || !sameGroups(old.GroupsOf(""), l.GroupsOf("")) {
-				t.Fatalf("a client of level %d uses the groups %v and %v", level, old.GroupsOf("named"), old.GroupsOf(""))
-			}
-		}
-	}
 }

@@ -2,11 +2,9 @@ package layout
 
 import (
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
@@ -125,14 +123,11 @@ func TestFixedReplicasStayWhenTheDefaultChanges(t *testing.T) {
 	l = withBucket(t, l, NewBucket{Name: "late", Replicas: 3})
 	must(t)(l, l.CheckSuccessor(must(t)(l.EditBuckets().RemoveBucket("fixed"))))
 	for ; l.Regroup != nil; l = afterWork(t, l) {
-		for level := feature.Base; level <= feature.Assurance; level++ {
-			text := encoded(t, l.reducedTo(level))
-			seen := must(t)(Parse([]byte(text)))
-			wantGroups(t, seen, "fixed", "123")
-			wantGroups(t, seen, "late", "123")
-			if !sameGroups(seen.GroupsOf("plain"), l.Regroup.Groups) || seen.sum() != l.sum() || strings.Contains(text, "fixed_replicas") != (level == feature.Assurance) {
-				t.Fatalf("a client of level %d gets a wrong layout:\n%s", level, text)
-			}
+		seen := must(t)(Parse([]byte(encoded(t, l))))
+		wantGroups(t, seen, "fixed", "123")
+		wantGroups(t, seen, "late", "123")
+		if !sameGroups(seen.GroupsOf("plain"), l.Regroup.Groups) {
+			t.Fatalf("the plain bucket does not follow the change %+v", l.Regroup)
 		}
 	}
 	wantGroups(t, l, "fixed", "123")
@@ -215,9 +210,6 @@ func TestChangeOfGroupsCountsByTokenRange(t *testing.T) {
 	refusalWith(t, "cannot finish")(running.EditGroups().WithFailed(backendsOf(0, 1)).ChangeGroups("", target, all))
 	repeated := must(t)(running.EditGroups().WithFailed(backendsOf(0)).ChangeGroups("", target, all))
 	repeated = must(t)(Parse([]byte(encoded(t, repeated))))
-	if strings.Contains(encoded(t, repeated.reducedTo(feature.Autonomy)), `"down"`) {
-		t.Error("a client of level 4 gets the failed backends")
-	}
 	wantGroups(t, workWithout(repeated, backendsOf(0, 1)), "", "1235")
 	if r := workWithout(repeated, backendsOf(0)).Regroup; r != nil {
 		t.Errorf("the change waits for the disk that is down: %+v", r)

@@ -3,11 +3,9 @@ package layout
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
@@ -37,16 +35,12 @@ func TestRegroup(t *testing.T) {
 		l := must(t)(before.EditGroups().ChangeGroups(bucket, []foci.Group{4, 5, 6}, nil))
 		for ; l.Regroup != nil; before, l = l, afterWork(t, l) {
 			s := snapshot(t, must(t)(Parse([]byte(encoded(t, l)))))
-			old := encoded(t, l.reducedTo(feature.Protection))
-			reduced := must(t)(Parse([]byte(old)))
 			for _, name := range followers {
-				if want := l.Regroup.Groups; !slices.Equal(s.GroupsOf(name), want) || !slices.Equal(reduced.GroupsOf(name), want) || s.SetOf(name) != s.SetOf(bucket) {
+				if want := l.Regroup.Groups; !slices.Equal(s.GroupsOf(name), want) || s.SetOf(name) != s.SetOf(bucket) {
 					t.Fatalf("bucket %q does not follow the change %+v", name, l.Regroup)
 				}
 			}
 			switch {
-			case strings.Contains(old, "regroup"):
-				t.Fatalf("0.4.0 cannot parse %s", old)
 			case GroupList(s.GroupsOf("own")) != "2,3,4" || s.SetOf("own") != ownSet || s.SetOf(bucket) == ownSet:
 				t.Fatalf("the change %+v affects another bucket", l.Regroup)
 			case !slices.Equal(l.GroupsOf(bucket), before.GroupsOf(bucket)) && s.OwnedSince(0) != l.Epoch:

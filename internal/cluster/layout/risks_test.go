@@ -2,11 +2,9 @@ package layout
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 func TestAcceptedRisks(t *testing.T) {
@@ -22,13 +20,6 @@ func TestAcceptedRisks(t *testing.T) {
 	}
 	if next := must(t)((&RiskChange{Revoke: []string{b}}).Apply(l)); next.AcceptsRisk(b) || !next.AcceptsRisk(a) || !l.AcceptsRisk(b) {
 		t.Errorf("a revocation left %v, and %v in the base layout", next.AcceptedRisks, l.AcceptedRisks)
-	}
-	old := l.reducedTo(feature.Autonomy)
-	if text, _ := old.Marshal(); strings.Contains(string(text), "accepted_risks") {
-		t.Error("an older client receives a field that it rejects")
-	}
-	if _, err := (&RiskChange{Accept: []string{a}}).Apply(old); !strings.Contains(fmt.Sprint(err), "foci upgrade finalize") {
-		t.Errorf("at level 4: %v", err)
 	}
 	var tooMany []string
 	for i := range MaxAcceptedRisks {

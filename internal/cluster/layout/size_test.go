@@ -3,11 +3,9 @@ package layout
 import (
 	"fmt"
 	"reflect"
-	"strings"
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -52,12 +50,5 @@ func TestFullLayoutTakesADisk(t *testing.T) {
 	}
 	if parsed := must(t)(Parse(text)); len(parsed.Backends) != 2 || !reflect.DeepEqual(parsed.Buckets, l.Buckets) {
 		t.Error("the encoding has changed the backends or the buckets")
-	}
-	unfinalized := *next
-	unfinalized.StoredLevel = StoreLevel(feature.Autonomy)
-	for remedy, old := range map[string]*Layout{"upgrade this client": next.reducedTo(feature.Autonomy), "foci upgrade finalize": &unfinalized} {
-		if _, err := old.MarshalJSON(); err == nil || !strings.Contains(err.Error(), remedy) {
-			t.Errorf("got %v, want the remedy %q", err, remedy)
-		}
 	}
 }

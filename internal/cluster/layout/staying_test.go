@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/internal/core/erasure"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
@@ -30,21 +29,19 @@ func TestCodedBucketStaysWhenDefaultGroupsChange(t *testing.T) {
 		if err := before.CheckSuccessor(l); err != nil {
 			t.Fatal(err)
 		}
-		for _, level := range []feature.Level{feature.Autonomy, feature.Recovery} {
-			s := snapshot(t, must(t)(Parse([]byte(encoded(t, l.reducedTo(level))))))
-			for _, name := range staying {
-				if GroupList(s.GroupsOf(name)) != "1,2,3,4,5,6" || s.SetOf(name) != setNumber(groupsOf("123456")) || !s.Retains(6, name) {
-					t.Fatalf("level %d: bucket %q follows the change %+v", level, name, l.Regroup)
-				}
+		s := snapshot(t, must(t)(Parse([]byte(encoded(t, l)))))
+		for _, name := range staying {
+			if GroupList(s.GroupsOf(name)) != "1,2,3,4,5,6" || s.SetOf(name) != setNumber(groupsOf("123456")) || !s.Retains(6, name) {
+				t.Fatalf("bucket %q follows the change %+v", name, l.Regroup)
 			}
-			for _, name := range []string{"plain", "unlisted", reserved.Bucket} {
-				if !slices.Equal(s.GroupsOf(name), l.Regroup.Groups) || !slices.Equal(s.SourcesOf(name), l.Regroup.Sources()) || s.SetOf(name) != 0 || !s.isStepping(name) {
-					t.Fatalf("level %d: bucket %q does not follow the change %+v", level, name, l.Regroup)
-				}
+		}
+		for _, name := range []string{"plain", "unlisted", reserved.Bucket} {
+			if !slices.Equal(s.GroupsOf(name), l.Regroup.Groups) || !slices.Equal(s.SourcesOf(name), l.Regroup.Sources()) || s.SetOf(name) != 0 || !s.isStepping(name) {
+				t.Fatalf("bucket %q does not follow the change %+v", name, l.Regroup)
 			}
-			if s.RegroupOf("own") != nil || s.Sum() != snapshot(t, l).Sum() {
-				t.Fatalf("level %d: another bucket follows the change, or the checksum differs", level)
-			}
+		}
+		if s.RegroupOf("own") != nil {
+			t.Fatalf("another bucket follows the change %+v", l.Regroup)
 		}
 	}
 	if GroupList(l.GroupsOf("plain")) != "1,2,3" || GroupList(l.GroupsOf("named")) != "1,2,3,4,5,6" || stateOf(l) != erasure.Coding {
@@ -102,16 +99,4 @@ func TestCodedBucketIsCreatedWhileDefaultGroupsChange(t *testing.T) {
 			t.Errorf("got the bucket %+v", again.Buckets["new"])
 		}
 	}
-}
-
-func TestStayingNeedsFeatureLevel(t *testing.T) {
-	l := codedOnDefaults(t)
-	changing := must(t)(l.EditGroups().ChangeGroups("", groupsOf("123"), nil))
-	l.StoredLevel, changing.StoredLevel = StoreLevel(feature.Recovery), StoreLevel(feature.Recovery)
-	refusalWith(t, "foci upgrade finalize")(l.EditGroups().ChangeGroups("", groupsOf("123"), nil))
-	refusalWith(t, "feature level 4")(nil, changing.Validate())
-
-	delete(l.Buckets, "named")
-	changing = must(t)(l.EditGroups().ChangeGroups("", groupsOf("123"), nil))
-	refusalWith(t, "still running")(changing.EditBuckets().Create(&NewBucket{Name: "new", Erasure: &code42}))
 }

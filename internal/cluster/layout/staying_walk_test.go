@@ -5,7 +5,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -37,7 +36,6 @@ func TestRandomEditsBesideStayingBuckets(t *testing.T) {
 			}
 			if after.hasStayingBuckets() {
 				withStaying++
-				compareWithLevel3(t, after)
 			}
 			before = after
 		}
@@ -69,20 +67,4 @@ func randomStayingEdit(random *rand.Rand, l *Layout) (*Layout, error) {
 	}
 	targets := []string{"123", "12345", "123456"}
 	return l.EditGroups().ChangeGroups("", groupsOf(targets[random.IntN(len(targets))]), nil)
-}
-
-// compareWithLevel3 checks that a client of 0.5.0 agrees with the nodes. Validation refuses staying buckets at level 3,
-// so the rules of that release are the only ones that apply to the reduced layout.
-func compareWithLevel3(t *testing.T, s *Snapshot) {
-	t.Helper()
-	old := snapshot(t, must(t)(Parse([]byte(encoded(t, s.ForProtocol(feature.Recovery.Info().Protocol))))))
-	if old.Sum() != s.Sum() || s.Sum() == 0 {
-		t.Fatalf("the checksums are %x and %x", old.Sum(), s.Sum())
-	}
-	for _, name := range append([]string{""}, walkedBuckets...) {
-		isSame := slices.Equal(old.GroupsOf(name), s.GroupsOf(name)) && slices.Equal(old.SourcesOf(name), s.SourcesOf(name))
-		if !isSame || old.SetOf(name) != s.SetOf(name) || old.Unsettled(name) != s.Unsettled(name) {
-			t.Fatalf("the client places bucket %q differently: %+v instead of %+v", name, old.Catalog, s.Catalog)
-		}
-	}
 }

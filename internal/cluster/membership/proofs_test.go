@@ -3,8 +3,6 @@ package membership
 import (
 	"bytes"
 	"context"
-	"log/slog"
-	"sync"
 	"testing"
 	"time"
 
@@ -73,8 +71,8 @@ func (p *process) knows(e *wire.Route) bool {
 }
 
 // from is a peer that tells routes.
-func from(n byte, protocol uint16, principal rights.Principal) mesh.Identity {
-	return mesh.Identity{Node: foci.NodeID{n}, Role: foci.RoleData, Protocol: protocol, Principal: principal}
+func from(n byte, principal rights.Principal) mesh.Identity {
+	return mesh.Identity{Node: foci.NodeID{n}, Role: foci.RoleData, Principal: principal}
 }
 
 // proofCase is one route that is told, and whether it is taken.
@@ -95,19 +93,15 @@ func runProofs(t *testing.T, p *process, cases map[string]proofCase) {
 }
 
 // TestUnsignedRoutesAreRefused: under certificates a route counts by its node's
-// signature, except that a node of protocol 1, which signs nothing, may tell its
-// own by its own channel.
+// signature.
 func TestUnsignedRoutesAreRefused(t *testing.T) {
 	home := newAuthority(t)
 	p := proving(t, 1, home.node(1, t.TempDir()))
 	principal := rights.Node(foci.NodeID{9})
 	runProofs(t, p, map[string]proofCase{
-		"signed":                             {from(9, 2, principal), signed(t, home.signs(2), told(2, 1)[0]), true},
-		"unsigned":                           {from(9, 2, principal), told(3, 1)[0], false},
-		"unsigned, its own":                  {from(9, 2, principal), told(9, 1)[0], false},
-		"unsigned, by protocol 1":            {from(9, 1, principal), told(4, 1)[0], false},
-		"its own, by protocol 1":             {from(9, 1, principal), told(9, 2)[0], true},
-		"its own, by protocol 1, not proved": {from(8, 1, ""), told(8, 1)[0], false},
+		"signed":            {from(9, principal), signed(t, home.signs(2), told(2, 1)[0]), true},
+		"unsigned":          {from(9, principal), told(3, 1)[0], false},
+		"unsigned, its own": {from(9, principal), told(9, 1)[0], false},
 	})
 }
 
@@ -116,7 +110,7 @@ func TestUnsignedRoutesAreRefused(t *testing.T) {
 func TestForgedRoutesAreRefused(t *testing.T) {
 	home, strange := newAuthority(t), newAuthority(t)
 	p := proving(t, 1, home.node(1, t.TempDir()))
-	by := from(9, 2, rights.Node(foci.NodeID{9}))
+	by := from(9, rights.Node(foci.NodeID{9}))
 	n2 := home.signs(2)
 	moved, raised := signed(t, n2, told(2, 1)[0]), signed(t, n2, told(2, 1)[0])
 	moved.Addrs = []string{"192.0.2.66:1:2-7"}
@@ -147,7 +141,7 @@ func TestForgedRoutesAreRefused(t *testing.T) {
 func TestRoutesOfOthersAreRefused(t *testing.T) {
 	home := newAuthority(t)
 	p := proving(t, 1, home.node(1, t.TempDir()))
-	by := from(3, 2, rights.Node(foci.NodeID{3}))
+	by := from(3, rights.Node(foci.NodeID{3}))
 	runProofs(t, p, map[string]proofCase{
 		"of another node": {by, signed(t, home.signs(3), told(2, 1)[0]), false},
 		"of its own":      {by, signed(t, home.signs(3), told(3, 1)[0]), true},
@@ -172,7 +166,7 @@ func TestProofsAreKept(t *testing.T) {
 	if err := codec.Unmarshal(head, &got); err != nil {
 		t.Fatal(err)
 	}
-	by := from(9, 2, rights.Node(foci.NodeID{9}))
+	by := from(9, rights.Node(foci.NodeID{9}))
 	p.learn(&by, got.Routes)
 	clear(head) // its memory is used for something else
 	p.view.mu.Lock()
@@ -235,7 +229,7 @@ func TestProofsAreVerifiedOnce(t *testing.T) {
 	p := proving(t, 1, home.node(1, t.TempDir()))
 	c := &counting{prover: p.prover}
 	p.prover = c
-	by := from(9, 2, rights.Node(foci.NodeID{9}))
+	by := from(9, rights.Node(foci.NodeID{9}))
 	n2 := home.signs(2)
 	old, latest := signed(t, n2, told(2, 1)[0]), signed(t, n2, told(2, 2)[0])
 	for range 3 {
@@ -317,48 +311,3 @@ func TestHintsAreDialled(t *testing.T) {
 	all[0].learns(t, all[2].Self())
 	all[2].learns(t, all[0].Self())
 }
-
-// TestUpgradeWithCertificates: nodes of protocol 1, which neither sign nor verify,
-// and newer ones find each other while a cluster is upgraded; what the old ones
-// pass on is refused quietly.
-func TestUpgradeWithCertificates(t *testing.T) {
-	home := newAuthority(t)
-	var log bytes.Buffer
-	var logged sync.Mutex
-	logger := slog.New(slog.NewTextHandler(writer(func(b []byte) (int, error) {
-		logged.Lock()
-		defer logged.Unlock()
-		return log.Write(b)
-	}), nil))
-	start := func(n byte, protocol uint16) *process {
-		p := proving(t, n, home.node(n, t.TempDir()), func(c *Config, m *mesh.Config) {
-			c.Logger = logger
-			m.Protocols = wire.Protocols{Min: 1, Max: protocol}
-		})
-		if protocol == 1 {
-			p.view.mu.Lock()
-			p.prover = nil
-			p.view.routes.SignBy(nil)
-			p.view.mu.Unlock()
-		}
-		return p
-	}
-	all := []*process{start(1, 2), start(2, 1), start(3, 2), start(4, 1)}
-	for _, p := range all[1:] {
-		p.Hint(all[0].Self())
-	}
-	for _, p := range all {
-		for _, q := range all {
-			p.learns(t, q.Self())
-		}
-	}
-	logged.Lock()
-	defer logged.Unlock()
-	if bytes.Contains(log.Bytes(), []byte("route refused")) {
-		t.Errorf("%s", &log)
-	}
-}
-
-type writer func([]byte) (int, error)
-
-func (w writer) Write(b []byte) (int, error) { return w(b) }

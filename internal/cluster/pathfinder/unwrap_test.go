@@ -40,7 +40,7 @@ func TestRelayedCountsAsTheAskers(t *testing.T) {
 	}
 	var all []*mesh.Incoming
 	pass := func(client string) (n int, err error) {
-		m := wire.Relayed{Requester: rights.Client(client), Rights: rights.Data(), Protocol: 2, Method: wire.MethodQuery}
+		m := wire.Relayed{Requester: rights.Client(client), Rights: rights.Data(), Method: wire.MethodQuery}
 		for ; err == nil && n < 50; n++ {
 			refused := make(chan error, 1)
 			q := mesh.Request{Class: foci.Reg, Method: wire.MethodRelayed, Head: m.Append(nil), Done: func(_ *mesh.Reply, err error) { refused <- err }}

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/internal/core/txn"
-	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
@@ -13,11 +12,8 @@ func TestKindsOfForwarders(t *testing.T) {
 		"10.0.0.17:1025": txn.ForwardingPeer, "[2001:db8::17]:1025": txn.ForwardingPeer, "[fe80::1%eth0]:1025": txn.ForwardingPeer,
 		"127.0.0.2:1025": txn.LoopbackPeer, "[::1]:1025": txn.LoopbackPeer, "[::ffff:127.0.0.1]:1025": txn.LoopbackPeer,
 	} {
-		if got := kindOf(mesh.Identity{Addr: addr, Protocol: wire.ProtocolForwarding}); got != want {
+		if got := kindOf(mesh.Identity{Addr: addr}); got != want {
 			t.Errorf("the node at %s has kind %d, want %d", addr, got, want)
-		}
-		if got := kindOf(mesh.Identity{Addr: addr, Protocol: wire.ProtocolForwarding - 1}); got != txn.PlainPeer {
-			t.Errorf("the node of an older release at %s has kind %d", addr, got)
 		}
 	}
 }

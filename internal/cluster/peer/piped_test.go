@@ -62,7 +62,7 @@ func (*pipeHost) ServerClosed(*stream.Server, error) {}
 func (h *pipeHost) acceptor(node foci.NodeID, handler mesh.HandlerFunc) func(net.Conn) {
 	const ample = 512 << 20
 	handshakes := handshake.New(handshake.Config{
-		Cluster: "test", Node: node, Incarnation: 1, Role: foci.RoleData, Protocols: wire.Spoken(),
+		Cluster: "test", Node: node, Incarnation: 1, Role: foci.RoleData, Protocol: wire.Protocol,
 		Window: frame.DefWindow, Streams: 4096, Now: h.Now,
 	})
 	cfg := &stream.Config{

@@ -107,6 +107,8 @@ func (h *fakeHost) Disks(_ context.Context, node foci.NodeID) (*status.Disks, er
 	return all, nil
 }
 
+func (h *fakeHost) SpeaksOtherProtocol(foci.NodeID) bool { return false }
+
 func (h *fakeHost) Commit(_ context.Context, _ *layout.Snapshot, next *layout.Layout, why string) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -9,10 +9,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
-// The encodings are part of protocol 6. A Relayed that is not buffered has the encoding of protocol 2.
 func TestForwardingEncodings(t *testing.T) {
-	const relayed = "0a000000636c69656e742f776562" + "040000002a3d7277" + "0600" + "1100" + "0100000068"
-	plain := Relayed{Requester: rights.Client("web"), Rights: rights.Data(), Protocol: 6, Method: MethodStore, Head: []byte("h")}
+	const relayed = "0a000000636c69656e742f776562" + "040000002a3d7277" + "1100" + "0100000068"
+	plain := Relayed{Requester: rights.Client("web"), Rights: rights.Data(), Method: MethodStore, Head: []byte("h")}
 	buffered := plain
 	buffered.Buffered = true
 	for want, m := range map[string]codec.Message{

@@ -93,7 +93,7 @@ func laterSamples(target Target, entry record.Entry, replicaState record.Replica
 		&SignLink{Name: foci.Name{Bucket: "docs", Key: "a"}, VersionID: "null", Endpoint: "http://h", Seconds: 60, Probe: true},
 		&Distribute{Ticket: 7, Copies: 2, Head: []byte("a store")},
 		&Copy{Ticket: 7, Node: foci.NodeID{4}, Head: (&Store{Target: target, Record: record.Record{Entry: entry, ID: foci.ID{1}}}).Append(nil)},
-		&Relayed{Requester: rights.Client("web"), Rights: rights.Full(), Protocol: 6, Method: MethodStore, Head: []byte("a store"), Buffered: true},
+		&Relayed{Requester: rights.Client("web"), Rights: rights.Full(), Method: MethodStore, Head: []byte("a store"), Buffered: true},
 		&Changes{Target: target, Bucket: "photos", Prefix: "2026/", Locks: true, From: LogCursor{Birth: foci.Birth{1}, Next: 9, Base: 7}},
 		&ChangesReply{Epoch: 3, Records: []Changed{{Key: "k", Kind: ChangeVersionDelete, Size: 5, Fact: true, AndOlder: true}}, Drained: true, Watermarks: 8},
 		&Locate{Target: target, Bucket: "photos", Records: []Changed{{Key: "k", Subject: "s", Kind: ChangeLock, Null: true}}},
@@ -142,7 +142,7 @@ func sampleRelayed() *Relayed {
 	if err != nil {
 		panic(err)
 	}
-	return &Relayed{Requester: rights.Client("web"), Rights: r, Protocol: 2, Method: MethodStore, Head: []byte("a store")}
+	return &Relayed{Requester: rights.Client("web"), Rights: r, Method: MethodStore, Head: []byte("a store")}
 }
 
 func TestMessagesTruncated(t *testing.T) {

@@ -1,6 +1,7 @@
 package handshake
 
 import (
+	"errors"
 	"net"
 	"strings"
 	"testing"
@@ -14,7 +15,7 @@ import (
 
 func sampleHello() *Hello {
 	return &Hello{
-		MinProtocol: 1, MaxProtocol: 1, Cluster: "home", Node: foci.NodeID{1}, Incarnation: 5, Role: foci.RoleData,
+		Protocol: 1, Cluster: "home", Node: foci.NodeID{1}, Incarnation: 5, Role: foci.RoleData,
 		Expect: foci.NodeID{2}, Class: foci.Bulk, Index: 2, Table: 7, Window: frame.DefWindow, Proof: []byte("x"),
 	}
 }
@@ -43,31 +44,18 @@ func TestHelloTruncated(t *testing.T) {
 	}
 }
 
-func TestCommonProtocol(t *testing.T) {
-	ours := wire.Protocols{Min: 2, Max: 3}
-	for _, c := range []struct {
-		lo, hi, want uint16
-		ok           bool
-	}{{2, 3, 3, true}, {1, 2, 2, true}, {3, 9, 3, true}, {1, 9, 3, true}, {4, 9, 0, false}, {0, 1, 0, false}} {
-		h := Hello{MinProtocol: c.lo, MaxProtocol: c.hi}
-		if v, ok := ours.Common(h.Protocols()); ok != c.ok || ok && v != c.want {
-			t.Errorf("%d to %d: %d %v", c.lo, c.hi, v, ok)
-		}
-	}
-}
-
-// TestEarlyWelcome: a welcome of the first builds is shorter, and is refused.
-func TestEarlyWelcome(t *testing.T) {
-	e := New(Config{Role: foci.RoleTransport, Protocols: wire.Spoken(), Window: frame.DefWindow})
+// A node up to release 0.8.0 sends no cause, and its remedy names no side.
+func TestRefusalOfAnOldNodeSaysWhichSideToUpgrade(t *testing.T) {
+	e := New(Config{Role: foci.RoleTransport, Protocol: wire.Protocol, Window: frame.DefWindow})
 	ours, theirs := net.Pipe()
 	go func() {
 		_, _, _ = ReadFrame(theirs)
-		w := Welcome{Protocol: 1, Node: foci.NodeID{2}, Window: frame.DefWindow, Streams: 1, Early: true}
-		_, _ = theirs.Write(frame.Append(nil, &frame.Header{Type: frame.Welcome}, w.Append(nil), nil))
+		_ = refuse(theirs, foci.Errorf(foci.Protocol, "the dialling side speaks protocol 11 to 11, node 1 speaks 1 to 10"))
 		_ = theirs.Close()
 	}()
-	if _, err := e.Dial(ours, Target{}); foci.KindOf(err) != foci.Protocol || !strings.Contains(err.Error(), "older") {
-		t.Errorf("an early welcome: %v", err)
+	_, err := e.Dial(ours, Target{})
+	if !errors.Is(err, frame.ErrOtherProtocol) || !strings.Contains(err.Error(), "upgrade the node") {
+		t.Errorf("got %v, want the advice to upgrade the node", err)
 	}
 }
 

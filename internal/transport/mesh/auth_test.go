@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/testing/testmain"
+	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/frame"
 	"github.com/foci-store/foci/internal/transport/handshake"
@@ -197,7 +198,7 @@ func pretend(t *testing.T, id foci.NodeID, creds *auth.Credentials) string {
 		if _, _, err := handshake.ReadFrame(c); err != nil {
 			return
 		}
-		w := handshake.Welcome{Protocol: 1, Cluster: "test", Node: id, Role: foci.RoleData, Window: frame.DefWindow, Streams: 9, Auth: auth.StepTLS}
+		w := handshake.Welcome{Protocol: wire.Protocol, Cluster: "test", Node: id, Role: foci.RoleData, Window: frame.DefWindow, Streams: 9, Auth: auth.StepTLS}
 		_, _ = c.Write(frame.Append(nil, &frame.Header{Type: frame.Welcome}, w.Append(nil), nil))
 		_, _, _ = handshake.ReadFrame(c) // until it hangs up
 	}()
@@ -240,7 +241,7 @@ func TestForeignRoles(t *testing.T) {
 func TestPlainHello(t *testing.T) {
 	nd := startNode(t, 1, with(clusterKey(1)))
 	for step, want := range map[uint8]string{
-		auth.StepNone: "requires TLS", auth.StepKey: "stopped and restarted as a whole", auth.StepTLS: "requires TLS",
+		auth.StepNone: "requires TLS", auth.StepTLS: "requires TLS",
 	} {
 		rawDial(t, nd.addr).refused(want, func(h *handshake.Hello) { h.Auth, h.Proof = step, make([]byte, handshake.NonceSize) })
 	}

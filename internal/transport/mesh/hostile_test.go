@@ -122,7 +122,7 @@ func TestRefusals(t *testing.T) {
 		"wrong node":      {foci.Denied, "this is node", func(h *handshake.Hello) { h.Expect = nodeID(9) }},
 		"myself":          {foci.Denied, "has the same node ID as this node", func(h *handshake.Hello) { h.Node, h.Role = nodeID(1), foci.RoleData }},
 		"no id":           {foci.Denied, "node ID", func(h *handshake.Hello) { h.Role = foci.RoleClient }},
-		"future protocol": {foci.Protocol, "protocol 98 to 99", func(h *handshake.Hello) { h.MinProtocol, h.MaxProtocol = 98, 99 }},
+		"future protocol": {foci.Protocol, "protocol 99", func(h *handshake.Hello) { h.Protocol = 99 }},
 		"unknown proof":   {foci.Denied, "authentication step 3", func(h *handshake.Hello) { h.Auth = 3 }},
 		"no window":       {foci.Protocol, "malformed", func(h *handshake.Hello) { h.Window = 1 }},
 	} {
@@ -178,7 +178,7 @@ func TestHostileFrames(t *testing.T) {
 	for name, b := range map[string][]byte{
 		"a reply":               frame.Append(nil, &frame.Header{Type: frame.Reply, Stream: 1}, nil, nil),
 		"a second hello":        frame.Append(nil, &frame.Header{Type: frame.Hello}, helloOf(nil), nil),
-		"a proof of protocol 1": frame.Append(nil, &frame.Header{Type: 14}, make([]byte, 32), nil),
+		"an unused type": frame.Append(nil, &frame.Header{Type: 14}, make([]byte, 32), nil),
 		"a goaway":              frame.Append(nil, &frame.Header{Type: frame.GoAway}, nil, nil),
 		"slot beyond the limit": req(8, 1, 0, 1),
 		"slot in use":           append(req(id, 1, 0, 1), req(2<<16|1, 1, 0, 1)...),

@@ -99,7 +99,7 @@ func (r *raw) ended() {
 
 func helloOf(change func(*handshake.Hello)) []byte {
 	h := handshake.Hello{
-		MinProtocol: wire.MinProtocol, MaxProtocol: wire.MaxProtocol, Role: foci.RoleTransport,
+		Protocol: wire.Protocol, Role: foci.RoleTransport,
 		Class: foci.Reg, Window: frame.DefWindow,
 	}
 	if change != nil {
@@ -146,7 +146,7 @@ func rawServer(t testing.TB, id foci.NodeID, serve func(*raw, handshake.Hello)) 
 					return
 				}
 				w := handshake.Welcome{
-					Protocol: 1, Cluster: "test", Node: id, Incarnation: 1, Role: foci.RoleData,
+					Protocol: wire.Protocol, Cluster: "test", Node: id, Incarnation: 1, Role: foci.RoleData,
 					Window: frame.DefWindow, Streams: 100,
 				}
 				_, _ = conn.Write(frame.Append(nil, &frame.Header{Type: frame.Welcome}, w.Append(nil), nil))
@@ -176,7 +176,7 @@ func dialOnce(b []byte) func(context.Context, string, string) (net.Conn, error) 
 				return
 			}
 			w := handshake.Welcome{
-				Protocol: 1, Cluster: "test", Node: nodeID(9), Incarnation: 1, Role: foci.RoleData,
+				Protocol: wire.Protocol, Cluster: "test", Node: nodeID(9), Incarnation: 1, Role: foci.RoleData,
 				Window: frame.DefWindow, Streams: 4,
 			}
 			play(ours, frame.Append(nil, &frame.Header{Type: frame.Welcome}, w.Append(nil), nil), b)

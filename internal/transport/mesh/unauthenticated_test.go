@@ -227,7 +227,7 @@ func TestGarbageOfEveryLength(t *testing.T) {
 
 // FuzzHandshake: whatever frames one sends who has no key, he does not come in.
 func FuzzHandshake(f *testing.F) {
-	f.Add(uint8(frame.Hello), helloOf(func(h *handshake.Hello) { h.Auth, h.Proof = auth.StepKey, make([]byte, handshake.NonceSize) }), uint8(14), make([]byte, 32))
+	f.Add(uint8(frame.Hello), helloOf(func(h *handshake.Hello) { h.Auth, h.Proof = auth.StepTLS, make([]byte, handshake.NonceSize) }), uint8(14), make([]byte, 32))
 	f.Add(uint8(frame.Hello), helloOf(nil), uint8(frame.Request), []byte("give"))
 	nd := startNode(f, 1, with(clusterKey(1)))
 	f.Fuzz(func(t *testing.T, first uint8, a []byte, second uint8, b []byte) {

@@ -59,7 +59,7 @@ func config(t testing.TB) *Config {
 
 func opened(conn net.Conn) *handshake.Opened {
 	return &handshake.Opened{
-		Conn: conn, Peer: handshake.Identity{Protocol: wire.MaxProtocol}, Class: foci.Bulk,
+		Conn: conn, Class: foci.Bulk,
 		Window: frame.DefWindow, Streams: 4096,
 	}
 }

@@ -43,11 +43,6 @@ func TestPongs(t *testing.T) {
 			t.Errorf("%d bytes: %d of the ping, clock %v", n, len(ping), known)
 		}
 	}
-	var ch conn
-	ch.Peer.Protocol = 1
-	if b := ch.withClock(make([]byte, 5)); len(b) != 5 {
-		t.Errorf("a pong for protocol 1 has %d bytes, want those of the ping", len(b))
-	}
 }
 
 func TestRoundTrips(t *testing.T) {

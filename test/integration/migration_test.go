@@ -1,0 +1,115 @@
+package integration
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/node/identity"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
+	"github.com/foci-store/foci/internal/testing/testwait"
+	"github.com/foci-store/foci/internal/transport/mesh"
+)
+
+var beforeUpgrade = foci.Name{Bucket: "photos", Key: "before"}
+
+// stoppedOldCluster returns a stopped cluster whose nodes all have the object beforeUpgrade, and a layout of release 0.8.0.
+func stoppedOldCluster(t *testing.T, count int) *testcluster.Cluster {
+	t.Helper()
+	c := startCluster(t, nodes(count))
+	cl := dial(t, client.Config{Remotes: c.Addrs})
+	s := cl.Session(client.SessionOptions{Ack: foci.All})
+	checked(s.Put(t.Context(), beforeUpgrade, strings.NewReader("x"), 1, client.PutOptions{}))(t)
+	checked(cl.Admin().SetHealing(t.Context(), client.HealingChange{Margin: new(20)}))(t) // The keepers start their log.
+	old := c.Nodes[0].Layout().Clone()
+	old.Unmigrated = &layout.StoredFormat{Is1: true, Is2: true, Number: 6, Initial: 6}
+	for i := range c.Nodes {
+		check(t, c.Stop(i))
+		check(t, identity.SaveLayout(vfs.OS(), c.Dir(i), identity.LayoutFile, old))
+	}
+	return c
+}
+
+func awaitMigrated(t *testing.T, c *testcluster.Cluster, i int) {
+	t.Helper()
+	testwait.True(t, patience, "the node has a migrated layout", func() bool { return c.Nodes[i].Layout().Unmigrated == nil })
+	if stored := checked(identity.LoadLayout(vfs.OS(), c.Dir(i), identity.LayoutFile))(t); stored.Unmigrated != nil {
+		t.Errorf("node %d has migrated its layout only in memory", i)
+	}
+}
+
+func TestLayoutMigratesWithAMajorityOfTheKeepers(t *testing.T) {
+	t.Parallel()
+	c := stoppedOldCluster(t, 3)
+	check(t, c.Start(0))
+	s := dial(t, client.Config{Remotes: c.Addrs[:1]}).Session(client.SessionOptions{Read: foci.One})
+	if _, err := s.Stat(t.Context(), beforeUpgrade); !strings.Contains(fmt.Sprint(err), "the upgrade has not finished") {
+		t.Errorf("a read before the migration returned %v", err)
+	}
+	if why := c.Nodes[0].Unready(); !strings.Contains(why, "upgrade") {
+		t.Errorf("before the migration, the node's readiness is %q", why)
+	}
+	check(t, c.Start(1))
+	awaitMigrated(t, c, 0)
+	awaitMigrated(t, c, 1)
+	checked(dial(t, client.Config{Remotes: c.Addrs[:2]}).Session(client.SessionOptions{}).Stat(t.Context(), beforeUpgrade))(t)
+
+	check(t, c.Start(2))
+	awaitMigrated(t, c, 2)
+	testwait.True(t, patience, "the late node is ready", func() bool { return c.Nodes[2].Unready() == "" })
+}
+
+func TestSingleNodeMigratesDuringItsStart(t *testing.T) {
+	t.Parallel()
+	c := stoppedOldCluster(t, 1)
+	check(t, c.Start(0))
+	if c.Nodes[0].Layout().Unmigrated != nil {
+		t.Error("the start has returned before the migration")
+	}
+}
+
+func TestKeepersAreRecoveredBeforeTheMigration(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	c := stoppedOldCluster(t, 3)
+	check(t, c.Start(0))
+	cl := dial(t, client.Config{Remotes: c.Addrs[:1]})
+	checked(cl.RecoverLayout(t.Context(), foci.NodeID{}, false, "two nodes are lost"))(t)
+	awaitMigrated(t, c, 0)
+	checked(cl.Session(client.SessionOptions{Read: foci.One}).Stat(t.Context(), beforeUpgrade))(t)
+}
+
+func TestNodeOfAnotherProtocolIsNotHealedAway(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	c := startCluster(t, testcluster.Config{Tables: testcluster.Nodes(4), Groups: 3})
+	admin := dial(t, client.Config{Remotes: c.Addrs[:3]}).Admin()
+	old := c.Layout.Nodes[3]
+	check(t, c.Stop(3))
+	m := checked(mesh.New(mesh.Config{
+		Cluster: "test", Node: old.ID, Incarnation: 1, Role: foci.RoleData, Protocol: wire.Protocol - 1,
+		Listen: []mesh.Listener{{Addr: old.Addrs[0].HostPort()}}, Handler: mesh.HandlerFunc(func(in *mesh.Incoming) { in.Reply(nil, nil) }),
+	}))(t)
+	defer m.Close()
+	awaitsUpgrade := func() bool {
+		h, err := admin.Healing(t.Context())
+		return err == nil && slices.ContainsFunc(h.Waits, func(w client.HealingWait) bool { return strings.Contains(w.Why, "another protocol") })
+	}
+	checked(admin.SetHealing(t.Context(), client.HealingChange{Margin: new(0)}))(t) // The keepers elect a leader.
+	testwait.True(t, patience, "healing knows the node's protocol", awaitsUpgrade)
+	checked(admin.SetHealing(t.Context(), client.HealingChange{NodeDelay: new(layout.MinHealingDelay)}))(t)
+	testwait.True(t, patience, "healing still waits for the upgrade", awaitsUpgrade)
+	if l := c.Nodes[0].Layout(); len(l.Vacancies) > 0 {
+		t.Fatalf("healing drains the node: %+v", l.Vacancies)
+	}
+
+	check(t, m.Close())
+	testwait.True(t, patience, "healing drains the node once it is down", func() bool { return len(c.Nodes[0].Layout().Vacancies) > 0 })
+}
