@@ -1,10 +1,11 @@
 package integration
 
 import (
-	"fmt"
+	"context"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -50,9 +51,15 @@ func TestLayoutMigratesWithAMajorityOfTheKeepers(t *testing.T) {
 	c := stoppedOldCluster(t, 3)
 	check(t, c.Start(0))
 	s := dial(t, client.Config{Remotes: c.Addrs[:1]}).Session(client.SessionOptions{Read: foci.One})
-	if _, err := s.Stat(t.Context(), beforeUpgrade); !strings.Contains(fmt.Sprint(err), "the upgrade has not finished") {
-		t.Errorf("a read before the migration returned %v", err)
-	}
+	testwait.True(t, patience, "a read names the unfinished upgrade", func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second) // The read waits for the other replicas until its deadline.
+		defer cancel()
+		_, err := s.Stat(ctx, beforeUpgrade)
+		if err == nil {
+			t.Fatal("the node has served a read before the migration")
+		}
+		return strings.Contains(err.Error(), "the upgrade has not finished")
+	})
 	if why := c.Nodes[0].Unready(); !strings.Contains(why, "upgrade") {
 		t.Errorf("before the migration, the node's readiness is %q", why)
 	}
@@ -102,7 +109,7 @@ func TestNodeOfAnotherProtocolIsNotHealedAway(t *testing.T) {
 		h, err := admin.Healing(t.Context())
 		return err == nil && slices.ContainsFunc(h.Waits, func(w client.HealingWait) bool { return strings.Contains(w.Why, "another protocol") })
 	}
-	checked(admin.SetHealing(t.Context(), client.HealingChange{Margin: new(0)}))(t) // The keepers elect a leader.
+	checked(admin.SetHealing(t.Context(), client.HealingChange{Margin: new(1)}))(t) // The keepers elect a leader.
 	testwait.True(t, patience, "healing knows the node's protocol", awaitsUpgrade)
 	checked(admin.SetHealing(t.Context(), client.HealingChange{NodeDelay: new(layout.MinHealingDelay)}))(t)
 	testwait.True(t, patience, "healing still waits for the upgrade", awaitsUpgrade)

@@ -36,7 +36,7 @@ type Bucket struct {
 	// Encryption names the master key under which the replicas encrypt all new records, or is empty.
 	Encryption string `json:"encryption,omitempty"`
 
-	// Compression says which new writes are compressed. It needs feature level 5.
+	// Compression says which new writes are compressed.
 	Compression Compression `json:"compression,omitempty"`
 
 	// FileSystem marks a bucket whose objects only a file system may change.
@@ -51,7 +51,7 @@ type Bucket struct {
 	Erasure *Erasure `json:"erasure,omitempty"`
 
 	// FixedReplicas reports that an administrator has chosen the number of replicas, so that the bucket does not follow
-	// the default groups. It needs feature level 5.
+	// the default groups.
 	FixedReplicas bool `json:"fixed_replicas,omitempty"`
 
 	// LowRedundancyAccepted reports that an administrator knows that the bucket depends on one node. A change of the

@@ -19,7 +19,6 @@ type Catalog struct {
 	// DefaultCompression is the compression of new buckets. It is empty if they are not compressed.
 	DefaultCompression Compression
 	Buckets
-	// PrefixQuotas needs feature level 6.
 	PrefixQuotas PrefixQuotas
 	// Dropping lists the removed buckets that are paused during this epoch; see [BucketEditor.BeginDrop]. It is immutable.
 	Dropping []string

@@ -23,7 +23,7 @@ type Regroup struct {
 	// needs feature level 5.
 	Down []foci.BackendID `json:"down,omitempty"`
 	// FlippedFixed reports that the request for this change has inverted [Bucket.FixedReplicas], so that a cancellation
-	// must invert that field again. It needs feature level 5.
+	// must invert that field again.
 	FlippedFixed bool `json:"flipped_fixed,omitempty"`
 }
 

@@ -17,7 +17,7 @@ import (
 // the group of its first range. No bucket can use SpareGroup.
 const SpareGroup foci.Group = reservedGroups
 
-// Automatic holds the settings of automatic placement. It needs feature level 5.
+// Automatic holds the settings of automatic placement.
 type Automatic struct {
 	// Replicas is the number of default groups that the cluster has once there are enough disks.
 	Replicas int `json:"replicas"`
@@ -26,7 +26,7 @@ type Automatic struct {
 	Marks Marks      `json:"marks,omitempty"`
 }
 
-// DiskFields are the fields of a backend that automatic placement adds. They need feature level 5, and only a main
+// DiskFields are the fields of a backend that automatic placement adds. Only a main
 // backend has fields other than Disk.
 type DiskFields struct {
 	// Disk is the ID of the disk's main backend. It is zero if an operator has placed the backend.

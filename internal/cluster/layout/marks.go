@@ -19,7 +19,7 @@ const (
 	markBand    = 0.01      // markBand is the least gain of space that is worth a new layout.
 )
 
-// Mark holds the highest usable space and tolerances that a redundancy has reached. It needs feature level 6.
+// Mark holds the highest usable space and tolerances that a redundancy has reached.
 type Mark struct {
 	// Redundancy is "default" for the default groups, and otherwise a code or a number of replicas.
 	Redundancy string `json:"redundancy"`

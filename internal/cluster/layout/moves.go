@@ -121,9 +121,9 @@ type Move struct {
 	// Accepted reports that an administrator has accepted the loss of data held
 	// only by lost old owners, so the move may finish with too few of them.
 	Accepted bool `json:"accepted,omitempty"`
-	// AwaitAll limits the accepted loss to owners that have left the layout. It needs feature level 3.
+	// AwaitAll limits the accepted loss to owners that have left the layout.
 	AwaitAll bool `json:"await_all,omitempty"`
-	// Healing marks a move that healing has started, and may therefore hold or cancel. It needs feature level 4.
+	// Healing marks a move that healing has started, and may therefore hold or cancel.
 	Healing bool `json:"healing,omitempty"`
 	// Held means that healing does not allow the switch for now. The copying continues.
 	Held        bool         `json:"held,omitempty"`

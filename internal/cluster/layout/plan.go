@@ -95,7 +95,7 @@ func ParsePlan(b []byte) (*Plan, error) {
 	}
 }
 
-// Init returns the first layout of a cluster, which has epoch 1 and the newest feature level. It generates
+// Init returns the first layout of a cluster, which has epoch 1. It generates
 // IDs from the random argument (crypto/rand.Reader outside tests) and computes the ring points.
 func Init(p *Plan, random io.Reader) (*Layout, error) {
 	if err := p.checkKind(); err != nil {

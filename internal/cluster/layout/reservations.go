@@ -17,7 +17,7 @@ import (
 // The disk never serves two groups, so no step lowers the number of node or disk failures that a bucket survives.
 //
 // A reservation is an empty backend in a group that no bucket uses. Its group and its directory name encode the rest of
-// the work. A reservation needs feature level 4.
+// the work.
 
 const (
 	// reservedGroups is added to the target group to give the group of a reservation.

@@ -24,10 +24,9 @@ type GroupsRequest struct {
 	Cancel bool         `json:"cancel,omitempty"` // Cancel cannot be combined with Bucket or Target.
 	// Erasure converts the bucket to a code such as "4+2", or to replication if it is "off". Target may then be empty.
 	Erasure string `json:"erasure,omitempty"`
-	// ErasureMinSize is the size above which the code applies to objects, or 0 to keep the bucket's size. An older node ignores
-	// the field, so the client must check the feature level.
+	// ErasureMinSize is the size above which the code applies to objects, or 0 to keep the bucket's size.
 	ErasureMinSize int64 `json:"erasure_min_size,omitempty"`
-	// Replicas replaces Target in an automatic cluster, and may be [layout.DefaultReplicas]. It needs feature level 5.
+	// Replicas replaces Target in an automatic cluster, and may be [layout.DefaultReplicas].
 	Replicas int `json:"replicas,omitempty"`
 	// BestTolerance accompanies Replicas for the default groups, and raises the layout's marks. A node that ignores the
 	// field has no marks.
@@ -91,7 +90,7 @@ type BackendSurvey struct {
 	Codable uint64 `json:"codable,omitempty"`
 	// Coded is the part of Bytes that the backend holds only as shards or stubs.
 	Coded uint64 `json:"coded,omitempty"`
-	// Forms counts those shards and stubs, and ShardBytes is the disk space of the shards. Older releases omit both.
+	// Forms counts those shards and stubs, and ShardBytes is the disk space of the shards.
 	Forms      uint64 `json:"forms,omitempty"`
 	ShardBytes uint64 `json:"shard_bytes,omitempty"`
 	// History estimates the disk space of a coded bucket's replaced records that compaction must keep.
@@ -100,16 +99,16 @@ type BackendSurvey struct {
 	Growth int64 `json:"growth,omitempty"`
 	// Stored estimates the disk space of all buckets on the backend, by the number of their set of groups.
 	Stored map[uint32]uint64 `json:"stored,omitempty"`
-	// Content counts the users' data on the backend, with the same keys as Stored. It is nil for an older release.
+	// Content counts the users' data on the backend, with the same keys as Stored.
 	Content map[uint32]Content `json:"content"`
 
-	// Space is equal for the file systems that share their free space. Older releases omit it, and Disk.ID then applies.
+	// Space is equal for the file systems that share their free space.
 	Space uint64 `json:"space,omitempty"`
 	// IndexDevice is like Disk.ID for an index outside the backend's directory, or 0.
 	IndexDevice uint64 `json:"index_device,omitempty"`
 
 	Node  foci.NodeID  `json:"-"`              // Node is the backend's node. [JoinSurveys] sets it.
-	Place layout.Place `json:"place,omitzero"` // Place is where the node runs. Older releases omit it.
+	Place layout.Place `json:"place,omitzero"` // Place is where the node runs.
 
 	// LimitedDisk is the backend's disk if that disk has a size limit. [JoinSurveys] sets it.
 	LimitedDisk foci.BackendID `json:"-"`

@@ -36,45 +36,40 @@ type ChangeRequest struct {
 	// a lost one. See [layout.MoveEditor.Claim].
 	Refill     foci.BackendID `json:"refill,omitzero"`
 	AcceptLoss bool           `json:"accept_loss,omitempty"` // accept losing data that no other group holds
-	// Merge is like Refill for a backend whose directory is outdated, and keeps the directory's records. Merge replaces
-	// Refill instead of modifying it, so that an older node refuses the request as empty and starts no plain refill.
+	// Merge is like Refill for a backend whose directory is outdated, and keeps the directory's records.
 	Merge foci.BackendID `json:"merge,omitzero"`
 
-	// LostNodes lists nodes that will never return; see [layout.MemberEditor.RemoveLostNodes]. An older node
-	// refuses this request as empty.
+	// LostNodes lists nodes that will never return; see [layout.MemberEditor.RemoveLostNodes].
 	LostNodes []foci.NodeID `json:"lost_nodes,omitempty"`
 
-	// SetBucket is not a part of Bucket, because an older node would ignore the unknown field and
-	// create the bucket.
 	SetBucket *layout.BucketChange `json:"set_bucket,omitempty"`
 
-	// Conditional is a Change that applies to only one epoch. It is not a part of Change, because an
-	// older node would ignore the unknown condition. An older node refuses this request as empty.
+	// Conditional is a Change that applies to only one epoch.
 	Conditional *ConditionalChange `json:"conditional,omitempty"`
 
-	// Groups may be combined only with Why. An older node refuses this request as empty.
+	// Groups may be combined only with Why.
 	Groups *GroupsRequest `json:"change_groups,omitempty"`
 
-	// DefaultErasure may be combined only with Why. An older node refuses this request as empty.
+	// DefaultErasure may be combined only with Why.
 	DefaultErasure *DefaultErasureRequest `json:"default_erasure,omitempty"`
 
-	// DefaultCompression may be combined only with Why. An older node refuses this request as empty.
+	// DefaultCompression may be combined only with Why.
 	DefaultCompression layout.Compression `json:"default_compression,omitempty"`
 
-	// Retention may be combined only with Why. An older node refuses this request as empty.
+	// Retention may be combined only with Why.
 	Retention *RetentionRequest `json:"set_retention,omitempty"`
 
-	// Healing and Maintenance may each be combined only with Why. Both need feature level 4.
+	// Healing and Maintenance may each be combined only with Why.
 	Healing     *PolicyRequest      `json:"healing,omitempty"`
 	Maintenance *MaintenanceRequest `json:"maintenance,omitempty"`
 
-	// PrefixQuota may be combined only with Why, and needs feature level 6.
+	// PrefixQuota may be combined only with Why.
 	PrefixQuota *layout.PrefixQuotaChange `json:"prefix_quota,omitempty"`
 
-	// Risks may be combined only with Why, and needs feature level 5.
+	// Risks may be combined only with Why.
 	Risks *layout.RiskChange `json:"risks,omitempty"`
 
-	// Automatic switches automatic placement on or off. It may be combined only with Why, and needs feature level 5.
+	// Automatic switches automatic placement on or off. It may be combined only with Why.
 	Automatic *bool `json:"automatic,omitempty"`
 
 	// Finalize raises the feature level. It may be combined only with Why.
@@ -83,11 +78,11 @@ type ChangeRequest struct {
 	// RotateKey names a master key whose newest generation takes over. It may be combined only with Why.
 	RotateKey string `json:"rotate_key,omitempty"`
 
-	// IfBucket may be combined with any request. A node of a release before 0.8.0 ignores it.
+	// IfBucket may be combined with any request.
 	IfBucket *BucketCondition `json:"if_bucket,omitempty"`
 
 	// SeenEpoch is the epoch of the requester's layout, and may be combined with any request. A node that has an older
-	// layout waits briefly for this epoch before it validates the request. A node of a release before 0.8.0 does not wait.
+	// layout waits briefly for this epoch before it validates the request.
 	SeenEpoch foci.Epoch `json:"seen_epoch,omitempty"`
 
 	Bucket  *BucketRequest `json:"bucket,omitempty"`
@@ -136,17 +131,16 @@ type BucketRequest struct {
 	Retention *layout.Retention `json:"retention,omitempty"` // nil: each node applies its own setting
 	// FileSystem creates the bucket for a file system. In a removal, it must say whether the bucket holds one.
 	FileSystem bool `json:"file_system,omitempty"`
-	// Erasure is a code such as "4+2", "off" for replication, or empty for the default. An older node ignores the
-	// field, so the client must check the feature level.
+	// Erasure is a code such as "4+2", "off" for replication, or empty for the default.
 	Erasure     string `json:"erasure,omitempty"`
 	AcceptLower bool   `json:"accept_lower,omitempty"` // AcceptLower confirms a code with one parity shard.
-	// ErasureMinSize is the size above which the code applies to objects, or 0 for the default. It needs feature level 4.
+	// ErasureMinSize is the size above which the code applies to objects, or 0 for the default.
 	ErasureMinSize int64 `json:"erasure_min_size,omitempty"`
-	// Replicas replaces Groups in an automatic cluster. It needs feature level 5.
+	// Replicas replaces Groups in an automatic cluster.
 	Replicas int `json:"replicas,omitempty"`
-	// Compression is empty to use the default. An older node ignores the field, so the client must check the feature level.
+	// Compression is empty to use the default.
 	Compression layout.Compression `json:"compression,omitempty"`
-	// Export creates the bucket as an export, and excludes all other settings. It needs feature level 4.
+	// Export creates the bucket as an export, and excludes all other settings.
 	Export *layout.Export `json:"export,omitempty"`
 	// IsExport reports whether the bucket to remove is an export.
 	IsExport bool `json:"is_export,omitempty"`

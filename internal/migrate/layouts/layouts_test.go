@@ -53,7 +53,7 @@ func TestMigrationKeepsEverySetting(t *testing.T) {
 }
 
 func TestHealingKeepsItsState(t *testing.T) {
-	on := layout.HealingPolicy{Enabled: true, DiskDelay: layout.MinHealingDelay, NodeDelay: layout.DefaultNodeDelay}
+	on := layout.HealingPolicy{Enabled: true, DiskDelay: layout.MinHealingDelay, NodeDelay: layout.DefaultNodeDelay, Margin: 5}
 	for name, c := range map[string]struct {
 		initial uint8
 		policy  *layout.HealingPolicy

@@ -34,14 +34,14 @@ type NodeReport struct {
 	DirHung     string           `json:"dir_hung,omitempty"`        // DirHung says why the disk of the node's directory is hung, or is empty.
 	ClockOff    time.Duration    `json:"clock_off_ns,omitempty"`    // the node's clock minus its peers' clocks; 0: no known skew
 
-	// CertificateLifetime is the time from the issue of the node's certificate to its expiry. Older releases omit it.
+	// CertificateLifetime is the time from the issue of the node's certificate to its expiry.
 	CertificateLifetime time.Duration `json:"certificate_lifetime_ns,omitempty"`
 
-	// Expiries lists the other certificates that the node depends on. Releases before 0.7.0 omit it and Directory.
+	// Expiries lists the other certificates that the node depends on.
 	Expiries  []Expiry        `json:"expiries,omitempty"`
 	Directory DirectoryReport `json:"directory,omitzero"`
 
-	SealingKeys   [][]byte `json:"sealing_keys,omitempty"`    // SealingKeys has one SealingKey for each cluster key. Older releases omit it.
+	SealingKeys   [][]byte `json:"sealing_keys,omitempty"`    // SealingKeys has one SealingKey for each cluster key.
 	AuthFileError string   `json:"auth_file_error,omitempty"` // AuthFileError says why the cluster key or certificate file cannot be loaded, or is empty.
 
 	MasterKeys   []KeyFingerprint `json:"master_keys,omitempty"`    // MasterKeys lists the node's master keys, in the order of its file.
@@ -50,7 +50,7 @@ type NodeReport struct {
 
 	// RestartError says why the node would not start with the configuration that is on its disk, or is empty.
 	RestartError string `json:"restart_error,omitempty"`
-	// OldestSync is zero if the node compares no replicas by itself. Older releases omit it.
+	// OldestSync is zero if the node compares no replicas by itself.
 	OldestSync OldestSync `json:"oldest_sync,omitzero"`
 
 	// DiskEpoch is the layout epoch that the node's disks have used, if the node has lost that layout. NotVoting is set too.
@@ -64,9 +64,9 @@ type NodeReport struct {
 
 	Coding CodingTotals `json:"coding,omitzero"` // Coding counts the node's work for buckets with erasure coding.
 
-	Traffic TrafficTotals `json:"traffic,omitzero"` // Traffic counts the users' requests. Releases before 0.8.0 omit it.
+	Traffic TrafficTotals `json:"traffic,omitzero"` // Traffic counts the users' requests.
 
-	Machine string `json:"machine,omitempty"` // Machine names the computer that runs the node. Older releases omit it.
+	Machine string `json:"machine,omitempty"` // Machine names the computer that runs the node.
 	Zone    string `json:"zone,omitempty"`    // Zone names the machine's rack or site, or is empty.
 }
 
@@ -166,7 +166,6 @@ type BackendReport struct {
 
 	// HistoryBytes is the part of GarbageBytes that the retention keeps, as far as compaction has examined the log. LeftoverBytes is
 	// the part of LiveBytes that marks deleted data, as of the last daily count. IndexBytes is the size of the index.
-	// Releases before 0.8.0 omit these fields.
 	HistoryBytes  uint64 `json:"history_bytes,omitempty"`
 	LeftoverBytes uint64 `json:"leftover_bytes,omitempty"`
 	IndexBytes    uint64 `json:"index_bytes,omitempty"`
@@ -196,10 +195,10 @@ type BackendReport struct {
 	// section.
 	KeepsHistory bool `json:"keeps_history,omitempty"`
 
-	// Hardware is zero while the backend is not open. Releases before 0.8.0 omit it.
+	// Hardware is zero while the backend is not open.
 	Hardware HardwareReport `json:"hardware,omitzero"`
 
-	// Growth is zero while the backend is not served. Releases before 0.7.0 omit it.
+	// Growth is zero while the backend is not served.
 	Growth GrowthReport `json:"growth,omitzero"`
 
 	// Opening names the present step of a backend that its node is still opening, and OpenPart is the progress of that
@@ -211,7 +210,7 @@ type BackendReport struct {
 	IndexDir string `json:"index_dir,omitempty"`
 	// IndexFree is the free space on the device of IndexDir.
 	IndexFree uint64 `json:"index_free_bytes,omitempty"`
-	// IndexReserve is the free space below which the index leaves that device. Releases before 0.7.0 omit it.
+	// IndexReserve is the free space below which the index leaves that device.
 	IndexReserve uint64 `json:"index_reserve_bytes,omitempty"`
 	// IndexMisplaced says why the index is not where the node's configuration puts it.
 	IndexMisplaced string `json:"index_misplaced,omitempty"`

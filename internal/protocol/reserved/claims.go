@@ -3,7 +3,7 @@ package reserved
 import "time"
 
 // Replicas cannot refuse a write to a removed bucket, so an access log that arrived late would belong to the next bucket of
-// that name. From feature level 4 on, deliveries and removals therefore exclude each other with claims, which are empty records:
+// that name. Deliveries and removals therefore exclude each other with claims, which are empty records:
 //
 //  1. Each side writes its own claim, and then lists the claims of the other side. At least one side thus sees the other.
 //  2. A side that sees an unexpired claim gives up with Busy.

@@ -10,9 +10,6 @@ const MaxBuckets = 1024
 
 // Buckets asks one backend for the sorted names of the buckets in which it has an object. The response includes only
 // buckets that the requester may read.
-//
-// A node before protocol 9 also reports the buckets that have only tombstones. It does not read Prefix and Partial, so
-// it reports more buckets, and refuses the request while it is merging.
 type Buckets struct {
 	Target
 	After  string // exclusive; "" = from the beginning
@@ -45,7 +42,7 @@ type BucketsReply struct {
 	Names []string
 	Next  string // Next is the After value for the next page, or empty on the last page.
 	// Markers has the backend's markers of the buckets in the page's range that the requester may read.
-	// It is empty for an administrator, who reads the markers directly. Older nodes send none.
+	// It is empty for an administrator, who reads the markers directly.
 	Markers []BucketMarker
 }
 

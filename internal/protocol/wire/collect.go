@@ -57,7 +57,7 @@ type Removed struct {
 	Target
 	Destroy bool // also destroy these tombstones
 	Objects []Tombstone
-	Of      Leftover // Of selects another kind of request. It needs feature level 6.
+	Of      Leftover // Of selects another kind of request.
 }
 
 // Leftover is the kind of the items of a [Removed] request.
@@ -118,7 +118,7 @@ func (m *Removed) Decode(r *codec.Reader) {
 func (m *Removed) About() foci.ID { return foci.ID{} }
 
 // Renumber asks a backend to give some objects the set numbers of their buckets. The response says which objects had
-// another number. It needs protocol 9.
+// another number.
 type Renumber struct {
 	Target
 	IDs []foci.ID // IDs has at most MaxRemoved elements.

@@ -94,7 +94,7 @@ func (s *Sums) Decode(r *codec.Reader) {
 // About returns zero, because the request addresses a whole backend.
 func (s *Sums) About() foci.ID { return foci.ID{} }
 
-// laterU32 reads a trailing field that older builds omit, or returns 0.
+// laterU32 reads a trailing field that the encoder omits when it is zero.
 func laterU32(r *codec.Reader) uint32 {
 	if !r.More() {
 		return 0
@@ -165,12 +165,11 @@ type Objects struct {
 	After foci.ID
 	// History asks for the objects that have records older than their current
 	// content, which the sums do not cover. The response may include other objects.
-	// Level and Cells are ignored. Older builds ignore History and return all
-	// objects.
+	// Level and Cells are ignored.
 	History bool
 	Set     uint32 // as in Sums
 	// LogSums, together with History, asks for a sum of each object's log, and lets the replica omit the objects whose history
-	// has expired. The field Hi of such a sum is never zero. Older builds ignore LogSums, which is omitted from the encoding when false.
+	// has expired. The field Hi of such a sum is never zero. LogSums is omitted from the encoding when false.
 	LogSums bool
 }
 

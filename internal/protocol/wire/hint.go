@@ -32,7 +32,7 @@ func (h *Hint) Decode(r *codec.Reader) {
 	h.decode(r)
 	r.Fixed(h.ID[:])
 	h.Missed = foci.Group(r.U32())
-	if h.Scope, h.Now = (Scope{}), false; r.More() { // both fields were added in protocol 2
+	if h.Scope, h.Now = (Scope{}), false; r.More() {
 		h.decodeScope(r)
 		h.Now = r.Bool()
 	}

@@ -16,7 +16,6 @@ const (
 	// keys.
 	MaxListed = 1024
 	// defaultListed is the limit used when a request's limit is zero or too high.
-	// It equals the limit of older builds.
 	defaultListed = 1000
 	// MaxListedMeta is the maximum bytes of metadata in one ListReply. The metadata and the keys
 	// together fit within [MaxHead].
@@ -39,8 +38,7 @@ type List struct {
 	Delimiter string
 	Removed   bool // a removed key may also represent a common prefix
 
-	// Describe selects the keys whose metadata is also returned. Older replicas
-	// return no metadata.
+	// Describe selects the keys whose metadata is also returned.
 	Describe Share
 	Mode     ListMode
 }
@@ -208,7 +206,7 @@ func (l *ListReply) appendOptional(b []byte) []byte {
 	return b
 }
 
-// appendMore encodes the trailing fields that older builds lack.
+// appendMore encodes the trailing fields.
 func (l *ListReply) appendMore(b []byte) []byte {
 	b = codec.AppendString(b, l.Until)
 	for i := range l.Keys {

@@ -31,7 +31,7 @@ func appendLocations(b []byte, all []Location) []byte {
 	return b
 }
 
-// decodeLocations reads the last field of a message, which older releases omit.
+// decodeLocations reads the last field of a message, which may be absent.
 func decodeLocations(r *codec.Reader) []Location {
 	if !r.More() {
 		return nil

@@ -62,8 +62,7 @@ func (k *RecordKey) decode(r *codec.Reader) {
 	k.Version = r.Version()
 }
 
-// Places asks a backend where its records lie in a window of its log. The backend reads only its index. The request needs
-// feature level 4.
+// Places asks a backend where its records lie in a window of its log. The backend reads only its index.
 type Places struct {
 	Target
 	Compared            // Compared selects the token ranges. Its field Removed is ignored.
@@ -136,7 +135,7 @@ func (p *PlacesReply) Decode(r *codec.Reader) {
 }
 
 // PullAt asks a backend for the records at the extents that it has listed in a [PlacesReply]. The backend reads only its
-// log. The request needs feature level 4.
+// log.
 type PullAt struct {
 	Target
 	For     foci.Group // For is like [Pull.For], but is never zero.

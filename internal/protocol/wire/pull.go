@@ -19,15 +19,14 @@ type Pull struct {
 	// group. If For is zero, it is omitted from the encoding, and the response holds only full copies.
 	For foci.Group
 	// Placeholders makes the replica send a placeholder for each damaged record that it must keep, instead of failing with Corrupt.
-	// The field needs feature level 4 and a group in For, and is omitted from the encoding when false.
+	// The field needs a group in For, and is omitted from the encoding when false.
 	Placeholders bool
 }
 
 // PullPart selects the part of the logs to return.
 type PullPart uint8
 
-// The values of PullPart. Older builds do not know the field, and always request and return
-// everything.
+// The values of PullPart.
 const (
 	PullAll     PullPart = iota
 	PullObjects          // object logs only; chunk logs are returned empty

@@ -29,7 +29,7 @@ type Purpose uint8
 
 // These are the purposes of a query.
 const (
-	Unsaid   Purpose = 0 // older builds send no purpose; such a query probably precedes a write if Inline is 0
+	Unsaid   Purpose = 0 // a query without a purpose probably precedes a write if Inline is 0
 	ForRead  Purpose = 1
 	ForWrite Purpose = 2 // the first phase of a write; the object probably does not exist yet
 	ForStat  Purpose = 3 // metadata only, regardless of Inline

@@ -146,7 +146,6 @@ func appendProofs(b []byte, all []Route) []byte {
 }
 
 // decodeProofs reads the proofs for routes that are already decoded. The proofs alias the message.
-// Messages of protocol 1 have no proofs.
 func decodeProofs(rd *codec.Reader, all []Route) {
 	if !rd.More() {
 		return

@@ -40,7 +40,7 @@ type Routes struct {
 	All    bool          // requests all entries
 	Want   []foci.NodeID // requests the entries of these nodes
 
-	// Locations says where nodes in Routes may be reachable. Releases up to 0.5.0 neither send nor read it.
+	// Locations says where nodes in Routes may be reachable.
 	Locations []Location
 }
 

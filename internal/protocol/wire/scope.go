@@ -15,7 +15,7 @@ const MaxScope = foci.MaxBucketLen + 1 + foci.MaxKeyLen
 
 // Scope holds the preimage of a request's ID: the bytes whose SHA-512 hash is the ID. The preimage
 // starts with the bucket name, so a replica can check rights without reading its store. Scope is
-// empty in requests from members and in protocol 1.
+// empty in requests from members.
 type Scope struct{ Preimage []byte }
 
 // ObjectScope is the preimage of an object's id.
@@ -59,7 +59,7 @@ func (s *Scope) UnverifiedBucket() string {
 
 func (s *Scope) appendScope(b []byte) []byte { return codec.AppendBytes(b, s.Preimage) }
 
-// decodeScope reads a scope. Messages of protocol 1 have no scope.
+// decodeScope reads a scope.
 func (s *Scope) decodeScope(r *codec.Reader) {
 	s.Preimage = nil
 	if r.More() {

@@ -30,23 +30,23 @@ const AskCompliance = "compliance "
 const AskNewDisk = "new disk "
 
 // AskMeasure, followed by a directory, asks a node to describe that directory as a future disk. Without a directory, the
-// node describes its unused directories. The request needs protocol 9, and may exceed MaxAsk by maxAskedDir.
+// node describes its unused directories. The request may exceed MaxAsk by maxAskedDir.
 const AskMeasure = "measure "
 
 const maxAskedDir = 1024
 
-// AskExpiries asks a node when the secrets and CA certificates of destinations and OpenID providers expire. It needs protocol 9.
+// AskExpiries asks a node when the secrets and CA certificates of destinations and OpenID providers expire.
 const AskExpiries = "expiries"
 
 // AskRequests, followed by a poll in JSON, asks a node for the latest requests of its S3 gateway; see package livetrace.
-// The request needs protocol 9, and may be as long as AskMeasure.
+// The request may be as long as AskMeasure.
 const AskRequests = "requests "
 
 // AskJobState, followed by a job's ID, asks a node for the state that it keeps in memory for that job. The response is
-// null if the node has no such state. The request needs protocol 10.
+// null if the node has no such state.
 const AskJobState = "job state "
 
-// MaxAsk is the maximum length of Ask.What. Releases before protocol 5 accept 64 bytes.
+// MaxAsk is the maximum length of Ask.What.
 const MaxAsk = 128
 
 // Ask requests a named status report from a process; see package status. The

@@ -34,20 +34,20 @@ type Store struct {
 	// value is [AccessCopy] or [AccessRevocation].
 	Access Access
 	// Guessed marks a put or remove whose version was chosen without a version query. The replica refuses the record
-	// unless it becomes the object's newest record. The field needs feature level 3, and is omitted when false.
+	// unless it becomes the object's newest record. The field is omitted when false.
 	Guessed bool
 	// Spread asks the replica's node to store a chunk in all groups of a coded bucket. The node acknowledges when every group
 	// has its shard, or when as many groups have a full copy as Level requires. Both fields are omitted if Spread is false.
 	Spread bool
 	Level  foci.Level
 	// Adds marks a version that is new to the object although its ID is older than its record; see [Store.Effect].
-	// It needs the admin right and feature level 3, and is omitted when false.
+	// It needs the admin right, and is omitted when false.
 	Adds bool
 	// Ballot is set on a repair if every owner has promised this ballot to the sender. A replica accepts such a record
-	// unless it has promised a newer ballot since. Ballot is omitted when zero, and replicas of release 0.5.0 ignore it.
+	// unless it has promised a newer ballot since. Ballot is omitted when zero.
 	Ballot foci.Version
 	// Recode marks a repair that converts a record to another erasure code. It acts like Reform, but fails unless the replica
-	// ends up with a form that satisfies the sent form. It needs feature level 6. Recode and From are omitted if Recode is false.
+	// ends up with a form that satisfies the sent form. Recode and From are omitted if Recode is false.
 	Recode bool
 	From   record.Shard
 	// LockOptions is omitted from the encoding when zero.
@@ -171,7 +171,7 @@ const (
 const AccessCopy Access = 4
 
 // AccessRevocation marks a write that may take access away or lower a limit. It is valid only for the records that
-// reserved.MayRevoke lists. A replica of a release before 0.8.0 ignores it.
+// reserved.MayRevoke lists.
 const AccessRevocation Access = 5
 
 // StoreReply acknowledges that the record is fsynced and visible, in a form that satisfies the form that was

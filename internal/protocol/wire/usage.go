@@ -17,7 +17,7 @@ type Usage struct {
 	After   string // After is the name after which the page begins. It is ignored if Buckets lists buckets.
 	// Forms also asks for [BucketUsage.Forms] and [UsageReply.Damaged]. It is omitted from the encoding when false.
 	Forms bool
-	// Mode needs feature level 6 unless it is zero. It is omitted from the encoding when zero.
+	// Mode is omitted from the encoding when zero.
 	Mode UsageMode
 }
 
@@ -119,14 +119,13 @@ type UsageReply struct {
 	Epoch   foci.Epoch
 	Buckets []BucketUsage
 	Next    string // Next is the After value for the next page, or empty on the last page.
-	// Disk describes the backend's disk. It is zero if the backend cannot measure its disk or runs an
-	// older release.
+	// Disk describes the backend's disk. It is zero if the backend cannot measure its disk.
 	Disk DiskSpace
 	// Damaged reports that the backend has damaged records in some bucket. Damaged and the buckets' Forms are omitted from
 	// the encoding if all of them are zero.
 	Damaged bool
-	// Garbage is the disk space that compaction frees if the disk fills up. It is zero unless Forms was requested, and
-	// on a node of 0.5.0 or earlier. It is omitted from the encoding when zero.
+	// Garbage is the disk space that compaction frees if the disk fills up. It is zero unless Forms was requested.
+	// It is omitted from the encoding when zero.
 	Garbage uint64
 }
 

@@ -18,7 +18,7 @@ type VersionSet struct {
 	Only   foci.Version // Only, if not zero, selects just this ID.
 	Limit  uint32       // 0 or more than MaxVersionRows means MaxVersionRows
 	Scope
-	// Inserts makes the replica respond only if no destroyed erasure can return. It needs feature level 3, and is omitted when false.
+	// Inserts makes the replica respond only if no destroyed erasure can return. It is omitted when false.
 	Inserts bool
 }
 

@@ -18,7 +18,7 @@ type Watch struct {
 	Ups   uint64        // Ups is copied from the last response. It is 0 in the first request.
 	Wait  time.Duration // at most MaxWatch, whole milliseconds
 
-	Authorities []byte // Authorities is copied from the last response. It is empty in the first request and in protocol 1.
+	Authorities []byte // Authorities is copied from the last response. It is empty in the first request.
 }
 
 // MaxDigest is the maximum size in bytes of a digest of the trusted authorities.
@@ -40,7 +40,7 @@ func (w *Watch) Decode(r *codec.Reader) {
 	w.Authorities = decodeAuthorities(r)
 }
 
-// decodeAuthorities reads the tail of a Watch or Watched, absent in protocol 1.
+// decodeAuthorities reads the tail of a Watch or Watched.
 func decodeAuthorities(r *codec.Reader) []byte {
 	if !r.More() {
 		return nil
@@ -60,7 +60,7 @@ type Watched struct {
 	// client with long-lived channels that keys were rotated.
 	Authorities []byte
 
-	// Locations says where nodes in Up and Routes may be reachable. Releases up to 0.5.0 neither send nor read it.
+	// Locations says where nodes in Up and Routes may be reachable.
 	Locations []Location
 }
 

@@ -24,7 +24,6 @@ import (
 
 const (
 	greeting = string(handshake.InvitedFirst) + "OIN1"
-	// A node of an earlier release sends a TLS alert instead of one of these two bytes.
 	tagValid, tagInvalid = 'Y', 'N'
 
 	hostRole, guestRole = "host", "guest"
