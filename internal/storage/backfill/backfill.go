@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/storage/commit"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/pace"
@@ -21,8 +20,7 @@ import (
 )
 
 const (
-	retryEvery = 10 * time.Second // retryEvery is the delay after an error, and between two checks of the feature level.
-	stepBytes  = 16 << 20         // stepBytes limits the memory of the records of one step.
+	stepBytes = 16 << 20 // stepBytes limits the memory of the records of one step.
 	// recordBytes is the memory of a record without its variable parts.
 	recordBytes = 512
 	// commitRecords limits the records of one commit, which delays the writes of clients.
@@ -36,9 +34,8 @@ type Config struct {
 	Manifest *segment.Manifest
 	Disk     *space.Disk
 	Device   *pace.Device
-	Allows   func(feature.Level) bool
 	Log      *slog.Logger
-	Wake     <-chan struct{} // Wake signals that the feature level may have risen.
+	Retry    time.Duration   // Retry is the delay after an error.
 	Closing  <-chan struct{} // Closing is closed when the backend begins to close.
 }
 
@@ -49,9 +46,8 @@ type filler struct {
 }
 
 var (
-	errLevelTooLow = errors.New("the feature level does not allow detail rows")
-	errStepFull    = errors.New("the step is full")
-	errNoRoom      = errors.New("the disk is nearly full")
+	errStepFull = errors.New("the step is full")
+	errNoRoom   = errors.New("the disk is nearly full")
 )
 
 // Run returns when no detail row is missing, or when the backend begins to close. The reader must keep its index open
@@ -64,27 +60,23 @@ func Run(c Config) {
 		if err == nil || foci.KindOf(err) == foci.Closed {
 			return
 		}
-		if !errors.Is(err, errLevelTooLow) && foci.KindOf(err) != foci.Busy && err.Error() != logged {
+		if foci.KindOf(err) != foci.Busy && err.Error() != logged {
 			logged = err.Error()
 			f.Log.Info("the index cannot be completed yet, so listings and sweeps may read the log", "err", err)
 		}
 		select {
 		case <-c.Closing:
 			return
-		case <-c.Wake:
-		case <-time.After(retryEvery):
+		case <-time.After(c.Retry):
 		}
 	}
 }
 
 // run continues from the stored progress until the end or an error.
 func (f *filler) run() error {
-	progress, begun, err := f.Reader.Index().Fill()
+	progress, _, err := f.Reader.Index().Fill()
 	if err != nil {
 		return err
-	}
-	if !begun && !f.Allows(feature.Autonomy) {
-		return errLevelTooLow
 	}
 	if progress == (index.Fill{}) {
 		if progress, err = f.begin(); err != nil {

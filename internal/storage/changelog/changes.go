@@ -8,7 +8,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/feed"
 	"github.com/foci-store/foci/internal/core/objectlock"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -19,14 +18,6 @@ import (
 
 // maxPageTime limits the time for one page of changes, in which most records may belong to other buckets.
 const maxPageTime = 100 * time.Millisecond
-
-// Origin returns p if the feature level allows records with an origin, and zero otherwise.
-func Origin(allows func(feature.Level) bool, p segment.Pos) segment.Pos {
-	if !allows(feature.Recovery) {
-		return segment.Pos{}
-	}
-	return p
-}
 
 func positionOf(p segment.Pos) wire.LogPosition {
 	return wire.LogPosition(p.Segment<<32 | uint64(p.Offset))

@@ -172,7 +172,7 @@ func (c *committer) prepare(batch *commitBatch) error {
 		need = spaceOf(batch.taken)
 		c.disk.Claim(need)
 	}
-	if err := c.raiseFormat(batch.taken); err != nil {
+	if err := c.noteKinds(batch.taken); err != nil {
 		return err
 	}
 	if c.writer != nil && c.writer.Len() > segment.HeaderSize && (c.writer.Len()+need > c.opts.SegmentBytes || wantsNewSegment(batch.taken)) {
@@ -185,14 +185,14 @@ func (c *committer) prepare(batch *commitBatch) error {
 	return c.beginSegment()
 }
 
-// raiseFormat raises the directory's format for each kind of record that the items add to the log for the first time.
-func (c *committer) raiseFormat(items []Item) error {
+// noteKinds makes the directory note each kind of record that the items add to the log for the first time.
+func (c *committer) noteKinds(items []Item) error {
 	for kind := range datadir.RecordKinds {
 		for i := 0; i < len(items) && !c.dir.MayHold(kind); i++ {
 			if !items[i].writes(kind) {
 				continue
 			}
-			if err := c.dir.RaiseFormat(kind); err != nil {
+			if err := c.dir.NoteKind(kind); err != nil {
 				return err
 			}
 		}

@@ -13,7 +13,6 @@ import (
 	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/destroyed"
 	"github.com/foci-store/foci/internal/storage/health"
-	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/reader"
 	"github.com/foci-store/foci/internal/storage/segment"
 )
@@ -65,18 +64,12 @@ func (i *Item) objectRecord() *record.Record { return cmp.Or(i.limited, &i.Store
 // writes reports whether the item may add a new record of the given kind to the log.
 func (i *Item) writes(kind datadir.RecordKind) bool {
 	switch kind {
-	case datadir.VersionedRecords:
-		return i.Store != nil && index.InVersionSet(i.Store.Record.Op)
 	case datadir.EncryptedRecords:
 		return i.Stored != nil || i.Rec != nil && i.Rec.Encrypted
 	case datadir.ShardRecords:
 		return i.Store != nil && !i.Store.Record.Shard.IsFull()
 	case datadir.PlaceholderRecords:
 		return i.Store != nil && i.Store.Record.Shard.Form.IsPlaceholder()
-	case datadir.CompressedRecords:
-		return i.Store != nil && i.Store.Record.IsCompressed()
-	case datadir.WideRecords:
-		return i.Store != nil && i.Store.Record.Shard.IsWide()
 	}
 	return false
 }

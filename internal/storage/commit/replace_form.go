@@ -3,7 +3,6 @@ package commit
 import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
-	"github.com/foci-store/foci/internal/storage/changelog"
 	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/plan"
@@ -35,7 +34,7 @@ func (c *committer) replaceForm(batch *commitBatch, o *plan.Object, it *Item, ol
 		c.refuse(it, err)
 		return
 	}
-	rec.Copy, rec.Origin, it.replacesForm = true, changelog.Origin(c.opts.Allows, old.Loc.Start()), true
+	rec.Copy, rec.Origin, it.replacesForm = true, old.Loc.Start(), true
 	moved := plan.Record{Placed: index.Place(r, c.log.Append(rec)), Batch: batch, Live: live}
 	if err := c.plan.Move(batch.rows, o, rec, old, moved, &batch.totals); err != nil {
 		panic(err) // as in appendRecord

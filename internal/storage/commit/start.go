@@ -4,7 +4,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/latency"
 	"github.com/foci-store/foci/internal/core/digest"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/health"
@@ -36,7 +35,6 @@ type Config struct {
 	MaxBatchBytes   int64
 	Now             func() int64
 	Buckets         func() Buckets
-	Allows          func(feature.Level) bool
 
 	Queue     *Queue
 	Sealer    *Sealer

@@ -11,7 +11,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/compaction"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/storage/commit"
 	"github.com/foci-store/foci/internal/storage/destroyed"
 	"github.com/foci-store/foci/internal/storage/health"
@@ -274,7 +273,7 @@ func (k *compactor) space() compaction.Space {
 		Free:    free - min(free, IndexSlack),
 		Tight:   free < uint64(k.disk.Reserve()+2*k.opts.SegmentBytes),
 		Crowded: free < total/3,
-		Steps:   free > stepSlack && k.opts.Allows(feature.Recovery),
+		Steps:   free > stepSlack,
 		// Scattered deletes can use up the reserve before any segment has much garbage.
 		Critical: free < uint64(k.disk.Reserve()/2) || k.lastEligible != 0 && !k.disk.HasRoom(),
 	}

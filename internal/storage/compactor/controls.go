@@ -7,7 +7,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/compaction"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/storage/commit"
 	"github.com/foci-store/foci/internal/storage/damage"
 	"github.com/foci-store/foci/internal/storage/destroyed"
@@ -30,7 +29,6 @@ type Config struct {
 	CompactGarbage int  // CompactGarbage is the percentage of a segment that must be garbage for compaction.
 	NoCompaction   bool // NoCompaction makes the compactor run only on request.
 	Now            func() int64
-	Allows         func(feature.Level) bool
 	Log            *slog.Logger
 
 	Reader    *reader.Reader

@@ -8,7 +8,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
-	"github.com/foci-store/foci/internal/storage/changelog"
 	"github.com/foci-store/foci/internal/storage/damage"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/reader"
@@ -45,7 +44,7 @@ type gapRecords struct {
 // walkGap calls fn with a substitute for the head of each record in a gap that has an index row.
 func (w *sweep) walkGap(g gap, fn func(*segment.Head, segment.Loc) error) error {
 	w.hasControl, w.epoch, w.watermark = true, true, true
-	w.destroyed = segment.Later(w.destroyed, changelog.Origin(w.k.opts.Allows, segment.Pos{Segment: w.number, Offset: g.to}))
+	w.destroyed = segment.Later(w.destroyed, segment.Pos{Segment: w.number, Offset: g.to})
 	if _, isKnown := w.gaps.byGap[g]; !isKnown {
 		if err := w.loadGap(g); err != nil {
 			return err

@@ -6,7 +6,7 @@ import (
 )
 
 // ReclaimMoved lowers the garbage threshold of the existing segments for one pass, which continues after a restart. Call it
-// after dropping token ranges, because their records are spread evenly over all segments. It needs feature level 5.
+// after dropping token ranges, because their records are spread evenly over all segments.
 func (cp *Controls) ReclaimMoved() {
 	if k := cp.running.Load(); k != nil {
 		k.reclaimMu.Lock()

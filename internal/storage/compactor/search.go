@@ -5,7 +5,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/compaction"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/storage/destroyed"
 	"github.com/foci-store/foci/internal/storage/segment"
 )
@@ -20,7 +19,7 @@ type destroyedSearch struct {
 // searchDestroyed performs one step of the search if a search is needed. It wakes the compactor for the next step, so
 // that compaction can run in between.
 func (k *compactor) searchDestroyed() {
-	if !k.reader.Visible().HasWatermark() || !k.opts.Allows(feature.Recovery) || k.destroyed.IsComplete() {
+	if !k.reader.Visible().HasWatermark() || k.destroyed.IsComplete() {
 		return
 	}
 	more, err := k.searchStep()
@@ -36,9 +35,6 @@ func (k *compactor) searchDestroyed() {
 func (k *compactor) searchStep() (more bool, err error) {
 	s := &k.search
 	if s.last == 0 {
-		if k.destroyed.IsDestroying() { // This destruction may have begun below feature level 3.
-			return false, nil
-		}
 		if err := k.queue.SealSegment(); err != nil {
 			return false, err
 		}
@@ -54,7 +50,7 @@ func (k *compactor) searchStep() (more bool, err error) {
 			return true, nil
 		}
 	}
-	if err := k.health.FlushIndex(); err != nil { // Below feature level 3, Destroy does not flush.
+	if err := k.health.FlushIndex(); err != nil { // A crash must not restore a destroyed row once the list is complete.
 		return false, err
 	}
 	return false, k.destroyed.MarkComplete()

@@ -6,7 +6,6 @@ import (
 	"errors"
 
 	"github.com/foci-store/foci/internal/core/compaction"
-	"github.com/foci-store/foci/internal/storage/changelog"
 	"github.com/foci-store/foci/internal/storage/commit"
 	"github.com/foci-store/foci/internal/storage/hints"
 	"github.com/foci-store/foci/internal/storage/pace"
@@ -159,7 +158,7 @@ func (w *sweep) copy(h *segment.Head, loc segment.Loc) error {
 		return err
 	}
 	rec := complete.Record
-	rec.Copy, rec.Origin = true, changelog.Origin(w.k.opts.Allows, complete.Arrival(w.number))
+	rec.Copy, rec.Origin = true, complete.Arrival(w.number)
 	return w.send(commit.Item{Rec: &rec, From: loc, Cached: seen})
 }
 

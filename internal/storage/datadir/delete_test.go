@@ -20,7 +20,7 @@ func TestEmptyDeletesOnlyItsClosedBackend(t *testing.T) {
 	fs, dir, id := vfs.OS(), t.TempDir(), foci.BackendID{1}
 	lock, err := Lock(fs, dir)
 	check(err)
-	check(identity{Format: dirFormat, Backend: id}.write(fs, filepath.Join(dir, IdentityFile)))
+	check(identity{Format: formatCurrent, Backend: id}.write(fs, filepath.Join(dir, IdentityFile)))
 	check(os.WriteFile(filepath.Join(dir, "index.html"), nil, 0o600))
 	if err := Empty(fs, dir, id); foci.KindOf(err) != foci.Busy {
 		t.Errorf("an open backend gives the error %v", err)

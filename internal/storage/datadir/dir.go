@@ -29,9 +29,9 @@ type Config struct {
 
 // Dir is an open data directory. It is safe for concurrent use.
 type Dir struct {
-	opts         Config
-	log          *slog.Logger
-	formatAtOpen int
+	opts        Config
+	log         *slog.Logger
+	hadManifest bool
 
 	fileMu        sync.Mutex                // fileMu is held while backend.json or left.json is written.
 	identity      atomic.Pointer[identity]  // identity is the content of backend.json.
@@ -44,13 +44,14 @@ type Dir struct {
 }
 
 // Open reads and checks the identity of a directory that the caller has locked with [Lock]. If the
-// directory has no identity, Open creates a new backend there.
+// directory has no identity, Open creates a new backend there. It does not change an existing backend; see
+// [Dir.RaiseFormat].
 func Open(c Config) (*Dir, error) {
 	id, err := identify(&c)
 	if err != nil {
 		return nil, err
 	}
-	d := &Dir{opts: c, log: c.Logger.With("backend", id.Backend.Short()), formatAtOpen: id.Format}
+	d := &Dir{opts: c, log: c.Logger.With("backend", id.Backend.Short()), hadManifest: !id.isUnlisted()}
 	d.identity.Store(&id)
 	forgotten, err := d.readForgotten()
 	if err != nil {
@@ -67,7 +68,7 @@ func (d *Dir) ID() foci.BackendID { return d.identity.Load().Backend }
 func (d *Dir) Segments() string { return d.opts.FS.PathJoin(d.opts.Dir, SegmentsDir) }
 
 // HadManifest reports whether the directory's format at Open includes a manifest and a length note.
-func (d *Dir) HadManifest() bool { return d.formatAtOpen >= dirFormat }
+func (d *Dir) HadManifest() bool { return d.hadManifest }
 
 // LoadLog loads the log's segments through the given file system.
 func (d *Dir) LoadLog(fs vfs.FS) (*segment.Chain, error) {

@@ -18,7 +18,7 @@ type Label struct {
 	Birth       foci.Birth
 	IsNew       bool       // IsNew is the result of [Dir.IsNew].
 	Created     foci.Epoch // Created is [Origin.Epoch].
-	Former      foci.Birth // Former is [diskgen.Label.Former]. It is recorded from feature level 5 on.
+	Former      foci.Birth // Former is [diskgen.Label.Former].
 	IsDiscarded bool       // IsDiscarded reports that [Discard] has marked the directory.
 }
 
@@ -28,9 +28,9 @@ type Origin struct {
 	Birth foci.Birth
 	// Named is the generation that the layout names for the backend, or zero.
 	Named foci.Birth
-	// Epoch is the layout's epoch. Set it only from feature level 4 on.
+	// Epoch is the layout's epoch.
 	Epoch foci.Epoch
-	// RecordsFormer lets a change of the generation record [Label.Former]. Set it only from feature level 5 on.
+	// RecordsFormer lets a change of the generation record [Label.Former].
 	RecordsFormer bool
 }
 
@@ -56,14 +56,14 @@ func Renew(fs vfs.FS, dir string, backend foci.BackendID, e foci.Epoch) error {
 		return err
 	}
 	id, err := readIdentity(fs, dir)
-	if err == nil && (id.Backend != backend || id.Discarded) {
+	if err == nil && (id.Backend != backend || id.Discarded || !id.hasKnownFormat()) {
 		err = foci.Errorf(foci.Denied, "%s does not hold the data of backend %v", dir, backend)
 	}
 	if err == nil {
 		err = id.renew(Origin{Epoch: e})
 	}
 	if err == nil {
-		err = id.write(fs, fs.PathJoin(dir, IdentityFile))
+		err = id.raised().write(fs, fs.PathJoin(dir, IdentityFile))
 	}
 	return errors.Join(err, lock.Close())
 }
@@ -81,7 +81,7 @@ func readIdentity(fs vfs.FS, dir string) (identity, error) {
 	return id, nil
 }
 
-// Discard deletes the data of a closed backend, and keeps all other files. It needs feature level 4.
+// Discard deletes the data of a closed backend, and keeps all other files.
 //
 // Discard first marks the identity file, so a partly deleted backend can never be opened, and a repeated call finishes an
 // interrupted one. The marked file stays until a new backend replaces it. It proves that the empty directory is on the
@@ -99,7 +99,7 @@ func Discard(fs vfs.FS, dir string, id foci.BackendID) error {
 		return err
 	}
 	// An interrupted call may not have synced its mark, so the mark is written again.
-	err = identity{Format: discardedFormat, Backend: id, Discarded: true}.write(fs, fs.PathJoin(dir, IdentityFile))
+	err = identity{Format: formatDiscarded, Backend: id, Discarded: true}.write(fs, fs.PathJoin(dir, IdentityFile))
 	if err == nil {
 		err = removeData(fs, dir)
 	}

@@ -1,5 +1,5 @@
-// Package datadir manages a backend's data directory: its identity, its format and its small files. Call [Lock] and
-// then [Open].
+// Package datadir manages a backend's data directory: its identity, its format and its small files. Call [Lock],
+// then [Open], and then [Dir.RaiseFormat] before the first write.
 //
 // A [Dir] owns these files:
 //

@@ -13,10 +13,10 @@ import (
 
 const extraPrefix = "extra-"
 
-// ReclaimFile is an empty file that exists until the log has been compacted after a move. It needs feature level 5.
+// ReclaimFile is an empty file that exists until the log has been compacted after a move.
 const ReclaimFile = "reclaim"
 
-// AgedFile notes where the log ended at the last search for leftover records. It needs feature level 6.
+// AgedFile notes where the log ended at the last search for leftover records.
 const AgedFile = "aged.json"
 
 // ExtraDir returns the directory of an extra backend, which lies in the directory of the disk's main backend.

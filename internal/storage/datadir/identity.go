@@ -23,18 +23,7 @@ const (
 	SegmentsDir  = "segments"
 )
 
-const (
-	dirFormat         = 2
-	keepHistoryFormat = 3  // dirFormat with KeepHistory set
-	versionsFormat    = 4  // dirFormat with Versions set, and possibly KeepHistory
-	encryptedFormat   = 5  // dirFormat with Encrypted set, and possibly the fields of earlier formats
-	shardsFormat      = 6  // dirFormat with Shards set, and possibly the fields of earlier formats
-	placeholderFormat = 7  // dirFormat with Placeholders set, and possibly the fields of earlier formats
-	discardedFormat   = 8  // only Backend and Discarded are set
-	compressedFormat  = 9  // dirFormat with Compressed set, and possibly the fields of formats 3 to 7
-	wideFormat        = 10 // dirFormat with Wide set, and possibly the fields of formats 3 to 7 and 9
-	maxIdentityBytes  = 4 << 10
-)
+const maxIdentityBytes = 4 << 10
 
 // identity is the content of backend.json.
 type identity struct {
@@ -48,18 +37,14 @@ type identity struct {
 	Incomplete bool `json:"incomplete,omitempty"`
 	// KeepHistory is the durable form of [Dir.KeepsHistory].
 	KeepHistory bool `json:"keep_history,omitempty"`
-	// Versions reports that the log may hold versioned records and facts. It is never cleared.
-	Versions bool `json:"versions,omitempty"`
+	// Unlisted reports that the directory had format 1, and that its manifest may not have been written yet.
+	Unlisted bool `json:"unlisted,omitempty"`
 	// Encrypted reports that the log may hold records with an encryption envelope. It is never cleared.
 	Encrypted bool `json:"encrypted,omitempty"`
 	// Shards reports that the log may hold shards and stubs. It is never cleared.
 	Shards bool `json:"shards,omitempty"`
 	// Placeholders reports that the log may hold placeholders for damaged records. It is never cleared.
 	Placeholders bool `json:"placeholders,omitempty"`
-	// Compressed reports that the log may hold compressed records. It is never cleared.
-	Compressed bool `json:"compressed,omitempty"`
-	// Wide reports that the log may hold shards and stubs of wide codes. It is never cleared.
-	Wide bool `json:"wide,omitempty"`
 	// Created is the layout's epoch when the directory got its present generation; see [Origin.Epoch].
 	Created foci.Epoch `json:"created,omitempty"`
 	// Former is [Label.Former].
@@ -125,7 +110,7 @@ func identify(o *Config) (identity, error) {
 		return createBackend(o, path)
 	case have.Discarded:
 		return refuse("the data of backend " + have.Backend.String() + " was deleted from the directory")
-	case have.Format < 1 || have.Format > have.withKeepHistory(have.KeepHistory).Format:
+	case !have.hasKnownFormat():
 		return refuse("the directory has a format that this version of Foci does not support")
 	case have.Cluster != o.Cluster:
 		return refuse("the directory belongs to cluster " + quote(have.Cluster) + ", but this node belongs to " + quote(o.Cluster))
@@ -157,7 +142,7 @@ func createBackend(o *Config, path string) (identity, error) {
 	if err != nil {
 		return identity{}, err
 	}
-	id := identity{Format: dirFormat, Backend: o.ID, Cluster: o.Cluster, Birth: cmp.Or(o.Origin.Birth, birth), New: true, Created: o.Origin.Epoch}
+	id := identity{Format: formatCurrent, Backend: o.ID, Cluster: o.Cluster, Birth: cmp.Or(o.Origin.Birth, birth), New: true, Created: o.Origin.Epoch}
 	if id.Backend.IsZero() {
 		if id.Backend, err = foci.NewUUID(rand.Reader); err != nil {
 			return identity{}, err

@@ -5,7 +5,7 @@ package datadir
 func (d *Dir) IsIncomplete() bool { return d.identity.Load().Incomplete }
 
 // MarkIncomplete is like [Dir.Rebirth], and also sets the flag that [Dir.IsIncomplete] reports. The new generation restarts a
-// running refill. MarkIncomplete needs feature level 4, and is only for the recovery of the directory.
+// running refill. MarkIncomplete is only for the recovery of the directory.
 func (d *Dir) MarkIncomplete() error {
 	d.fileMu.Lock()
 	defer d.fileMu.Unlock()

@@ -14,8 +14,7 @@ import (
 //  3. backend.json records that condition 1 or 2 was true at an earlier start.
 //
 // The mark in backend.json is durable before compaction starts, and before the first record of
-// a range transfer is stored. A marked directory has format 3, so programs that would ignore the
-// mark refuse to open it. A start with a configured retention removes the mark.
+// a range transfer is stored. A start with a configured retention removes the mark.
 
 // KeepsHistory reports whether the backend keeps all history, because it holds data that was
 // written without a retention and none is configured.
@@ -31,40 +30,13 @@ func (d *Dir) KeepHistory() error {
 		return nil
 	}
 	err := d.updateIdentity(func(id *identity) error {
-		*id = id.withKeepHistory(true)
+		id.KeepHistory = true
 		return nil
 	})
 	if err == nil {
 		d.keepsHistory.Store(true)
 	}
 	return err
-}
-
-// withKeepHistory returns the identity with KeepHistory set to the given value, and with the matching
-// directory format.
-func (id identity) withKeepHistory(history bool) identity {
-	if id.Format, id.KeepHistory = dirFormat, history; history {
-		id.Format = keepHistoryFormat
-	}
-	if id.Versions {
-		id.Format = versionsFormat
-	}
-	if id.Encrypted {
-		id.Format = encryptedFormat
-	}
-	if id.Shards {
-		id.Format = shardsFormat
-	}
-	if id.Placeholders {
-		id.Format = placeholderFormat
-	}
-	if id.Compressed {
-		id.Format = compressedFormat
-	}
-	if id.Wide {
-		id.Format = wideFormat
-	}
-	return id
 }
 
 // DecideHistory decides at start whether the backend keeps all history.
@@ -74,16 +46,19 @@ func (d *Dir) DecideHistory(chain *segment.Chain) {
 	}
 }
 
-// Migrate updates backend.json before the first segment of the current format is written and before
-// compaction starts. Existing segments are not changed. The manifest has been written already; if
+// Migrate records in backend.json that the log has a manifest, and whether the backend keeps all history. Call it before
+// the first new segment is written and before compaction starts.
+//
+// Existing segments are not changed. The manifest has been written already; if
 // the process ends before backend.json is replaced, the next start writes the manifest again.
 func (d *Dir) Migrate(fs vfs.FS) error {
 	previous := *d.identity.Load()
-	id, path := previous.withKeepHistory(d.KeepsHistory()), fs.PathJoin(d.opts.Dir, IdentityFile)
+	id, path := previous, fs.PathJoin(d.opts.Dir, IdentityFile)
+	id.KeepHistory, id.Unlisted = d.KeepsHistory(), false
 	switch {
 	case id == previous:
 		return nil
-	case previous.KeepHistory && !id.KeepHistory:
+	case !previous.Unlisted && !id.KeepHistory:
 		// The operator may have configured the retention to free a full disk, so this write
 		// must neither wait for space nor fail the start.
 		if err := id.write(d.opts.FS, path); err != nil {
@@ -91,8 +66,6 @@ func (d *Dir) Migrate(fs vfs.FS) error {
 			return nil
 		}
 	default:
-		d.log.Info("migrating the directory to a new format, which older versions of Foci cannot open",
-			"from", previous.Format, "to", id.Format, "keeps_history", id.KeepHistory)
 		if err := id.write(fs, path); err != nil {
 			return err
 		}

@@ -8,7 +8,7 @@ import (
 
 // An insertion reuses version IDs that a destroyed erasure may cover, so it must know that no such erasure can
 // return. An erasure returns if a crash undoes the deletion of its row, or if an index rebuild finds it in the log
-// and the List omits it. The list omits the records that were destroyed below feature level 3, until the
+// and the List omits it. The list omits the records that releases before 0.5.0 destroyed, until the
 // compactor has searched the log for them.
 
 // completeFile is an empty file. It exists once the List names every destroyed record.
@@ -26,9 +26,6 @@ func (l *List) Begin() { l.destructions.running.Add(1) }
 
 // End undoes [List.Begin].
 func (l *List) End() { l.destructions.running.Add(-1) }
-
-// IsDestroying reports whether a destruction is running.
-func (l *List) IsDestroying() bool { return l.destructions.running.Load() > 0 }
 
 // Flush makes the destructions durable by calling flushIndex, and remembers a failure.
 func (l *List) Flush(flushIndex func() error) error {

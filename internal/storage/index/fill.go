@@ -11,7 +11,7 @@ import (
 )
 
 // The detail rows are the head, chunk, upload and tombstone rows, and the summary of the version set in a listing
-// row. They need feature level 4. An index maintains them starting with the commit that sets its [Fill]. Package
+// row. An index maintains them starting with the commit that sets its [Fill]. Package
 // backfill adds the detail rows of older records.
 
 // metaFill is the key of the row that holds the [Fill].

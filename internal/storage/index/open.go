@@ -107,8 +107,7 @@ func (o *Options) damageMarkerPath() string { return o.FS.PathJoin(o.Dir, damage
 // Remove deletes a backend's index, so that the next Open creates an empty index.
 func Remove(fs vfs.FS, dir string) error { return fs.RemoveAll(fs.PathJoin(dir, dirName)) }
 
-// format pins Pebble's format, so that an older release can either read the index or detect
-// that it cannot.
+// format pins Pebble's format, so that an update of Pebble does not change the stored data.
 const format = pebble.FormatColumnarBlocks
 
 // rowFormat is the version of the row format. An index with a different version is rebuilt.

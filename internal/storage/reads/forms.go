@@ -117,7 +117,7 @@ func (f *Forms) inspect(m *wire.Inspect) (rep wire.Inspected, err error) {
 		return rep, nil
 	}
 	rep.Held, rep.Shard, rep.Hash = true, at.Entry.Shard, at.Entry.Hash
-	if rep.Shard.Form.IsPlaceholder() { // Clients of older releases do not know this form.
+	if rep.Shard.Form.IsPlaceholder() { // The requester treats a placeholder as a damaged record.
 		rep.Shard, rep.Damaged = record.Shard{}, true
 		return rep, nil
 	}

@@ -3,17 +3,16 @@ package recovery
 import (
 	"errors"
 
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// enableDetails makes the replay write detail rows if the index already has such rows, whatever feature level the
-// node knows so far. If the level allows, an empty index gets detail rows from the start, and needs no backfill.
+// enableDetails makes the replay write detail rows if the index already has such rows. An empty index gets detail rows
+// from the start, and needs no backfill.
 func (r *replayer) enableDetails() error {
 	_, enabled, err := r.index.Fill()
 	isEmpty := r.meta.Cursor == segment.Pos{} && r.meta.Totals == index.Totals{}
-	if err == nil && !enabled && isEmpty && r.opts.Allows(feature.Autonomy) {
+	if err == nil && !enabled && isEmpty && !r.opts.OmitsDetails {
 		rows := r.index.NewRows()
 		rows.SetFill(index.Fill{Done: true})
 		err = errors.Join(rows.Commit(), rows.Close())

@@ -5,7 +5,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/share"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/storage/damage"
 	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/destroyed"
@@ -22,11 +21,12 @@ type Config struct {
 	IndexOptions *index.Options
 	MaxHints     int
 	SetOf        func(bucket string) uint32 // SetOf returns the number of the set of groups that stores a bucket.
-	Allows       func(feature.Level) bool
 	Now          func() int64
 	Log          *slog.Logger
 	// AcceptsGaps makes [Recover] mark the directory as incomplete instead of failing if a synced record is unreadable.
 	AcceptsGaps bool
+	// OmitsDetails keeps detail rows out of an empty index, so that a test can produce the input of the backfill.
+	OmitsDetails bool
 
 	Directory *datadir.Dir
 	Files     *segment.Files
@@ -103,10 +103,9 @@ func Recover(o *Config, x *index.Index, fs vfs.FS) (*State, error) {
 
 // reopenLog does all writes of a recovery to the log, and finishes the replay.
 func (r *replayer) reopenLog(tail segment.Tail, fs vfs.FS) (l Log, err error) {
-	dir, allows := r.opts.Directory, r.opts.Allows
+	dir := r.opts.Directory
 	l.Manifest, err = r.chain.Manifest()
 	if err == nil {
-		l.Manifest.AllowLong(func() bool { return allows(feature.Autonomy) })
 		err = dir.Migrate(fs)
 	}
 	if err != nil {

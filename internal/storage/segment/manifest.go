@@ -22,12 +22,8 @@ type Entry struct {
 	State  State
 }
 
-const (
-	// MaxSegments bounds the manifest: 1 PiB in segments of 256 MiB.
-	MaxSegments = 1 << 22
-	// maxOldSegments is the bound below feature level 4, because 0.5.0 rejects a longer manifest.
-	maxOldSegments = 1 << 17
-)
+// MaxSegments bounds the manifest: 1 PiB in segments of 256 MiB.
+const MaxSegments = 1 << 22
 
 const (
 	manifestMagic  = "FOCI MAN"

@@ -22,8 +22,6 @@ type Manifest struct {
 	dir     string
 	backend foci.BackendID
 
-	mayBeLong func() bool // mayBeLong is the argument of AllowLong, or nil.
-
 	changing sync.Mutex // held during a change, which takes several fsyncs
 	sequence uint64     // of the last attempt to write; guarded by changing
 
@@ -89,21 +87,15 @@ func (m *Manifest) Add(number uint64, sealed uint32) error {
 	})
 }
 
-// AllowLong lets the manifest grow to [MaxSegments] whenever isAllowed returns true. Call it before m is shared.
-func (m *Manifest) AllowLong(isAllowed func() bool) { m.mayBeLong = isAllowed }
-
 // checkRoom fails with ReadOnly if a manifest with the given number of segments cannot take another segment.
 func (m *Manifest) checkRoom(segments int) error {
-	e := &foci.Error{Kind: foci.ReadOnly, Msg: "the log has reached the limit of " + strconv.Itoa(segments) + " segments"}
-	switch {
-	case segments >= MaxSegments:
-		e.Fix = "add another backend to the group, and raise segment under [compaction]"
-	case segments >= maxOldSegments && (m.mayBeLong == nil || !m.mayBeLong()):
-		e.Fix = "run foci upgrade finalize, which raises the limit"
-	default:
+	if segments < MaxSegments {
 		return nil
 	}
-	return e
+	return &foci.Error{
+		Kind: foci.ReadOnly, Msg: "the log has reached the limit of " + strconv.Itoa(segments) + " segments",
+		Fix: "add another backend to the group, and raise segment under [compaction]",
+	}
 }
 
 // MarkRemoving records that a segment is no longer needed, so that later starts do not replay it.

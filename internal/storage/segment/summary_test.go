@@ -3,7 +3,6 @@ package segment
 import (
 	"bytes"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/foci-store/foci"
@@ -74,19 +73,14 @@ func TestSummaryOfADenseSegmentHasNoHeads(t *testing.T) {
 
 func TestManifestIsBounded(t *testing.T) {
 	fs, m := newLog(t, 1)
-	entries := make([]Entry, maxOldSegments)
+	const many = 1 << 17
+	entries := make([]Entry, many)
 	for i := range entries {
 		entries[i] = Entry{Number: uint64(i + 1), Sealed: HeaderSize, State: Live}
 	}
 	m.entries.Store(&entries)
-	isAllowed := false
-	m.AllowLong(func() bool { return isAllowed })
-	if err := m.Add(maxOldSegments+1, HeaderSize); foci.KindOf(err) != foci.ReadOnly || !strings.Contains(err.Error(), "finalize") {
-		t.Errorf("below the feature level: %v", err)
-	}
-	isAllowed = true
-	must(t, m.Add(maxOldSegments+1, HeaderSize))
-	if l, _, err := readManifest(fs, dir, backend); err != nil || len(l.entries) != maxOldSegments+1 {
+	must(t, m.Add(many+1, HeaderSize))
+	if l, _, err := readManifest(fs, dir, backend); err != nil || len(l.entries) != many+1 {
 		t.Errorf("read %d segments: %v", len(l.entries), err)
 	}
 	if err := m.checkRoom(MaxSegments); foci.KindOf(err) != foci.ReadOnly {

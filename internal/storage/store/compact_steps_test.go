@@ -12,7 +12,6 @@ import (
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/compactor"
 	"github.com/foci-store/foci/internal/storage/datadir"
@@ -95,29 +94,6 @@ func TestScatteredDeletesFreeAFullDisk(t *testing.T) {
 			settled(t, b, m)
 			compare(t, b, m)
 		})
-	}
-}
-
-// Release 0.4.0 cannot open a directory in which a crash has interrupted a step.
-func TestSegmentsAreShortenedOnlyAfterFinalizing(t *testing.T) {
-	t.Parallel()
-	for _, level := range []feature.Level{feature.Protection, feature.Recovery} {
-		disk := &logDisk{FS: vfs.OS()}
-		disk.size.Store(1 << 30)
-		o := compactOptions(disk)
-		o.Dir, o.SegmentBytes, o.HistoryAge = t.TempDir(), 21*mib, -1
-		o.Allows = func(l feature.Level) bool { return l <= level }
-		b, m := open(t, o), storetest.NewModel()
-		for i := range 11 {
-			stores(t, b, m, storetest.Record(record.OpPut, fmt.Sprint("key", i), int64(1000+i), pattern(int64(1000+i), 2*mib), nil))
-		}
-		stores(t, b, m, storetest.Record(record.OpRemove, "key9", 5000, nil, nil))
-		disk.size.Store(disk.used(o.Dir) + 12*mib)
-		err := b.Compaction().Run()
-		if freed := b.Compaction().Stats().Freed; err != nil || (freed > 10*mib) != (level == feature.Recovery) {
-			t.Errorf("level %d: compaction freed %d bytes: %v", level, freed, err)
-		}
-		closeIt(t, b)
 	}
 }
 

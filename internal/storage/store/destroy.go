@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/changelog"
 	"github.com/foci-store/foci/internal/storage/commit"
@@ -43,11 +42,8 @@ type Garbage struct {
 	isCounted     bool // isCounted reports that leftoverBytes includes a scan. Only the collector's sweep uses it.
 }
 
-// isDestroyable reports whether the index has only a tombstone or an emptied chunk. Older releases would take the missing row of
-// an emptied chunk for damage.
-func (g *Garbage) isDestroyable(s *index.Summary) bool {
-	return index.OnlyTombstone(s) || index.OnlyEmptied(s) && g.opts.Allows(feature.Capacity)
-}
+// isDestroyable reports whether the index has only a tombstone or an emptied chunk.
+func isDestroyable(s *index.Summary) bool { return index.OnlyTombstone(s) || index.OnlyEmptied(s) }
 
 // OnlyTombstone reports whether the object consists of only the tombstone or emptied chunk with version v, or is
 // absent and covered by a watermark of at least v.
@@ -63,7 +59,7 @@ func (g *Garbage) OnlyTombstone(id foci.ID, v foci.Version) (bool, error) {
 	switch {
 	case s.Total == 0:
 		return !g.reader.Visible().Watermark(id).Version.Less(v), err
-	case !g.isDestroyable(s) || s.ReplicaState.Base != v || !g.compaction.HasStarted() || g.compaction.Originals().Any():
+	case !isDestroyable(s) || s.ReplicaState.Base != v || !g.compaction.HasStarted() || g.compaction.Originals().Any():
 		return false, nil
 	case index.OnlyEmptied(s):
 		// This read caches the record, so that Destroy is fast. If a slow Destroy left the replicas different for
@@ -111,7 +107,7 @@ func (g *Garbage) raiseAbove(ids []foci.ID, versions []foci.Version, watermark f
 		return err
 	}
 	from, to := g.rangeToRaise(ids)
-	return g.watermarks.raise(from, to, watermark, changelog.Origin(g.opts.Allows, arrival))
+	return g.watermarks.raise(from, to, watermark, arrival)
 }
 
 // Destroy deletes tombstones and emptied chunks. It first raises the watermark of their id range to the version of the
@@ -195,7 +191,7 @@ func (g *Garbage) destroyItem(id *foci.ID, v foci.Version, gone *bool, ended cha
 	case err != nil || r == nil:
 		*gone = err == nil
 		return nil, err
-	case !g.isDestroyable(&seen.Row) || seen.Row.ReplicaState.Base != v:
+	case !isDestroyable(&seen.Row) || seen.Row.ReplicaState.Base != v:
 		return nil, nil
 	}
 	it := commit.EraseItem(r, seen, func(stays bool, err error) {
@@ -205,7 +201,7 @@ func (g *Garbage) destroyItem(id *foci.ID, v foci.Version, gone *bool, ended cha
 		}
 		ended <- err
 	})
-	if seen.Row.ReplicaState.BaseOp != record.OpEmpty || !g.opts.Allows(feature.Recovery) {
+	if seen.Row.ReplicaState.BaseOp != record.OpEmpty {
 		return &it, nil
 	}
 	hasOriginal := false

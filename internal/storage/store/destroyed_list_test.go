@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/destroyed"
@@ -98,46 +98,54 @@ func TestEmptiedObjectIsKeptWhileItMayBeACopy(t *testing.T) {
 	}
 }
 
-func TestDestroyedListNeedsLevel3(t *testing.T) {
-	t.Parallel()
-	o := testOptions(vfs.NewCrashable())
-	o.Allows = func(l feature.Level) bool { return l < feature.Recovery }
-	b := open(t, o)
-	defer closeIt(t, b)
-	_, empty := emptied(t, b)
-	if gone, err := destroyOne(b, &empty); !gone || err != nil {
-		t.Fatal(gone, err)
-	}
-	if _, err := o.FS.Stat(destroyedPath); err == nil {
-		t.Error("the list was written before the upgrade was finalized")
-	}
-}
-
 // confirmed sends the request with which an insertion checks the floor.
 func confirmed(b *Backend, r *record.Record) error {
 	_, err := b.VersionSet(&wire.VersionSet{ID: r.ID, Only: r.Version, Inserts: true})
 	return err
 }
 
-func TestErasuresDestroyedBeforeLevel3StayDestroyed(t *testing.T) {
-	t.Parallel()
-	var finalized atomic.Bool
-	o := testOptions(vfs.NewCrashable())
-	o.Allows, o.NoCompaction = func(l feature.Level) bool { return l < feature.Recovery || l == feature.Recovery && finalized.Load() }, true
-	b := open(t, o)
+// openUnlisted destroys an emptied object, and opens the backend without a list of destroyed records, as releases before
+// 0.5.0 left it. The search of the log cannot finish before the call of search, which waits for it.
+func openUnlisted(t *testing.T, disk vfs.FS) (b *Backend, old record.Record, search func()) {
+	t.Helper()
+	o := testOptions(disk)
+	o.NoCompaction = true
+	b = open(t, o)
 	old, empty := emptied(t, b)
 	if gone, err := destroyOne(b, &empty); !gone || err != nil {
 		t.Fatal(gone, err)
 	}
+	closeIt(t, b)
+	noError(t, disk.Remove(destroyedPath))
+	noError(t, disk.Remove(destroyedPath+".complete"))
+
+	var maySearch atomic.Bool
+	o.FS = vfs.WithErrors(disk, func(op vfs.Op) error {
+		if !maySearch.Load() && op.Kind == errorfs.OpCreate && strings.HasPrefix(op.Path, destroyedPath) {
+			return syscall.EIO
+		}
+		return nil
+	})
+	b = open(t, o)
+	return b, old, func() {
+		maySearch.Store(true)
+		testwait.Until(t, storetest.Patience, "the search ends", func() error {
+			b.compaction.Wake()
+			return confirmed(b, &old)
+		})
+	}
+}
+
+func TestUnlistedDestroyedErasuresStayDestroyed(t *testing.T) {
+	t.Parallel()
+	b, old, search := openUnlisted(t, vfs.NewCrashable())
 	other := storetest.Versioned(record.OpEmpty, "other", 350, record.VersionHeader{Prev: old.Version, Erased: record.Erasure{ID: old.Version, AndOlder: true}}, nil)
 	versionModel{}.inherit(t, b, other)
 	wantKind(t, confirmed(b, &old), foci.NotReady)
 
-	finalized.Store(true)
-	b.compaction.Wake()
-	testwait.Until(t, storetest.Patience, "the search ends", func() error { return confirmed(b, &old) })
+	search()
 	versionModel{}.inherit(t, b, storetest.Versioned(record.OpVersion, "k", 400, record.VersionHeader{ID: old.Version}, old.Payload))
-	b = rebuilt(t, b, o) // The rebuilt index must have the erasure of the other key, and not the destroyed erasure.
+	b = rebuilt(t, b, testOptions(b.opts.FS)) // The rebuilt index must have the erasure of the other key, and not the destroyed erasure.
 	defer closeIt(t, b)
 	noError(t, confirmed(b, &old))
 }
@@ -145,19 +153,10 @@ func TestErasuresDestroyedBeforeLevel3StayDestroyed(t *testing.T) {
 func TestSearchForDestroyedRecordsSkipsDamage(t *testing.T) {
 	t.Parallel()
 	disk, _, head, _ := damaged(t)
-	var finalized atomic.Bool
-	o := testOptions(disk)
-	o.Allows, o.NoCompaction = func(l feature.Level) bool { return l < feature.Recovery || finalized.Load() }, true
-	b := open(t, o)
+	b, _, search := openUnlisted(t, disk)
 	defer closeIt(t, b)
-	old, empty := emptied(t, b)
-	if gone, err := destroyOne(b, &empty); !gone || err != nil {
-		t.Fatal(gone, err)
-	}
 	flip(t, disk, firstSegment, head)
-	finalized.Store(true)
-	b.compaction.Wake()
-	testwait.Until(t, storetest.Patience, "the search ends", func() error { return confirmed(b, &old) })
+	search()
 }
 
 // If the index cannot be flushed, a crash brings back the rows of a destroyed object.

@@ -179,7 +179,7 @@ func TestBackfillDoesNotSeekForEachRecord(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
 	disk, all := vfs.NewCrashable(), costRecords()
-	b := open(t, atLevel3(costOptions(disk)))
+	b := open(t, withoutDetails(costOptions(disk)))
 	storeQuickly(t, b, all)
 	listVersions(t, b) // The log provides the missing rows.
 	closeIt(t, b)

@@ -11,11 +11,11 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/index"
@@ -25,15 +25,16 @@ import (
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
-func atLevel3(o Options) Options {
-	o.Allows = func(l feature.Level) bool { return l < feature.Autonomy }
+// withoutDetails makes a backend write its index as releases before 0.6.0 did.
+func withoutDetails(o Options) Options {
+	o.omitsDetails = true
 	return o
 }
 
 func awaitBackfill(t *testing.T, b *Backend) {
 	t.Helper()
 	testwait.Return(t, storetest.Patience, "the backfill", func() bool {
-		b.backfill.running.Wait()
+		b.backfill.Wait()
 		return true
 	})
 	if fill, _, err := b.reader.Index().Fill(); err != nil || !fill.Done {
@@ -70,34 +71,34 @@ func wantLiveUploads(t *testing.T, b *Backend, round byte) {
 	}
 }
 
-// TestBackfillDuringWritesAndCrashes raises the feature level while records are stored and compacted, and crashes the
+// TestBackfillDuringWritesAndCrashes runs the backfill while records are stored and compacted, and crashes the
 // disk at random writes. Each backfill must end with the rows that an index rebuild produces.
 func TestBackfillDuringWritesAndCrashes(t *testing.T) {
 	t.Parallel()
 	rng, disk, m := rand.New(rand.NewPCG(1, 3)), vfs.NewCrashable(), versionModel{}
 	versions := versionedWorkload(rng, 1)
-	var finalized atomic.Bool
+	var isFilling atomic.Bool
 	var mu sync.Mutex // guards rng and crashes
 	var crashes []*vfs.Crashable
 	o, _ := withKeys(compactOptions(vfs.WithErrors(disk, func(op vfs.Op) error {
 		mu.Lock()
 		defer mu.Unlock()
-		if finalized.Load() && op.Kind == errorfs.OpCreate && !inSegments(op) && len(crashes) < 8 {
+		if isFilling.Load() && op.Kind == errorfs.OpCreate && !inSegments(op) && len(crashes) < 8 {
 			crashes = append(crashes, disk.Clone(vfs.Crash{Keep: 50, Unit: 64, Source: rng.Uint64()}))
 		}
 		return nil
 	})))
 	o.MemTableBytes = 32 << 10
-	o.Allows = func(l feature.Level) bool { return l < feature.Autonomy || finalized.Load() }
-	b := open(t, o)
+	b := open(t, withoutDetails(o))
 	m.inherit(t, b, versions[:50]...)
 	storeQuickly(t, b, append(detailedRecords(1), detailedRecords(2)...))
 	if rows, err := b.reader.Index().Dump(); err != nil || b.reader.Index().HasDetails() || bytes.Contains(rows, []byte("\n\"r")) {
-		t.Fatalf("the index has detail rows below level 4 (%v)", err)
+		t.Fatalf("the old index has detail rows (%v)", err)
 	}
+	closeIt(t, b)
 
-	finalized.Store(true)
-	noError(t, storetest.Adopt(b, 0))
+	isFilling.Store(true)
+	b = open(t, o)
 	m.inherit(t, b, versions[50:]...)
 	compactNow(t, b)
 	storeQuickly(t, b, detailedRecords(3)[:10])
@@ -127,20 +128,18 @@ func TestBackfillDuringWritesAndCrashes(t *testing.T) {
 // backfill must wait while the whole disk fails, but must skip the single segment.
 func TestBackfillPassesAnUnreadableSegment(t *testing.T) {
 	t.Parallel()
-	var finalized, disconnected atomic.Bool
+	var isFilling, disconnected atomic.Bool
 	var failures atomic.Int64
-	var damaged string // damaged is the name of the first chunk's segment. It is set before finalized.
+	var damaged string // damaged is the name of the first chunk's segment. It is set before isFilling.
 	o := compactOptions(vfs.WithErrors(vfs.NewCrashable(), func(op vfs.Op) error {
-		if finalized.Load() && op.Kind == errorfs.OpFileReadAt && onSegment(op) && (disconnected.Load() || strings.Contains(op.Path, damaged)) {
+		if isFilling.Load() && op.Kind == errorfs.OpFileReadAt && onSegment(op) && (disconnected.Load() || strings.Contains(op.Path, damaged)) {
 			failures.Add(1)
 			return syscall.EIO
 		}
 		return nil
 	}))
-	o.ScrubEvery = -1
-	o.Allows = func(l feature.Level) bool { return l < feature.Autonomy || finalized.Load() }
-	b := open(t, o)
-	defer closeIt(t, b)
+	o.ScrubEvery, o.backfillRetry = -1, time.Millisecond
+	b := open(t, withoutDetails(o))
 	const chunks = 4
 	for i := range uint32(chunks) {
 		storeAll(t, b, codableChunk(i, 1))
@@ -150,35 +149,31 @@ func TestBackfillPassesAnUnreadableSegment(t *testing.T) {
 	at, _, _, err := b.reader.Locate(&first.ID, first.Version)
 	noError(t, err)
 	damaged = fmt.Sprintf("%016x.seg", at.Loc.Segment)
+	closeIt(t, b)
+	b = open(t, withoutDetails(o))
+	defer closeIt(t, b)
 	disconnected.Store(true)
-	finalized.Store(true)
-	testwait.True(t, storetest.Patience, "the attempts to read the log", func() bool {
-		b.backfill.checkLevel()
-		return failures.Load() >= 10
-	})
+	isFilling.Store(true)
+	b.opts.omitsDetails = false
+	b.startBackfill(manifestOf(t, b))
+	testwait.True(t, storetest.Patience, "the attempts to read the log", func() bool { return failures.Load() >= 10 })
 	disconnected.Store(false)
-	b.backfill.checkLevel()
 	awaitBackfill(t, b)
 	if found, err := b.Garbage().OldChunks(math.MaxInt64).Next(); err != nil || len(found) != chunks-1 {
 		t.Errorf("the sweep finds %d chunks, %v; want %d", len(found), err, chunks-1)
 	}
 }
 
-// TestDetailRowsDoNotDependOnTheKnownLevel restarts a backend whose node does not know the layout yet.
-func TestDetailRowsDoNotDependOnTheKnownLevel(t *testing.T) {
-	t.Parallel()
-	disk := vfs.NewCrashable()
-	o, _ := withKeys(testOptions(disk))
-	b := open(t, o)
-	storeQuickly(t, b, detailedRecords(1))
-	noError(t, b.reader.Index().Flush())
-	storeQuickly(t, b, detailedRecords(2))
-	o.FS = disk.Clone(vfs.Crash{})
-	closeIt(t, b)
-	b = open(t, atLevel3(o))
-	awaitBackfill(t, b)
-	wantLiveUploads(t, b, 2)
-	closeIt(t, rebuilt(t, b, o))
+// manifestOf reads the manifest of an idle backend from a copy of its segments.
+func manifestOf(t *testing.T, b *Backend) *segment.Manifest {
+	t.Helper()
+	copied := vfs.NewCrashable()
+	copyDir(t, b.opts.FS, copied, b.dir.Segments())
+	chain, err := b.dir.LoadLog(copied)
+	noError(t, err)
+	m, err := chain.Manifest()
+	noError(t, err)
+	return m
 }
 
 // TestForgottenObjectsLeaveNoDetailRows moves all token ranges away.

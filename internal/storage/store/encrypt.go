@@ -39,8 +39,8 @@ func (b *Backend) encryptWrite(it *commit.Item) (*buffer.Buffer, error) {
 	return ciphertext, err
 }
 
-// markOfWrite is like [atrest.Codec.MarkOf], but a new append inherits the mark of the content that it extends. Only
-// older clients need this, because current clients set the mark themselves.
+// markOfWrite is like [atrest.Codec.MarkOf], but a new append inherits the mark of the content that it extends. Clients
+// set the mark themselves, so this is the last guard against a plain append to an encrypted object.
 func (b *Backend) markOfWrite(s *wire.Store) (record.Encryption, error) {
 	if s.Record.Op != record.OpAppend || s.Repair || !b.dir.MayHold(datadir.EncryptedRecords) {
 		return b.codec.MarkOf(&s.Record), nil

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/atrest"
+	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/envelope"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
@@ -145,7 +146,7 @@ func TestEncryptedRecordsAreServed(t *testing.T) {
 	b := open(t, o)
 	defer closeIt(t, b)
 	storeAll(t, b, storetest.Record(record.OpPut, "plain", 1, []byte("readable"), nil))
-	if len(filesWith(t, disk, "/backend", "readable")) == 0 || len(filesWith(t, disk, "/backend", `"format":2`)) != 1 {
+	if len(filesWith(t, disk, "/backend", "readable")) == 0 || b.dir.MayHold(datadir.EncryptedRecords) {
 		t.Fatal("a backend with keys has changed the format of a plain record")
 	}
 	longest := record.EncryptWith(strings.Repeat("n", record.MaxKeyName))
@@ -155,9 +156,7 @@ func TestEncryptedRecordsAreServed(t *testing.T) {
 		wantServed(t, b, r)
 	}
 	wantNoPlainText(t, disk)
-	if len(filesWith(t, disk, "/backend", `"format":5`)) != 1 {
-		t.Error("older releases would open the directory")
-	}
+	wantIdentity(t, disk, `"encrypted":true`)
 }
 
 func TestEncryptedRangeReadsOnlyItsBlocks(t *testing.T) {

@@ -179,7 +179,7 @@ func (d *faultDir) age(b *Backend, first int) (before map[string][]byte) {
 		}
 	}
 	before[newest] = now[newest]
-	before[datadir.IdentityFile] = bytes.Replace(now[datadir.IdentityFile], []byte(`"format":2`), []byte(`"format":1`), 1)
+	before[datadir.IdentityFile] = bytes.Replace(now[datadir.IdentityFile], []byte(currentFormat), []byte(`"format":1,`), 1)
 	d.puts(b, first+22, 2)
 	d.settle(b)
 	return before

@@ -165,8 +165,7 @@ func holdsFormat1(b *Backend, more ...record.Record) error {
 }
 
 // TestFormat1IsMigrated opens directories of format 1, with their index and without:
-// everything is there, new records follow, and the directory has format 3 from then on,
-// which older programs refuse.
+// everything is there, new records follow, and the directory has the current format from then on.
 func TestFormat1IsMigrated(t *testing.T) {
 	t.Parallel()
 	for _, how := range []string{"closed", "killed"} {
@@ -189,7 +188,7 @@ func TestFormat1IsMigrated(t *testing.T) {
 				}
 				closeIt(t, b)
 				text, err := vfs.ReadFile(disk, "/backend/"+datadir.IdentityFile, 1000)
-				if err != nil || !strings.Contains(string(text), `"format":3`) {
+				if err != nil || !strings.Contains(string(text), currentFormat) || strings.Contains(string(text), "unlisted") {
 					t.Errorf("%s: %s, %v", datadir.IdentityFile, text, err)
 				}
 				if i == 1 && lose {
@@ -245,7 +244,7 @@ func TestFormat1MustBeWhole(t *testing.T) {
 		wantKind(t, err, foci.NotReady)
 		closeIt(t, b)
 		text, err := vfs.ReadFile(disk, "/backend/"+datadir.IdentityFile, 1000)
-		if err != nil || !strings.Contains(string(text), `"format":1`) {
+		if err != nil || !strings.Contains(string(text), `"unlisted":true`) {
 			t.Errorf("a damaged directory is migrated: %s, %v", text, err)
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/diskcost"
@@ -84,18 +83,6 @@ func TestSweepFindsCompactedRecords(t *testing.T) {
 	if len(missing) > 0 {
 		t.Errorf("the sweep has missed %d records", len(missing))
 	}
-}
-
-func TestSmallShardNeedsLevel4(t *testing.T) {
-	t.Parallel()
-	o := testOptions(vfs.NewCrashable())
-	o.Allows = func(l feature.Level) bool { return l <= feature.Recovery }
-	b := open(t, o)
-	defer closeIt(t, b)
-	r := smallCodable("photo", 1)
-	storeAll(t, b, r)
-	_, err := storetest.PutStore(b, reformOf(b, &r, fullForm, secondShard))
-	wantKind(t, err, foci.Invalid)
 }
 
 // TestSweepPassesDamagedHeads walks several segments in which some heads are damaged. A summary still has those heads.

@@ -97,7 +97,7 @@ func TestFirstShardRaisesDirectoryFormat(t *testing.T) {
 	b := open(t, testOptions(disk))
 	r := codable(record.OpPut, "k", 1)
 	storeAll(t, b, r)
-	if wantIdentity(t, disk, `"format":2`); b.Forms().HasShards() {
+	if b.Forms().HasShards() {
 		t.Error("a full copy counts as a shard")
 	}
 	reform(t, b, &r, fullForm, secondShard)
@@ -105,7 +105,7 @@ func TestFirstShardRaisesDirectoryFormat(t *testing.T) {
 	closeIt(t, b)
 	b = open(t, testOptions(disk))
 	defer closeIt(t, b)
-	if wantIdentity(t, disk, `"format":6`); !b.Forms().HasShards() {
+	if wantIdentity(t, disk, `"shards":true`); !b.Forms().HasShards() {
 		t.Error("the directory has forgotten its shard")
 	}
 }

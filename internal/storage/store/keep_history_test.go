@@ -41,8 +41,15 @@ func wantIdentity(t *testing.T, disk vfs.FS, want string) {
 	}
 }
 
+func wantNoHistoryMark(t *testing.T, disk vfs.FS) {
+	t.Helper()
+	if text, err := vfs.ReadFile(disk, identityPath, mib); err != nil || strings.Contains(string(text), "keep_history") {
+		t.Errorf("%s is %s (%v), want no keep_history", datadir.IdentityFile, text, err)
+	}
+}
+
 // TestMigratedDirectoryKeepsHistory checks that a directory of format 1 keeps all history
-// across restarts, in a format that older programs refuse, until a retention is configured.
+// across restarts, until a retention is configured.
 func TestMigratedDirectoryKeepsHistory(t *testing.T) {
 	t.Parallel()
 	for name, configure := range map[string]func(*Options){
@@ -61,7 +68,7 @@ func TestMigratedDirectoryKeepsHistory(t *testing.T) {
 				t.Errorf("%s, %s: a migrated object has %d versions since %v (%v), want both", name, key, len(rep.Entries), rep.Since, err)
 			}
 			closeIt(t, b)
-			wantIdentity(t, disk, `"format":3`)
+			wantIdentity(t, disk, `"keep_history":true`)
 		}
 		configure(&o)
 		b := open(t, o)
@@ -69,7 +76,7 @@ func TestMigratedDirectoryKeepsHistory(t *testing.T) {
 			t.Errorf("%s: the configured retention is not applied", name)
 		}
 		closeIt(t, b)
-		wantIdentity(t, disk, `"format":2`)
+		wantNoHistoryMark(t, disk)
 	}
 }
 
@@ -79,9 +86,9 @@ func TestDirectoryMigratedByAReleaseKeepsHistory(t *testing.T) {
 	t.Parallel()
 	disk := format1(t, "closed")
 	o := compactOptions(disk)
-	o.HistoryAge = time.Minute // migrates to format 2, as the releases do
+	o.HistoryAge = time.Minute // migrates without the mark
 	closeIt(t, open(t, o))
-	wantIdentity(t, disk, `"format":2`)
+	wantNoHistoryMark(t, disk)
 
 	b := open(t, compactOptions(disk))
 	defer closeIt(t, b)
@@ -100,7 +107,7 @@ func TestOtherDirectoriesUseTheDefaultRetention(t *testing.T) {
 			t.Errorf("%s: the default retention is not applied", name)
 		}
 		closeIt(t, b)
-		wantIdentity(t, disk, `"format":2`)
+		wantNoHistoryMark(t, disk)
 	}
 }
 
@@ -139,5 +146,5 @@ func TestConfiguredRetentionOverridesKeepHistory(t *testing.T) {
 	if err := b.Directory().KeepHistory(); err != nil || !dropsHistory(t, b, "k") {
 		t.Errorf("the configured retention is not applied (%v)", err)
 	}
-	wantIdentity(t, o.FS, `"format":2`)
+	wantNoHistoryMark(t, o.FS)
 }

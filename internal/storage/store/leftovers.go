@@ -9,7 +9,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/core/versionset"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/storage/changelog"
@@ -74,7 +73,7 @@ func (g *Garbage) BeginLeftovers(grace, uploadAge time.Duration) *LeftoverScan {
 	if !ok {
 		end, _ = g.reader.Visible().Intact()
 	}
-	if !g.opts.Allows(feature.Capacity) || !g.compaction.HasStarted() || end == g.settled {
+	if !g.compaction.HasStarted() || end == g.settled {
 		return nil
 	}
 	now := g.opts.Now()

@@ -8,7 +8,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/objectlock"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/index"
@@ -176,19 +175,6 @@ func TestEmptiedChunkIsDestroyed(t *testing.T) {
 		t.Fatalf("got %t and %v, and %d objects remain", gone, err, b.Stats().Objects)
 	}
 	b.wantSound()
-}
-
-func TestLeftoversWaitForTheFeatureLevel(t *testing.T) {
-	t.Parallel()
-	o := testOptions(vfs.NewCrashable())
-	o.Allows = func(l feature.Level) bool { return l < feature.Capacity }
-	b := open(t, o)
-	defer closeIt(t, b)
-	empty := storetest.Chunk(1, 0, 2, nil)
-	storeAll(t, b, empty)
-	if gone, err := destroyOne(b, &empty); gone || err != nil || b.Garbage().BeginLeftovers(day, day) != nil {
-		t.Errorf("the emptied chunk was destroyed, or a scan has begun: %t, %v", gone, err)
-	}
 }
 
 func TestTidyCopiesLittleForEachRow(t *testing.T) {

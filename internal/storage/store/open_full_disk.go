@@ -33,6 +33,9 @@ func (b *Backend) startOpenAttempt() *openAttempt {
 }
 
 func (b *Backend) openAndRecover(files *vfs.Waiting) (r openResult) {
+	if r.err = b.dir.RaiseFormat(files); r.err != nil {
+		return r
+	}
 	if r.index, r.err = index.Open(b.indexOptions(), files); r.err != nil {
 		return r
 	}

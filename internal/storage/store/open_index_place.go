@@ -14,7 +14,7 @@ import (
 
 // IndexPlace configures an index on another device. The zero value keeps the index in the backend's directory.
 type IndexPlace struct {
-	// Root is the directory in which the index gets a subdirectory. Set it only from feature level 4 on.
+	// Root is the directory in which the index gets a subdirectory.
 	Root string
 	// Avoid, if not nil, is the error that [Backend.CheckIndexDevice] has returned. The index then leaves Root.
 	Avoid error

@@ -6,7 +6,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/compaction"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/storage/atrest"
 	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/pace"
@@ -70,15 +69,11 @@ type Options struct {
 	// until [Garbage.Release]. It must not block.
 	HoldHeads func() bool
 
-	// Allows reports whether the formats of a feature level may be written. It must not block. If Allows
-	// is nil, all formats may be written.
-	Allows func(feature.Level) bool
-
-	// WritesSummaries makes the backend write the summaries of its sealed segments, from feature level 4 on.
+	// WritesSummaries makes the backend write the summaries of its sealed segments.
 	WritesSummaries bool
 
 	// AcceptsGaps lets the backend open although it cannot identify some records of its log. The caller must then keep the
-	// backend out of quorums while [datadir.Dir.IsIncomplete] is true. AcceptsGaps needs feature level 4.
+	// backend out of quorums while [datadir.Dir.IsIncomplete] is true.
 	AcceptsGaps bool
 
 	// Index says where the index belongs.
@@ -96,6 +91,8 @@ type Options struct {
 	scrubDelay    time.Duration // delay before scrubbing resumes after startup; 0: see scrubber.DelayFor
 	scrubSuspects int           // records that one extra index scan of a scrub checks; 0: [scrubber.DefaultSuspects]
 	spaceRetry    time.Duration // retry interval of index writes on a full disk; 0: 100 ms
+	backfillRetry time.Duration // delay after an error of the backfill; 0: [backfillRetry]
+	omitsDetails  bool          // the index gets no detail rows, as in releases before 0.6.0
 }
 
 const (
@@ -173,9 +170,6 @@ func (o *Options) fillDependencies() {
 	}
 	if o.Progress == nil {
 		o.Progress = func(OpenStep, int64, int64) {}
-	}
-	if o.Allows == nil {
-		o.Allows = func(feature.Level) bool { return true }
 	}
 	if o.Logger == nil {
 		o.Logger = slog.Default()

@@ -4,7 +4,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/core/digest"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/storage/atrest"
 	"github.com/foci-store/foci/internal/storage/commit"
 	"github.com/foci-store/foci/internal/storage/compactor"
@@ -22,6 +21,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/space"
 	"github.com/foci-store/foci/internal/storage/summarizer"
 	"github.com/foci-store/foci/internal/storage/sums"
+	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 // openParts opens the directory and builds the parts, each from the parts before it. It starts no goroutine.
@@ -33,6 +33,10 @@ func (b *Backend) openParts() (err error) {
 	})
 	if err != nil {
 		return err
+	}
+	// On a full disk, the backend serves reads, and [Backend.openAndRecover] waits until it can raise the format.
+	if err := b.dir.RaiseFormat(o.FS); err != nil && !vfs.IsFull(err) {
+		return foci.Errorf(foci.ReadOnly, "open backend %s: cannot write the identity file: %w", o.Dir, err)
 	}
 	if b.promises, err = promises.Load(o.FS, o.Dir, o.Now); err != nil {
 		return err
@@ -67,12 +71,11 @@ func (b *Backend) openParts() (err error) {
 	b.hints = hints.New(b.id, hintBackend{b.reader, b.health, b.queue}, o.MaxHints)
 	b.device = o.device()
 	b.compaction = compactor.New(b.compactConfig())
-	b.backfill.wake = make(chan struct{}, 1)
 	b.summaries = summarizer.New(summarizer.Config{
 		Files: b.reader.Files(), Disk: b.disk, Damage: &b.integrity.bad, Damaged: o.Damaged, Device: b.device,
 		Now: o.Now, Log: b.log, Closing: b.closing,
 		DistrustIndex: func() { b.reader.CurrentIndex().Distrust(b.indexOptions()) },
-		IsEnabled:     func() bool { return o.WritesSummaries && o.Allows(feature.Autonomy) },
+		IsEnabled:     o.WritesSummaries,
 	})
 	b.connectServices()
 	return nil
@@ -99,18 +102,18 @@ func (b *Backend) connectServices() {
 func (b *Backend) recoveryConfig() *recovery.Config {
 	o := &b.opts
 	return &recovery.Config{
-		FS: o.FS, IndexOptions: b.indexOptions(), MaxHints: o.MaxHints, SetOf: b.setOf, Allows: o.Allows, Now: o.Now, Log: b.log,
+		FS: o.FS, IndexOptions: b.indexOptions(), MaxHints: o.MaxHints, SetOf: b.setOf, Now: o.Now, Log: b.log,
 		Progress:  b.reportReplay,
 		Directory: b.dir, Files: b.reader.Files(), History: b.history, Destroyed: b.destroyed,
 		Damage: &b.integrity.bad, Closing: b.closing,
-		AcceptsGaps: o.AcceptsGaps,
+		AcceptsGaps: o.AcceptsGaps, OmitsDetails: o.omitsDetails,
 	}
 }
 
 func (b *Backend) commitConfig() commit.Config {
 	o := &b.opts
 	return commit.Config{
-		FS: o.FS, Dir: o.Dir, Key: digest.KeyOf(o.Cluster), Now: o.Now, Allows: o.Allows,
+		FS: o.FS, Dir: o.Dir, Key: digest.KeyOf(o.Cluster), Now: o.Now,
 		SegmentBytes: o.SegmentBytes, MaxBatchRecords: o.MaxBatchRecords, MaxBatchBytes: o.MaxBatchBytes,
 		Buckets: func() commit.Buckets { return o.Buckets() },
 		Queue:   b.queue, Sealer: b.seals, Reader: b.reader, Health: b.health, Disk: b.disk, Directory: b.dir,
@@ -123,7 +126,7 @@ func (b *Backend) commitConfig() commit.Config {
 func (b *Backend) compactConfig() compactor.Config {
 	o := &b.opts
 	return compactor.Config{
-		FS: o.FS, Dir: o.Dir, ID: b.id, Now: o.Now, Allows: o.Allows, Log: b.log,
+		FS: o.FS, Dir: o.Dir, ID: b.id, Now: o.Now, Log: b.log,
 		SegmentBytes: o.SegmentBytes, CompactGarbage: o.CompactGarbage, NoCompaction: o.NoCompaction,
 		Reader: b.reader, Health: b.health, Disk: b.disk, Queue: b.queue, Hints: b.hints, History: b.history,
 		Damaged: o.Damaged, Turn: o.Disk.compacting,

@@ -2,7 +2,6 @@ package store
 
 import (
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/commit"
@@ -35,23 +34,10 @@ func (b *Backend) Put(s *wire.Store, done func(dup bool, err error)) {
 
 // checkWrite returns an error if a write must be refused regardless of its object's state.
 func (b *Backend) checkWrite(s *wire.Store) error {
-	err := b.health.WriteRefusal()
-	if err == nil {
-		err = checkShape(s)
+	if err := b.health.WriteRefusal(); err != nil {
+		return err
 	}
-	if err == nil && s.Record.Shard.Form.IsPlaceholder() && !b.opts.Allows(feature.Autonomy) {
-		err = feature.Autonomy.Refuse("storing a placeholder for a damaged record")
-	}
-	if err == nil && isSmallShard(&s.Record.Entry) && !b.opts.Allows(feature.Autonomy) {
-		err = feature.Autonomy.Refuse("storing a shard of a small object")
-	}
-	if err == nil && s.Record.Shard.IsWide() && !b.opts.Allows(feature.Capacity) {
-		err = feature.Capacity.Refuse("storing a shard of a wide code")
-	}
-	if err == nil && s.Record.IsCompressed() && !b.opts.Allows(feature.Assurance) {
-		err = feature.Assurance.Refuse("storing compressed content")
-	}
-	return err
+	return checkShape(s)
 }
 
 // accept looks up the object and queues the record. The lookup runs on the caller's goroutine, so
@@ -101,11 +87,6 @@ func hasStorableForm(r *record.Record) bool {
 	return r.IsCodable()
 }
 
-// isSmallShard reports whether a record is a shard or stub that exists only if its bucket has lowered its minimum size.
-func isSmallShard(e *record.Entry) bool {
-	return !e.Shard.IsFull() && !e.Shard.Form.IsPlaceholder() && !e.IsCodedAbove(record.MinCoded)
-}
-
 // Shed fails the queued records that no worker has taken, which releases their memory. None of
 // them has reached the log, so err may be of a kind that means "not applied". Records that a
 // worker has taken stay pending, and so do layout seals. Shed does no I/O.
@@ -126,7 +107,6 @@ func (b *Backend) Shed(err error) { b.queue.Shed(err) }
 // Kinds of errors: ReadOnly, NotReady, Closed. After an error, the seal is in effect but not
 // durable, and Adopt can be called again.
 func (b *Backend) Adopt(e foci.Epoch, ownedSince func(prefix uint64) foci.Epoch) error {
-	defer b.backfill.checkLevel()
 	return b.seals.Adopt(e, ownedSince)
 }
 

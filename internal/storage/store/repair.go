@@ -7,7 +7,6 @@ import (
 	"github.com/foci-store/foci/internal/base/buffer"
 	"github.com/foci-store/foci/internal/core/object"
 	"github.com/foci-store/foci/internal/protocol/record"
-	"github.com/foci-store/foci/internal/storage/changelog"
 	"github.com/foci-store/foci/internal/storage/commit"
 	"github.com/foci-store/foci/internal/storage/damage"
 	"github.com/foci-store/foci/internal/storage/reader"
@@ -113,7 +112,7 @@ func (g *Integrity) replace(r *record.Record, from segment.Loc) error {
 		rec.Epoch = original.Epoch // A sweep must still recognize a record from an earlier membership.
 		arrival = original.Arrival(from.Segment)
 	}
-	rec.Origin = changelog.Origin(g.opts.Allows, arrival)
+	rec.Origin = arrival
 	ciphertext, err := g.encryptCopy(rec)
 	if err != nil {
 		return err

@@ -10,7 +10,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -83,7 +82,7 @@ func TestPlaceholderFailsLikeItsRecord(t *testing.T) {
 				t.Fatalf("salvaged %+v (%v), want one record of form %d", log, err, form)
 			}
 			storeAll(t, b, record.Record{Entry: log.Entries[0].Entry, ID: r.ID, Name: log.Name, Meta: log.Entries[0].Meta, Payload: body})
-			wantIdentity(t, disk, `"format":7`)
+			wantIdentity(t, disk, `"placeholders":true`)
 			b = rebuilt(t, b, swift(disk))
 			wantPlaceholder(t, b, &r, form)
 			noError(t, b.Integrity().Repair(&known(b)[0], &r))
@@ -113,16 +112,6 @@ func wantPlaceholder(t *testing.T, b *Backend, r *record.Record, form record.For
 	} else if err != nil || base.Entry != r.Entry || string(base.Meta) != "meta" {
 		t.Errorf("the stat returned %+v (%v), want %+v", base, err, r.Entry)
 	}
-}
-
-func TestPlaceholderNeedsItsFeatureLevel(t *testing.T) {
-	t.Parallel()
-	o := testOptions(vfs.NewCrashable())
-	o.Allows = func(l feature.Level) bool { return l <= feature.Recovery }
-	b := open(t, o)
-	defer closeIt(t, b)
-	_, err := storetest.Put(b, newRecord(1, 10).Placeholder())
-	wantKind(t, err, foci.Invalid)
 }
 
 // TestDamageInDeletedDataIsDismissed removes a damaged object, whose record stays in the log.

@@ -75,7 +75,7 @@ type Backend struct {
 	ranges      Ranges
 	integrity   Integrity
 	compliance  complianceDates
-	backfill    backfiller
+	backfill    sync.WaitGroup
 	syncs       latency.Histogram
 
 	ended   chan struct{} // closed when no more batches will be committed
@@ -244,7 +244,7 @@ func (b *Backend) Close() error {
 	b.awaitEnd()
 	b.promises.Close()
 	b.compaction.AwaitExit()
-	b.backfill.running.Wait()
+	b.backfill.Wait()
 	b.summaries.AwaitExit()
 	b.sums.Stop()
 	if s := b.integrity.scrub.Load(); s != nil {

@@ -3,11 +3,9 @@ package store
 import (
 	"fmt"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -88,13 +86,10 @@ func TestStartAndRebuildDoNotSeekPerRecord(t *testing.T) {
 	}
 }
 
-func TestSummariesWaitForTheFeatureLevel(t *testing.T) {
+func TestOldSegmentsGetSummaries(t *testing.T) {
 	t.Parallel()
 	disk := vfs.NewCrashable()
-	var isFinalized atomic.Bool
 	o, _ := withKeys(compactOptions(disk))
-	o.WritesSummaries = true
-	o.Allows = func(l feature.Level) bool { return l < feature.Autonomy || isFinalized.Load() }
 	b := open(t, o)
 	var all []record.Record
 	put := func() {
@@ -105,9 +100,11 @@ func TestSummariesWaitForTheFeatureLevel(t *testing.T) {
 		put()
 	}
 	if found := filesWith(t, disk, "/backend", "FOCI HDR"); len(found) > 0 {
-		t.Errorf("summaries below feature level 4: %v", found)
+		t.Errorf("the old segments have summaries: %v", found)
 	}
-	isFinalized.Store(true)
+	closeIt(t, b)
+	o.WritesSummaries = true
+	b = open(t, o)
 	for range 8 {
 		put()
 	}

@@ -15,29 +15,6 @@ import (
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
 
-// TestVersionedRecordRaisesFormat checks that a directory gets format 4 with its first versioned
-// record or fact, and keeps that format. Older programs would take such records for damage.
-func TestVersionedRecordRaisesFormat(t *testing.T) {
-	t.Parallel()
-	version := versionAfter(0, storetest.Now, nil)
-	for _, first := range []record.Record{version, erasureOf(&version, false)} {
-		disk := vfs.NewCrashable()
-		o := testOptions(disk)
-		b := open(t, o)
-		noError(t, putPlain(b, storetest.Record(record.OpPut, "plain", storetest.Now, nil, nil)))
-		wantIdentity(t, disk, `"format":2`)
-		noError(t, putPlain(b, first))
-		wantIdentity(t, disk.Clone(vfs.Crash{Unit: vfs.Page}), `"format":4`)
-		noError(t, b.dir.KeepHistory())
-		wantIdentity(t, disk, `"format":4`)
-		closeIt(t, b)
-
-		o.HistoryVersions = 1 // a start with a retention rewrites backend.json
-		closeIt(t, open(t, o))
-		wantIdentity(t, disk, `"format":4`)
-	}
-}
-
 // TestKeepArrivesDuringCompaction stores a Keep fact for a record that compaction is about to drop. The
 // digest must then show the record as missing, so that anti-entropy restores the record.
 func TestKeepArrivesDuringCompaction(t *testing.T) {

@@ -66,7 +66,6 @@ func TestVersionedBucketRefusesPlainWrites(t *testing.T) {
 	}{
 		{wire.Store{Record: plain}, foci.Outbid},
 		{wire.Store{Record: plain, Repair: true}, foci.Outbid},
-		{wire.Store{Record: plain, OldSender: true}, foci.Invalid},
 		{wire.Store{Record: plain, Target: wire.Target{Epoch: 3}}, foci.Busy}, // the state in epoch 3 is unknown
 	} {
 		_, err := storetest.PutStore(b, &c.s)

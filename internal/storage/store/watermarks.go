@@ -4,7 +4,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/feed"
 	"github.com/foci-store/foci/internal/core/ring"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/commit"
 	"github.com/foci-store/foci/internal/storage/destroyed"
@@ -65,9 +64,8 @@ func (w *WatermarkStore) raise(from, to uint64, v foci.Version, origin segment.P
 	if from > to || v.Time < 0 || v.Time >= foci.MaxTime {
 		return foci.Errorf(foci.Invalid, "invalid watermark %v for prefixes %x to %x", v, from, to)
 	}
-	// A backend that reaches feature level 3 without a watermark has destroyed nothing, so its list of destroyed
-	// records is complete.
-	if w.opts.Allows(feature.Recovery) && !w.visible.HasWatermark() {
+	// A backend without a watermark has destroyed nothing, so its list of destroyed records is complete.
+	if !w.visible.HasWatermark() {
 		_ = w.destroyed.MarkComplete() // If this fails, the compactor completes the list by searching the log.
 	}
 	rec := segment.WatermarkRecord(from, to, v)

@@ -31,7 +31,7 @@ func (s *Summarizer) check() {
 		s.CheckSize(s.manifest, number)
 	})
 	for delay := summaryCheckDelay; pace.Sleep(delay, s.opts.Closing); delay = summaryCheckEvery {
-		if s.opts.IsEnabled() {
+		if s.opts.IsEnabled {
 			s.eachSealed(s.checkSummary)
 		}
 	}

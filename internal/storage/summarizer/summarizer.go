@@ -21,7 +21,7 @@ type Config struct {
 	Damage    *damage.List
 	Damaged   func() // Damaged asks for the repair of the records in Damage. It must not block.
 	Device    *pace.Device
-	IsEnabled func() bool // IsEnabled reports whether summaries may be written. It must not block.
+	IsEnabled bool // IsEnabled reports whether summaries are written.
 	// DistrustIndex makes the next start replay the whole log. That replay detects a segment that repair cannot replace.
 	DistrustIndex func()
 	Now           func() int64
@@ -42,7 +42,7 @@ type Summarizer struct {
 	pending []uint64   // pending holds the segments that lack a summary. The last segment is summarized first.
 }
 
-// lookEvery is the interval at which the summarizer looks for changes of the feature level and of the free space.
+// lookEvery is the interval at which the summarizer looks for changes of the free space.
 const lookEvery = 5 * time.Second
 
 var errClosing = foci.Errorf(foci.Closed, "the backend is closed")
@@ -62,7 +62,7 @@ func (s *Summarizer) AwaitExit() { s.tasks.Wait() }
 
 // Written copies the heads of a batch that has been synced. It does no I/O.
 func (s *Summarizer) Written(b *segment.Batch) {
-	if !s.opts.IsEnabled() || !s.drafts.Add(b) {
+	if !s.opts.IsEnabled || !s.drafts.Add(b) {
 		return
 	}
 	select {
@@ -76,7 +76,7 @@ func (s *Summarizer) write() {
 	defer ticker.Stop()
 	turns := s.opts.Device.NewTask(pace.Normal, nil).Loop(s.opts.Closing)
 	for isListed := false; ; {
-		if s.opts.IsEnabled() {
+		if s.opts.IsEnabled {
 			isListed = isListed || s.list()
 		}
 		if isListed {

@@ -70,7 +70,7 @@ func newScene(t *testing.T) *scene {
 	s.Summarizer = New(Config{
 		Files: segment.NewFiles(s, dir, 0), Disk: space.New(s, dir, reserve, 1), Damage: new(damage.List), Device: pace.NewDevice(),
 		DistrustIndex: func() { s.distrusts.Add(1) }, Damaged: func() { s.repairs.Add(1) },
-		IsEnabled: func() bool { return true }, Now: func() int64 { return 1 }, Log: slog.New(slog.DiscardHandler), Closing: closing,
+		IsEnabled: true, Now: func() int64 { return 1 }, Log: slog.New(slog.DiscardHandler), Closing: closing,
 	})
 	s.Start(m)
 	t.Cleanup(func() {
