@@ -53,9 +53,6 @@ func (ad *adminService) task(name string, start bool) (any, error) {
 	if poll, is := strings.CutPrefix(name, wire.AskRequests); is {
 		return ad.pollRequests(poll)
 	}
-	if strings.HasPrefix(name, wire.AskSharing) {
-		return ad.layout.Epoch(), nil
-	}
 	if request, is := strings.CutPrefix(name, wire.AskKey); is {
 		return ad.layouts.requireKey(request)
 	}

@@ -49,8 +49,6 @@ func (e *env) auditChange(in *mesh.Incoming, q status.ChangeRequest, done *statu
 		entry.Action = "layout.placement"
 	case q.Recover != nil:
 		entry.Action = "layout.recover"
-	case q.Finalize != nil:
-		entry.Action = "upgrade.finalize"
 	case q.RotateKey != "":
 		entry.Action = "key.rotate"
 	case q.SetBucket != nil:

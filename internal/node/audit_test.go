@@ -52,7 +52,7 @@ func TestAuditOfRelayedDenial(t *testing.T) {
 	var atRelay func() []audit.Entry
 	relay := member(t, func(c *node.Config) { sealed(c); atRelay = audited(t, c) }, at(g.node))
 	whole(t, relay, g.node)
-	g.become(t, "photos=r", 2)
+	g.become(t, "photos=r")
 	by := g.dial(t, relay)
 	if _, err := g.relayed(t, by, g.query("photos", "allowed")); err != nil {
 		t.Fatal(err)

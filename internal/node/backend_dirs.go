@@ -12,7 +12,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/disklife"
 	"github.com/foci-store/foci/internal/node/rollback"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
@@ -182,7 +181,6 @@ func (bs *backendSet) openStore(o *opening) (servedBackend, error) {
 	if err := disk.MakeDir(); err != nil {
 		return servedBackend{}, notWritable(dir, "the directory cannot be created", err)
 	}
-	place, isIndexPending := o.indexPlace()
 	origin := rollback.OriginOf(s, o.id)
 	origin.Birth = o.decision.Birth
 	b, err := store.Open(store.Options{
@@ -192,9 +190,9 @@ func (bs *backendSet) openStore(o *opening) (servedBackend, error) {
 		Buckets: bucketsOf(&bs.layout, s), Keys: backendKeys{bs.env}, Devices: &bs.devices, Disk: o.whole.sharedOn(disk.Mount().ID),
 		NoCompaction: bs.cfg.NoCompaction, CompactGarbage: bs.cfg.CompactGarbage, CompactRate: bs.rates.compact.Load(),
 		SegmentBytes: bs.cfg.SegmentBytes, MaxQueueBytes: backendQueueBytes, CacheBytes: memory.Size(4<<20, 16<<20),
-		Changed: bs.awaiting.Changed, Damaged: bs.damaged, HoldHeads: bs.collectsPromptly, Allows: bs.allows,
-		WritesSummaries: true, AcceptsGaps: s.Allows(feature.Autonomy),
-		Index: place, Cancel: bs.running.Done(), Progress: o.noteProgress,
+		Changed: bs.awaiting.Changed, Damaged: bs.damaged, HoldHeads: bs.collectsPromptly,
+		WritesSummaries: true, AcceptsGaps: true,
+		Index: o.indexPlace(), Cancel: bs.running.Done(), Progress: o.noteProgress,
 		Origin: origin,
 		// The offset distinguishes the segments of a disk's backends.
 		WrongBytes: func(segment uint64) { o.whole.noteDamage(binary.BigEndian.Uint64(o.id[:]) + segment) },
@@ -204,7 +202,7 @@ func (bs *backendSet) openStore(o *opening) (servedBackend, error) {
 	}
 	cache := new(statsCache)
 	cache.latest.Store(new(b.Stats()))
-	served := servedBackend{Backend: b, dir: dir, disk: disk, cache: cache, isIndexPending: isIndexPending, isChecking: new(atomic.Bool)}
+	served := servedBackend{Backend: b, dir: dir, disk: disk, cache: cache, isChecking: new(atomic.Bool)}
 	served.layoutCopy, served.volume = new(copySlot), new(bs.volumeOf(dir))
 	served.life, served.label = o.life, o.facts.Layout.LabelAtOpen(b.Directory().Label().Generation())
 	findMounts(&served, bs.home)

@@ -71,8 +71,7 @@ type servedBackend struct {
 	layoutCopy *copySlot
 	volume     *hardware.Volume
 
-	isIndexPending bool         // isIndexPending reports that the feature level was too low for the index's configured place.
-	isChecking     *atomic.Bool // isChecking is true while the index's device is being tested.
+	isChecking *atomic.Bool // isChecking is true while the index's device is being tested.
 
 	mount      *diskhealth.Mount // mount is nil if the backend's mount is unknown.
 	indexMount string            // indexMount is the mount point of an external index, or is empty.

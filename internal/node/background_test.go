@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -14,10 +13,10 @@ import (
 // Only client requests shorten the steps of background work, and each request releases the device when it ends.
 func TestBackgroundWorkYieldsOnlyToClients(t *testing.T) {
 	t.Parallel()
-	cfg := atLevel(config(t), feature.Base)
+	cfg := config(t)
 	sealed(&cfg)
 	g := &guarded{layout: cfg.Layout, node: start(t, cfg)}
-	g.become(t, "*=rw,admin", 2)
+	g.become(t, "*=rw,admin")
 	device := g.node.OwnBackend(g.node.Status().Backends[0].ID).Device()
 	put := func(class foci.Class, key string) {
 		s := g.store("photos", key)

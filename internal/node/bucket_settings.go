@@ -9,9 +9,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
-	"github.com/foci-store/foci/internal/core/versionset"
-	"github.com/foci-store/foci/internal/protocol/record"
-	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
 // setBucket serves a request to change the settings of a bucket.
@@ -77,14 +74,6 @@ func (ls *layoutService) setPrefixQuota(ctx context.Context, q *status.ChangeReq
 	return &status.Change{Epoch: next.Epoch}, nil
 }
 
-// omitDefaultCompression turns compression off for a file system that an older release creates, because that release could
-// neither format nor mount a compressed file system. The request b may be nil.
-func omitDefaultCompression(in *mesh.Incoming, b *status.BucketRequest) {
-	if b != nil && b.FileSystem && !b.Remove && predatesCompression(in) {
-		b.Compression = layout.CompressNothing
-	}
-}
-
 var errUnchanged = errors.New("the layout already has the setting")
 
 // changeSetting is like [layoutService.changeLayout], but returns the current layout if the change has no effect. The
@@ -112,16 +101,6 @@ func (ls *layoutService) takeTurn(ctx context.Context) (leave func(), err error)
 	case <-ctx.Done():
 		return nil, foci.Errorf(foci.Busy, "this node is busy with other layout changes; try again")
 	}
-}
-
-// checkOldRequest refuses to remove a versioned bucket for a client of release 0.3.0, which cannot
-// check whether the bucket still has versions.
-func (ls *layoutService) checkOldRequest(q *status.ChangeRequest) error {
-	l := ls.layout.Load()
-	if l != nil && q.Bucket != nil && q.Bucket.Remove && l.Buckets[q.Bucket.Name].Versioning != record.VersioningOff {
-		return versionset.ErrOldClient
-	}
-	return nil
 }
 
 // dropInterval returns the time between two searches for removed buckets that can leave the layout. Like all garbage

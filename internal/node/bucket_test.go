@@ -98,7 +98,7 @@ func TestBucketNames(t *testing.T) {
 	t.Parallel()
 	g := guard(t)
 	for rights, want := range map[string]string{"*=r": "music photos", "music=r,photos=w": "music", "*=rw,admin": "music photos", "*=w": ""} {
-		g.become(t, rights, 2)
+		g.become(t, rights)
 		r, err := ask(t, g.link, wire.MethodBuckets, (&wire.Buckets{Target: g.list("").Target}).Append(nil), nil)
 		var reply wire.BucketsReply
 		if err != nil || codec.Unmarshal(r.Head, &reply) != nil || strings.Join(reply.Names, " ") != want || reply.Next != "" {
@@ -118,7 +118,7 @@ func TestPageOfBucketsNamesNoOthers(t *testing.T) {
 		g.allowed(t, g.store(fmt.Sprintf("a-secret-%04d", i), "key"))
 	}
 	for rights, want := range map[string]int{"music=r,photos=w": 1, "*=r": wire.MaxBuckets} {
-		g.become(t, rights, 2)
+		g.become(t, rights)
 		r, err := ask(t, g.link, wire.MethodBuckets, (&wire.Buckets{Target: g.list("").Target}).Append(nil), nil)
 		var reply wire.BucketsReply
 		if err != nil || codec.Unmarshal(r.Head, &reply) != nil || len(reply.Names) != want {

@@ -3,7 +3,6 @@ package node
 import (
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/codec"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/transport/mesh"
@@ -38,10 +37,6 @@ func (rs *replicaService) serveFeed(in *mesh.Incoming, t *wire.Target, bucket st
 	rs.traceArrival(in, t)
 	b := rs.quorumBackend(in, t, nil)
 	if b == nil {
-		return
-	}
-	if !rs.layout.Load().Allows(feature.Recovery) {
-		in.Fail(feature.Recovery.Refuse("the change feed"))
 		return
 	}
 	reply, err := answer(b)

@@ -8,7 +8,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/erasure"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/store"
@@ -40,7 +39,7 @@ func checkForm(in *mesh.Incoming, l *layout.Snapshot, m *wire.Store) error {
 		return nil
 	case r.Shard.Form.IsPlaceholder():
 		return errSentPlaceholder
-	case !isStorageNode(l, &in.From) || !l.Allows(feature.Recovery) || !m.Repair && (r.Op != record.OpChunk || r.Shard.Form == record.FormMissing):
+	case !isStorageNode(l, &in.From) || !m.Repair && (r.Op != record.OpChunk || r.Shard.Form == record.FormMissing):
 		return errForeignShard
 	case m.Epoch < l.OwnedSince(r.ID.Prefix()): // storeRecord reports the stale layout
 		return nil
@@ -127,9 +126,6 @@ func (rs *replicaService) inspect(in *mesh.Incoming, m *wire.Inspect) {
 	if l := rs.layout.Load(); m.Epoch < l.OwnedSince(id.Prefix()) || !holdsRange(l, b, id) { // The backend may have dropped the record meanwhile.
 		failStale(in, l)
 		return
-	}
-	if err == nil {
-		err = checkOldForm(in, reply.Shard)
 	}
 	if err != nil {
 		in.Fail(err)

@@ -10,7 +10,6 @@ import (
 	"github.com/foci-store/foci/internal/core/diskhealth"
 	"github.com/foci-store/foci/internal/core/disklife"
 	"github.com/foci-store/foci/internal/node/diskwatch"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -109,10 +108,10 @@ func (bs *backendSet) describeDisk(b *report.BackendReport, r *refusedBackend) {
 }
 
 // updateDisks durably changes what the identity file records about the disks, and drops the records that are empty or not
-// needed. It changes nothing below feature level 4, or if it fails. The caller holds mu.
+// needed. It changes nothing before the node has a layout, or if it fails. The caller holds mu.
 func (bs *backendSet) updateDisks(change func(map[foci.BackendID]disklife.Record)) error {
 	l := bs.newest
-	if l == nil || !l.Allows(feature.Autonomy) {
+	if l == nil {
 		return nil
 	}
 	before, disks := bs.id.Disks, map[foci.BackendID]disklife.Record{}
@@ -162,10 +161,7 @@ func (bs *backendSet) recordDisks() {
 			if b.IndexDir() != "" {
 				d.IndexMount = b.indexMount
 			}
-			if bs.newest.Allows(feature.Assurance) {
-				d = d.Served(listingOf(bs.newest, id), b.Directory().Birth())
-			}
-			disks[id] = d
+			disks[id] = d.Served(listingOf(bs.newest, id), b.Directory().Birth())
 		}
 	})
 }

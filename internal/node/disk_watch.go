@@ -306,7 +306,7 @@ func (w *diskWatcher) perform(o *opening) error {
 		o.disk.Release() // An operator may want to unmount the disk meanwhile.
 		w.surveys.refresh(w.env, o.layout)
 	case disklife.Renew:
-		return datadir.Renew(fs, o.dir, o.id, o.layout.CreationEpoch())
+		return datadir.Renew(fs, o.dir, o.id, o.layout.Epoch)
 	case disklife.SetAside:
 		return w.setAside(o)
 	case disklife.Erase:

@@ -10,7 +10,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/diskhealth"
 	"github.com/foci-store/foci/internal/node/diskwatch"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
@@ -31,15 +30,8 @@ func (e *env) maySleep() bool {
 	return e.isAlone() && e.layout.Load().IsAutomatic()
 }
 
-// MaySleep reports whether the node's jobs may keep their idle state in memory. An older client reads only the stored
-// state, and would report such a job as stuck.
-func (n *Node) MaySleep() bool {
-	if !n.maySleep() || !n.Layout().Allows(feature.Capacity) {
-		return false
-	}
-	oldest := n.Peer().OldestProtocol()
-	return oldest == 0 || feature.OfPeer(oldest) >= feature.Capacity
-}
+// MaySleep reports whether the node lets its disks sleep, so that its jobs keep their idle state in memory.
+func (n *Node) MaySleep() bool { return n.maySleep() }
 
 // IsAsleep reports whether all data disks may have spun down.
 func (n *Node) IsAsleep() bool {

@@ -7,7 +7,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -27,11 +26,7 @@ func (ls *layoutService) createFileSystem(ctx context.Context, q *status.ChangeR
 	}
 	defer leave()
 	next, err := ls.changeLayout(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
-		next, err := ls.createBucket(ctx, l, q.Bucket)
-		if err == nil {
-			err = ls.peer.Load().CheckLevel(ctx, l, feature.ObjectModel)
-		}
-		return next, err
+		return ls.createBucket(ctx, l, q.Bucket)
 	})
 	if err != nil {
 		return nil, err

@@ -55,10 +55,8 @@ func (rs *replicaService) refusesObject(in *mesh.Incoming, b *store.Backend, t *
 	if l.Regrouped == 0 || l.StoresAllBuckets(t.Group) {
 		return false
 	}
-	// A backup by release 0.4.0 queries the groups of all buckets for each object, and ignores empty responses.
-	oldBackup := predatesRegroup(in) && in.Class == foci.Recovery
 	switch hasOnlyOwnBuckets := l.Regroup == nil && !isSweepDue(l, b); {
-	case hasOnlyOwnBuckets && (oldBackup || !s.Named()):
+	case hasOnlyOwnBuckets && !s.Named():
 		return false
 	case s.Named():
 		return rs.refusesBucket(in, t, s.UnverifiedBucket())
@@ -105,8 +103,6 @@ func (rs *replicaService) sweptBackend(in *mesh.Incoming, t *wire.Target, ranges
 // it again after reading the index, because a change of groups may have begun to renumber the sets in the meantime.
 func (rs *replicaService) refusesSets(in *mesh.Incoming, t *wire.Target, b *store.Backend) bool {
 	switch l := rs.layout.Load(); {
-	case l.Regroup != nil && predatesRegroup(in):
-		in.Fail(errOldRegroupBackup)
 	case t.Epoch < l.Regrouped:
 		failStale(in, l)
 	case b.Epoch() > l.Epoch:

@@ -23,7 +23,6 @@ type regrouping struct {
 	guarded
 	t    *testing.T
 	disk *blockingDisk
-	old  *mesh.Link // old speaks the protocol of release 0.4.0.
 }
 
 // newRegrouping starts the node with the given default groups. The bucket "music" is on groups 1 and 3.
@@ -44,7 +43,6 @@ func newRegrouping(t *testing.T, groups ...foci.Group) *regrouping {
 	}
 	r := &regrouping{t: t, disk: disk, guarded: guarded{layout: l, node: start(t, cfg)}}
 	r.link = dialWith(t, r.node, mesh.Config{Cluster: "test", Role: foci.RoleClient, Node: foci.NodeID{9}, Incarnation: 1})
-	r.old = dialWith(t, r.node, mesh.Config{Cluster: "test", Role: foci.RoleTransport, Protocols: wire.Protocols{Min: 6, Max: 6}})
 	return r
 }
 
@@ -137,9 +135,6 @@ func TestFormerGroupIsOnlyASource(t *testing.T) {
 	}
 	r.awaitSweep()
 	r.expect(r.link, foci.NotReady, r.query("photos", "key"))
-	if _, err := r.old.Call(t.Context(), foci.Recovery, wire.MethodQuery, r.query("photos", "key").Append(nil), nil); err != nil {
-		t.Errorf("the query of an old backup: %v", err)
-	}
 }
 
 func TestFormerGroupReleasesWaitersAndHints(t *testing.T) {
@@ -174,7 +169,7 @@ func TestComparisonsWaitForSweep(t *testing.T) {
 	r.expect(r.link, nil, objects)
 }
 
-func TestOldClientInUnsettledBucket(t *testing.T) {
+func TestRepairsInUnsettledBucket(t *testing.T) {
 	t.Parallel()
 	r := newRegrouping(t, 1, 2, 3)
 	doubted := r.store("photos", "doubted")
@@ -183,25 +178,12 @@ func TestOldClientInUnsettledBucket(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.adopt(r.layout.EditGroups().ChangeGroups("", []foci.Group{1, 2}, nil))
-	r.expect(r.old, foci.Outbid, r.heldBelowPromise("photos", "a"))
-	r.expect(r.old, foci.Busy, r.query("photos", "doubted"), r.prepare("photos", "doubted"))
-	r.expect(r.old, foci.Busy, r.repairPage(doubted))
 	r.expect(r.link, nil, r.repairPage(doubted))
-	r.expect(r.old, foci.Invalid, r.objects(), r.pull())
-	r.expect(r.old, nil, r.heldBelowPromise("music", "a"), r.query("photos", "a"))
 	r.expect(r.link, nil, r.heldBelowPromise("photos", "b"), r.query("photos", "doubted"))
 
 	r.advanceUntil(r.isFinished)
 	r.awaitSweep()
-	r.expect(r.old, nil, r.heldBelowPromise("photos", "c"), r.query("photos", "doubted"), r.repairPage(doubted), r.objects(), r.pull())
-}
-
-func TestOldClientRepairsJoinedGroup(t *testing.T) {
-	t.Parallel()
-	r := newRegrouping(t, 2)
-	r.adopt(r.layout.EditGroups().ChangeGroups("", []foci.Group{1, 2}, nil))
-	r.advanceUntil(func() bool { return r.layout.Unsettled("photos") == 1 })
-	r.expect(r.old, nil, r.heldBelowPromise("photos", "a"))
+	r.expect(r.link, nil, r.heldBelowPromise("photos", "c"), r.query("photos", "doubted"), r.repairPage(doubted), r.objects(), r.pull())
 }
 
 // repairPage returns the request with which read repair lists a stored record.

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"errors"
 	"strings"
 
@@ -21,7 +20,7 @@ import (
 func (rs *replicaService) query(in *mesh.Incoming, m *wire.Query) {
 	rs.traceArrival(in, &m.Target)
 	b := rs.memberBackend(in, &m.Target, &m.Scope, &m.ID)
-	if b == nil || rs.refusesOldMount(in, &m.Scope, m.ID) {
+	if b == nil {
 		return
 	}
 	defer rs.backends.holdChannel(in, b).end()
@@ -29,24 +28,11 @@ func (rs *replicaService) query(in *mesh.Incoming, m *wire.Query) {
 	if errors.Is(err, store.ErrNoKey) {
 		err = nil // the state still counts towards the quorum, and the requester fetches the record elsewhere
 	}
-	if rec != nil && m.For != wire.ForStat {
-		err = checkOldRead(in, &rec.Entry)
-	}
-	if rec != nil && err == nil {
-		err = rs.adaptEntry(in, rec.Name.Bucket, &rec.Entry)
-	}
-	if err == nil {
-		err = checkState(in, &replicaState)
-	}
 	if err != nil {
 		in.Fail(err)
 		return
 	}
 	reply := wire.QueryReply{Epoch: m.Epoch, Clock: rs.cfg.Now(), ReplicaState: replicaState, Promises: b.Promises().Of(m.ID, &replicaState), Encryption: inherited}
-	if err := rs.checkOldDoubt(in, &m.Scope, &reply.Promises, replicaState.Base); err != nil {
-		in.Fail(err)
-		return
-	}
 	if m.Inline == 0 && m.Writes() && !access.MayRead(serve.Requester(in), &m.Scope, m.ID) {
 		reply.ReplicaState.Sum = record.Hash{} // the hash would let a client without the read right confirm a guess of the content
 	}
@@ -89,7 +75,7 @@ func (rs *replicaService) fetch(in *mesh.Incoming, m *wire.Fetch) {
 	} else {
 		b = rs.backend(in, &m.Target, &m.ID)
 	}
-	if b == nil || rs.refusesOldMount(in, &m.Scope, m.ID) {
+	if b == nil {
 		return
 	}
 	m.ID = visibleID(in, b, &m.Scope, m.ID)
@@ -102,11 +88,6 @@ func (rs *replicaService) fetch(in *mesh.Incoming, m *wire.Fetch) {
 		_ = content.Close() // never fails
 		in.Reply((&wire.FetchReply{Epoch: m.Epoch}).Append(nil), nil)
 		return
-	}
-	if err == nil {
-		if err = cmp.Or(checkOldFetch(in, m, reply.Entries), rs.adaptEntries(in, reply.Name.Bucket, reply.Entries), rs.checkOldPage(in, b, m, &reply)); err != nil {
-			_ = content.Close() // never fails
-		}
 	}
 	if err != nil {
 		in.Fail(err)
@@ -188,9 +169,6 @@ func (rs *replicaService) list(in *mesh.Incoming, m *wire.List) {
 	// Check again, because the backend may have given up or swept records meanwhile.
 	if find(in, &m.Target, nil) == nil || rs.refusesBucket(in, &m.Target, m.Bucket) {
 		return
-	}
-	if err == nil {
-		err = cmp.Or(checkListed(in, reply.Keys), checkOldExportUse(in, rs.layout.Load(), m.Bucket))
 	}
 	if err != nil {
 		in.Fail(err)

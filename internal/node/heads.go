@@ -9,7 +9,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/claims"
 	"github.com/foci-store/foci/internal/core/versioning"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
@@ -87,5 +86,5 @@ func (h gcHost) Settle(ctx context.Context, n foci.Name, timeout time.Duration) 
 // collectsPromptly reports whether the collector finds unused chunks through expired heads. If so,
 // compaction must keep those heads until the collector has released them.
 func (bs *backendSet) collectsPromptly() bool {
-	return bs.allows(feature.ObjectModel) && bs.cfg.UploadAge >= 0
+	return bs.cfg.UploadAge >= 0
 }

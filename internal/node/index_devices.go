@@ -16,8 +16,6 @@ import (
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/core/disklife"
 	"github.com/foci-store/foci/internal/node/diskwatch"
-	"github.com/foci-store/foci/internal/protocol/feature"
-	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/indexdir"
 	"github.com/foci-store/foci/internal/storage/store"
@@ -52,20 +50,13 @@ func (e *env) hungAfter() time.Duration { return cmp.Or(e.cfg.HungAfter, diskwat
 // indexPatience is longer than hungAfter, because giving up on a device costs a rebuild.
 func (e *env) indexPatience() time.Duration { return 3 * e.hungAfter() }
 
-// indexPlace returns the place of a backend's index. The second result reports that the feature level is too low for the
-// configured place.
-func (o *opening) indexPlace() (p store.IndexPlace, isPending bool) {
-	p = store.IndexPlace{Avoid: o.avoid, FS: o.env.cfg.FS, Observer: o.disk.IndexObserver(), Patience: o.env.indexPatience()}
-	root := o.env.indexRoot(o.dir)
-	if root != "" && !o.layout.Allows(feature.Autonomy) {
-		event.Of(o.env.log, event.Disk).Warn("index_dir is pending: the index stays on the backend's disk until the upgrade is finalized and the node is restarted", "dir", o.dir)
-		return p, true
-	}
-	p.Root = root
+// indexPlace returns the place of a backend's index.
+func (o *opening) indexPlace() store.IndexPlace {
+	p := store.IndexPlace{Root: o.env.indexRoot(o.dir), Avoid: o.avoid, FS: o.env.cfg.FS, Observer: o.disk.IndexObserver(), Patience: o.env.indexPatience()}
 	if p.Avoid == nil {
-		p.Avoid = checkIndexMount(o.env.cfg.FS, root, o.facts.Record.IndexMount)
+		p.Avoid = checkIndexMount(o.env.cfg.FS, p.Root, o.facts.Record.IndexMount)
 	}
-	return p, false
+	return p
 }
 
 // checkIndexMount returns an error if root lies in the empty mount point of the device that held a backend's index. The
@@ -78,17 +69,6 @@ func checkIndexMount(fs vfs.FS, root, point string) error {
 		return nil
 	}
 	return fmt.Errorf("no file system is mounted at %s", point)
-}
-
-// addPendingIndex notes in a report that the index cannot move to its configured place until the feature level rises.
-func (bs *backendSet) addPendingIndex(r *report.BackendReport, b servedBackend) {
-	if !b.isIndexPending {
-		return
-	}
-	r.IndexPending, r.IndexMisplaced = true, "index_dir needs feature level 4, and the cluster's upgrade is not finalized"
-	if bs.allows(feature.Autonomy) {
-		r.IndexMisplaced = "the node was started before the cluster's upgrade was finalized"
-	}
 }
 
 // indexWatcher watches the devices of external indexes.

@@ -5,7 +5,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/keeper"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
@@ -41,11 +40,6 @@ func (ls *layoutService) serveKeeper(in *mesh.Incoming, _ *wire.Keep) {
 		return
 	}
 	ls.serveWithBody(in, func(ctx context.Context, body []byte) ([]byte, error) {
-		// A node of an older release must not lead. It would refuse every proposal of an upgraded node, and could
-		// commit a reduced layout. Its status requests are served, so that it does not consider the keepers lost.
-		if l := ls.layout.Load(); l != nil && feature.OfPeer(in.From.Protocol) < l.Level() && keeper.IsRaftMessage(body) {
-			return nil, l.Level().RefuseNode()
-		}
 		return ls.keeper.Load().Serve(ctx, in.From.Node, body)
 	})
 }

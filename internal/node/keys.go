@@ -17,7 +17,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/cluster/status"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // This file creates and rotates data keys. Three invariants keep stored data readable:
@@ -51,11 +50,7 @@ func (c *keyCheck) agreed(name string) (keyring.Master, error) {
 		return keyring.Master{}, err
 	}
 	if c.reports == nil {
-		p := c.ls.peer.Load()
-		if err := p.CheckLevel(c.ctx, c.layout, feature.Protection); err != nil {
-			return keyring.Master{}, err
-		}
-		c.reports = p.KeyReports(c.ctx, c.layout.Nodes)
+		c.reports = c.ls.peer.Load().KeyReports(c.ctx, c.layout.Nodes)
 	}
 	return peer.AgreedKey(c.reports, name)
 }
@@ -130,8 +125,8 @@ type keyFailure struct {
 	at   time.Time
 }
 
-// requireKey serves a writer's first use of a master key. The request has the form "bucket/name", and an empty
-// name only enables encryption. requireKey returns the epoch of a layout that has the data key.
+// requireKey serves a writer's first use of a master key. The request has the form "bucket/name". requireKey returns the
+// epoch of a layout that has the data key.
 func (ls *layoutService) requireKey(request string) (foci.Epoch, error) {
 	_, name, _ := strings.Cut(request, "/")
 	if ls.keeper.Load() == nil {
@@ -151,19 +146,9 @@ func (ls *layoutService) requireKey(request string) (foci.Epoch, error) {
 	if f := ls.keyFailed; f.name == name && f.at.After(began) { // Requests that waited for the same check share its result.
 		return 0, f.err
 	}
-	why := "all nodes support encryption"
-	if name != "" {
-		why = "first use of master key " + name
-	}
-	next, err := ls.changeLayout(ctx, true, why, func(l *layout.Snapshot) (*layout.Layout, error) {
-		if l.Allows(feature.Protection) && (name == "" || l.CurrentKey(name) != nil) {
+	next, err := ls.changeLayout(ctx, true, "first use of master key "+name, func(l *layout.Snapshot) (*layout.Layout, error) {
+		if l.CurrentKey(name) != nil {
 			return l.Layout, errKeysUnchanged
-		}
-		if name == "" {
-			if err := ls.peer.Load().CheckLevel(ctx, l, feature.Protection); err != nil {
-				return nil, err
-			}
-			return l.EditLevel().Raise(feature.Protection)
 		}
 		check := keyCheck{ctx: ctx, ls: ls, layout: l}
 		keys, err := check.firstKey(name)
@@ -182,7 +167,7 @@ func (ls *layoutService) requireKey(request string) (foci.Epoch, error) {
 // checkOwnKey refuses an unknown name without asking the other nodes. Any writer can send such names, and must
 // not be able to hold up other layout changes with them.
 func (ls *layoutService) checkOwnKey(name string) error {
-	if l := ls.layout.Load(); name == "" || l == nil || l.CurrentKey(name) != nil {
+	if l := ls.layout.Load(); l == nil || l.CurrentKey(name) != nil {
 		return nil
 	}
 	ls.keyFile.reload()

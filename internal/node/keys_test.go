@@ -10,48 +10,19 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
-// withProtection returns a node whose layout records that all nodes support encryption and object lock.
-func withProtection(t *testing.T) *guarded {
-	t.Helper()
-	g := guard(t)
-	next, err := g.layout.EditLevel().Raise(feature.Protection)
-	if err == nil {
-		err = g.node.Adopt(next)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	g.layout = next
-	return g
-}
-
 func TestFirstUseNeedsTheRightToWrite(t *testing.T) {
 	t.Parallel()
-	g := withProtection(t)
+	g := guard(t)
 	bucket := strings.Repeat("b", 63)
 	for rights, want := range map[string]foci.Kind{"*=r": foci.Denied, "other=rw": foci.Denied, bucket + "=rw": foci.Invalid} {
-		g.become(t, rights, wire.MaxProtocol)
+		g.become(t, rights)
 		_, err := call(t, g.link, &wire.Ask{What: wire.AskKey + bucket + "/" + strings.Repeat("k", keyring.MaxNameLen)})
 		if foci.KindOf(err) != want || want == foci.Invalid && !strings.Contains(err.Error(), "has no master key of this name") {
 			t.Errorf("rights %s: got %v, want an error of kind %v", rights, err, want)
-		}
-	}
-}
-
-func TestOldBackupIsRefusedWithProtection(t *testing.T) {
-	t.Parallel()
-	g := withProtection(t)
-	for protocol, refused := range map[uint16]bool{4: true, 5: false} {
-		g.become(t, "*=rw,admin", protocol)
-		target := wire.Target{Epoch: g.layout.Epoch, Group: 1, Backend: g.layout.Backends[0].ID}
-		_, err := call(t, g.link, &wire.Pull{Target: target, IDs: []foci.ID{g.query("music", "key").ID}, Part: wire.PullAll})
-		if refused && !errors.Is(err, foci.Invalid) || !refused && err != nil {
-			t.Errorf("protocol %d: %v", protocol, err)
 		}
 	}
 }

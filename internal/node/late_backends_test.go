@@ -20,7 +20,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testcluster"
@@ -269,18 +268,6 @@ func TestTwelveBackendsSurviveTheirSSD(t *testing.T) {
 	isDead.Store(false)
 	d.Node = start(t, d.cfg)
 	d.awaitAll("the indexes are back on the SSD", isExternal)
-}
-
-func TestIndexDirIsPendingBelowItsLevel(t *testing.T) {
-	t.Parallel()
-	d := startManyDisks(t, 2, func(c *node.Config) {
-		c.IndexDir, c.Backends[1].IndexDir = "/ssd", "/disk2"
-		*c = atLevel(*c, feature.Recovery)
-	})
-	_, err := d.disk.Stat("/ssd")
-	if one, two := d.backend("/disk1"), d.backend("/disk2"); err == nil || !one.IndexPending || one.IndexMisplaced == "" || two.IndexMisplaced != "" {
-		t.Errorf("the SSD gives %v, and the backends are\n%+v\n%+v", err, one, two)
-	}
 }
 
 func TestIndexOfARemovedBackendIsDeleted(t *testing.T) {

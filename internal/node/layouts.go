@@ -134,11 +134,6 @@ func (ls *layoutService) change(in *mesh.Incoming, m *wire.Change) {
 			DefaultCompression: q.DefaultCompression, PrefixQuota: q.PrefixQuota,
 		}
 	}
-	omitDefaultCompression(in, q.Bucket)
-	if err := ls.checkOldRequest(&q); err != nil && wire.PredatesObjectModel(in.From.Protocol) {
-		in.Fail(err)
-		return
-	}
 	if err := ls.checkMayAddNodes(&in.From, &q); err != nil {
 		in.Fail(err)
 		return
@@ -194,8 +189,6 @@ func (ls *layoutService) applyRequest(ctx context.Context, q *status.ChangeReque
 		return ls.setRetention(ctx, q, commit)
 	case q.Recover != nil:
 		return ls.recoverKeepers(ctx, q, commit)
-	case q.Finalize != nil:
-		return ls.finalize(ctx, q, commit)
 	case q.RotateKey != "":
 		return ls.rotateKey(ctx, q, commit)
 	case q.SetBucket != nil:
@@ -299,7 +292,7 @@ func (ls *layoutService) buildLayout(ctx context.Context, l *layout.Snapshot, q 
 		return l.EditMembers().RemoveLostNodes(q.LostNodes, ls.downDisks(ctx, l)...)
 	}
 	if q.Refill.IsZero() {
-		if err := ls.checkAddedNodes(l, q.AddNodes); err != nil {
+		if err := ls.checkAddedKeys(l, q.AddNodes); err != nil {
 			return nil, err
 		}
 		change := q.Change

@@ -12,7 +12,6 @@ import (
 	"github.com/foci-store/foci/internal/core/objectlock"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/quota"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -27,12 +26,9 @@ const (
 	lockCheckTimeout = 8 * time.Second // short enough for a client to try each of three replicas
 )
 
-var (
-	errNodeOwned = &foci.Error{
-		Kind: foci.Denied, Msg: "this bucket protects locked versions, and only storage nodes may change it", Fix: "leave the bucket as it is", Err: foci.Cause(foci.ErrLocked),
-	}
-	errOldLockClient = &foci.Error{Kind: foci.Invalid, Msg: "the bucket has object lock, which this client's release does not support", Fix: "upgrade the client"}
-)
+var errNodeOwned = &foci.Error{
+	Kind: foci.Denied, Msg: "this bucket protects locked versions, and only storage nodes may change it", Fix: "leave the bucket as it is", Err: foci.Cause(foci.ErrLocked),
+}
 
 // isStorageNode reports whether a request comes from a node of the layout. A member that stores nothing,
 // such as a separate S3 gateway, has all rights but is not a storage node.
@@ -52,8 +48,6 @@ func (rs *replicaService) guardAndStore(in *mesh.Incoming, m *wire.Store) {
 		in.Fail(wire.NoObjectLockError(r.Name.Bucket))
 	case !locked, (m.Repair || !r.Shard.IsFull()) && isStorageNode(l, &in.From):
 		rs.admitAndStore(in, m)
-	case !m.Repair && wire.PredatesProtection(in.From.Protocol):
-		in.Fail(errOldLockClient)
 	default:
 		rs.withLockSlot(in, &m.Target, r.ID, func(b *store.Backend) {
 			err := rs.admitLocked(b, m, l.Buckets[r.Name.Bucket].ObjectLock, in.From.Rights.Allows(rights.Admin, ""))
@@ -90,7 +84,7 @@ func (rs *replicaService) withLockSlot(in *mesh.Incoming, t *wire.Target, id foc
 // admitLocked returns an error if object lock forbids storing a record on b.
 func (rs *replicaService) admitLocked(b *store.Backend, m *wire.Store, setting record.BucketLock, admin bool) (err error) {
 	r := &m.Record
-	a := objectlock.Admission{Store: m, Setting: setting, Admin: admin, Keys: lockKeys{rs.keys}, RemovesReleased: rs.layout.Load().Allows(feature.Capacity)}
+	a := objectlock.Admission{Store: m, Setting: setting, Admin: admin, Keys: lockKeys{rs.keys}, RemovesReleased: true}
 	if err := rs.checkRoom(b, m); err != nil {
 		return err
 	}
@@ -184,7 +178,7 @@ func (rs *replicaService) objectLock(in *mesh.Incoming, m *wire.ObjectLock) {
 			rs.auditLock(in, "lock.hold.lift", m.Name, m.Version, nil, err)
 		}
 		if err != nil && foci.KindOf(err) == foci.NoQuorum && rs.running.Err() != nil {
-			err = foci.Errorf(foci.NotReady, "this node is stopping") // After NoQuorum, a client of 0.4.0 tries no other replica.
+			err = foci.Errorf(foci.NotReady, "this node is stopping") // Another replica may still have a quorum.
 		}
 		if err != nil {
 			in.Fail(err)

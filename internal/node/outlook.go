@@ -16,7 +16,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/growth"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
@@ -109,9 +108,6 @@ func (o *outlook) recordGrowth() {
 		return !slices.ContainsFunc(l.DisksOf(o.self), func(b layout.Backend) bool { return b.Group == g })
 	})
 	o.hour, o.epoch = hour, 0
-	if !l.Allows(feature.Assurance) {
-		return
-	}
 	text, err := json.Marshal(o.histories)
 	if err == nil {
 		err = vfs.WriteFile(o.home.FS(), filepath.Join(o.cfg.Dir, growthFile), text)

@@ -33,7 +33,7 @@ func TestMoreConnectionsAllowMoreWaitingRequests(t *testing.T) {
 	sealed(&cfg)
 	cfg.Limits.PrincipalConns = 4096
 	g := &guarded{layout: cfg.Layout, node: start(t, cfg)}
-	g.become(t, "*=rw", wire.MaxProtocol)
+	g.become(t, "*=rw")
 	if s := g.node.Mesh().Shares; s.Conns.Limit != 2*16384 || s.Requests.Limit != 2*65536 {
 		t.Errorf("the node allows %d connections and %d requests, want twice the defaults", s.Conns.Limit, s.Requests.Limit)
 	}

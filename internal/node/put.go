@@ -37,12 +37,10 @@ func (rs *replicaService) put(in *mesh.Incoming, m *wire.Store) {
 	}
 	misplaced := rs.checkPlacement(m)
 	l := rs.layout.Load() // Load the layout second, because the creation of an export may just have ended.
-	if err := cmp.Or(misplaced, checkExportWrite(in, l, m), checkForm(in, l, m), checkHeadroom(b, m),
-		checkFileSystemFormat(in, l, m.Record.Name.Bucket), checkOldErasure(in, l, b, m)); err != nil {
+	if err := cmp.Or(misplaced, checkExportWrite(in, l, m), checkForm(in, l, m), checkHeadroom(b, m)); err != nil {
 		in.Fail(err)
 		return
 	}
-	m.Held = m.Held && trustsHeld(in, rs.layout.Load(), m)
 	if copies := in.Copies(); copies > 0 && m.Trace.Noted() {
 		rs.traces.Note(m.Trace, "this node is the forwarder; copy requests expected: %d", copies)
 	}
@@ -144,7 +142,7 @@ func (rs *replicaService) storeWithin(in *mesh.Incoming, m *wire.Store, how admi
 func (rs *replicaService) prepare(in *mesh.Incoming, m *wire.Prepare) {
 	rs.traceArrival(in, &m.Target)
 	b := rs.memberBackend(in, &m.Target, &m.Scope, &m.ID)
-	if b == nil || rs.refusesOldMount(in, &m.Scope, m.ID) {
+	if b == nil {
 		return
 	}
 	bucket, named := m.Within(m.ID)
@@ -154,12 +152,7 @@ func (rs *replicaService) prepare(in *mesh.Incoming, m *wire.Prepare) {
 	}
 	write := rs.backends.beginWrite(b)
 	reply, err := b.Prepare(m, in.From.Who())
-	if err = write.outcome(err); err == nil {
-		err = rs.adaptEntries(in, bucket, reply.Entries) // the first entry is the base
-	}
-	if err == nil && !reply.Outbid {
-		err = rs.checkOldDoubt(in, &m.Scope, &reply.Promises, reply.ReplicaState.Base)
-	}
+	err = write.outcome(err)
 	ballotRecord := wire.Store{Target: m.Target, Evidence: m.Evidence, Record: record.Record{ID: m.ID, Name: foci.Name{Bucket: bucket}, Entry: record.Entry{Version: m.Ballot}}}
 	if m.Anchor != "" && rs.layout.Load().Buckets[bucket].FileSystem {
 		// Ask the anchor's owners in all groups, because another backend may own the anchor in this group.

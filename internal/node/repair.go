@@ -216,10 +216,6 @@ func sumKind(c *wire.Compared) digest.Which {
 
 // pull serves object logs to a backend that is being filled.
 func (rs *replicaService) pull(in *mesh.Incoming, m *wire.Pull) {
-	if err := checkOldBackup(in, rs.layout.Load()); err != nil {
-		in.Fail(err)
-		return
-	}
 	b := rs.completeBackend(in, &m.Target, rangesOf(m.IDs))
 	if b == nil {
 		return
@@ -248,7 +244,7 @@ func rangesOf(ids []foci.ID) []ring.TokenRange {
 // unreferenced reports to a chunk owner which uploads no object on this replica references.
 func (rs *replicaService) unreferenced(in *mesh.Incoming, m *wire.Uploads) {
 	if b := rs.completeBackend(in, &m.Target, allTokens); b != nil {
-		replyVerdicts(in)(rs.collector.Answer(rs.layout.Load(), b, m))
+		replyVerdicts(in)(rs.collector.Answer(b, m))
 	}
 }
 

@@ -14,7 +14,6 @@ import (
 	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/codec"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -30,7 +29,6 @@ type guarded struct {
 	layout *layout.Layout
 	node   *node.Node
 	as     *auth.Credentials
-	speaks wire.Protocols
 	link   *mesh.Link
 }
 
@@ -39,10 +37,10 @@ func sealed(c *node.Config) { c.Auth = auth.WithKey(auth.Key{1}) }
 
 func guard(t *testing.T) *guarded {
 	t.Helper()
-	cfg := atLevel(config(t), feature.Base) // The client speaks protocol 2.
+	cfg := config(t)
 	sealed(&cfg)
 	g := &guarded{layout: cfg.Layout, node: start(t, cfg)}
-	g.become(t, "*=rw,admin", 2)
+	g.become(t, "*=rw,admin")
 	for _, bucket := range []string{"photos", "music", "foci.policy"} {
 		if _, err := call(t, g.link, g.store(bucket, "key")); err != nil {
 			t.Fatal(err)
@@ -64,17 +62,16 @@ func (g *guarded) second(t *testing.T) *node.Node {
 }
 
 // become has the client be another one.
-func (g *guarded) become(t *testing.T, text string, protocol uint16) {
+func (g *guarded) become(t *testing.T, text string) {
 	t.Helper()
 	g.as = authtest.Client(t, authtest.Authority(t, auth.Key{1}), "web", text)
-	g.speaks = wire.Protocols{Min: protocol, Max: protocol}
 	g.link = g.dial(t, g.node)
 }
 
 // dial connects the client to a node.
 func (g *guarded) dial(t *testing.T, n *node.Node) *mesh.Link {
 	t.Helper()
-	return dialWith(t, n, mesh.Config{Cluster: "test", Role: foci.RoleTransport, Auth: g.as, Protocols: g.speaks})
+	return dialWith(t, n, mesh.Config{Cluster: "test", Role: foci.RoleTransport, Auth: g.as})
 }
 
 func (g *guarded) store(bucket, key string) *wire.Store {
@@ -135,7 +132,7 @@ func (g *guarded) allowed(t *testing.T, all ...codec.Message) {
 func TestReaderCannotWrite(t *testing.T) {
 	t.Parallel()
 	g := guard(t)
-	g.become(t, "*=r", 2)
+	g.become(t, "*=r")
 	g.allowed(t, g.query("photos", "key"), g.fetch("photos", "key"), g.versions("photos", "key"), g.have("photos", "key"), g.list("photos"))
 	put, remove := g.store("photos", "key"), g.store("photos", "key")
 	remove.Record.Op, remove.Record.Payload, remove.Record.Size = record.OpRemove, nil, 0
@@ -151,7 +148,7 @@ func TestReaderCannotWrite(t *testing.T) {
 func TestWriterCannotRead(t *testing.T) {
 	t.Parallel()
 	g := guard(t)
-	g.become(t, "*=w", 2)
+	g.become(t, "*=w")
 	states := g.query("photos", "key")
 	states.Inline = 0
 	g.allowed(t, states, g.have("photos", "key"), g.store("photos", "new"))
@@ -163,7 +160,7 @@ func TestWriterCannotRead(t *testing.T) {
 func TestDeniedTellsNothing(t *testing.T) {
 	t.Parallel()
 	g := guard(t)
-	g.become(t, "music=rw", 2)
+	g.become(t, "music=rw")
 	g.allowed(t, g.query("music", "key"), g.fetch("music", "key"), g.store("music", "key"))
 	for _, bucket := range []string{"photos", "foci.policy"} {
 		for i, ask := range []func(key string) codec.Message{
@@ -195,9 +192,9 @@ func TestReservedBucketNeedsAdmin(t *testing.T) {
 		const b = "foci.policy"
 		return []codec.Message{g.query(b, "key"), g.fetch(b, "key"), g.versions(b, "key"), g.have(b, "key"), g.list(b), g.store(b, "key")}
 	}
-	g.become(t, "*=rw,foci.policy=rw", 2)
+	g.become(t, "*=rw,foci.policy=rw")
 	g.denied(t, all()...)
-	g.become(t, "admin", 2)
+	g.become(t, "admin")
 	g.allowed(t, all()...)
 }
 
@@ -205,7 +202,7 @@ func TestReservedBucketNeedsAdmin(t *testing.T) {
 func TestForgedScopeIsDenied(t *testing.T) {
 	t.Parallel()
 	g := guard(t)
-	g.become(t, "music=rw", 2)
+	g.become(t, "music=rw")
 	q, f := g.query("photos", "key"), g.fetch("photos", "key")
 	q.Scope, f.Scope = g.query("music", "key").Scope, g.fetch("music", "key").Scope
 	g.denied(t, q, f)
@@ -222,7 +219,7 @@ func TestBlindRequests(t *testing.T) {
 		m.(interface{ Declare(wire.Scope) }).Declare(wire.Scope{})
 		return m
 	}
-	g.become(t, "*=rw", 1)
+	g.become(t, "*=rw")
 	g.allowed(t, blind(g.query("photos", "key")), blind(g.fetch("photos", "key")))
 	there, err := call(t, g.link, blind(g.query("foci.policy", "key")))
 	if err != nil {
@@ -232,7 +229,7 @@ func TestBlindRequests(t *testing.T) {
 	if err := codec.Unmarshal(there.Head, &replicaState); err != nil || replicaState.ReplicaState.Exists() || len(there.Body) > 0 {
 		t.Errorf("a blind request was told of a reserved object: %+v, %v", replicaState, err)
 	}
-	g.become(t, "*=r", 1)
+	g.become(t, "*=r")
 	g.denied(t, blind(g.query("photos", "key")))
 }
 
@@ -254,7 +251,7 @@ func TestRelayedRights(t *testing.T) {
 	g := guard(t)
 	relay := member(t, sealed, at(g.node))
 	whole(t, relay, g.node)
-	g.become(t, "photos=r", 2)
+	g.become(t, "photos=r")
 	by := g.dial(t, relay)
 	for _, m := range []codec.Message{g.query("photos", "key"), g.fetch("photos", "key"), g.list("photos")} {
 		if _, err := g.relayed(t, by, m); err != nil {
@@ -271,7 +268,7 @@ func TestRelayedRights(t *testing.T) {
 			t.Errorf("%T: %v", m, err)
 		}
 	}
-	g.become(t, "photos=rw", 2)
+	g.become(t, "photos=rw")
 	by = g.dial(t, relay)
 	for _, m := range []codec.Message{g.store("photos", "key"), long} {
 		if _, err := g.relayed(t, by, m); err != nil {
@@ -284,8 +281,8 @@ func TestRelayedRights(t *testing.T) {
 func TestClientsDoNotRelay(t *testing.T) {
 	t.Parallel()
 	g := guard(t)
-	g.become(t, "photos=r", 2)
-	m := wire.Relayed{Requester: rights.Client("root"), Rights: rights.Full(), Protocol: 2, Method: wire.MethodQuery, Head: g.query("music", "key").Append(nil)}
+	g.become(t, "photos=r")
+	m := wire.Relayed{Requester: rights.Client("root"), Rights: rights.Full(), Method: wire.MethodQuery, Head: g.query("music", "key").Append(nil)}
 	if _, err := ask(t, g.link, wire.MethodRelayed, m.Append(nil), nil); !errors.Is(err, foci.Denied) {
 		t.Errorf("%v, want %v", err, foci.Denied)
 	}
@@ -307,7 +304,7 @@ func TestDeniedAskers(t *testing.T) {
 	g := &guarded{layout: cfg.Layout, node: start(t, cfg)}
 	link := dialWith(t, g.node, mesh.Config{Cluster: "test", Role: foci.RoleClient, Node: foci.NodeID{1}, Incarnation: 1, Auth: auth.WithKey(auth.Key{1})})
 	for name, want := range map[string]bool{"lost": false, "web": true} {
-		m := wire.Relayed{Requester: rights.Client(name), Rights: rights.Data(), Protocol: 2, Method: wire.MethodQuery, Head: g.query("music", "key").Append(nil)}
+		m := wire.Relayed{Requester: rights.Client(name), Rights: rights.Data(), Method: wire.MethodQuery, Head: g.query("music", "key").Append(nil)}
 		_, err := ask(t, link, wire.MethodRelayed, m.Append(nil), nil)
 		if (err == nil) != want || !want && !errors.Is(err, foci.Denied) {
 			t.Errorf("%s: %v", name, err)
@@ -323,7 +320,7 @@ func TestRelayedIsOneHop(t *testing.T) {
 	link := dialWith(t, g.node, mesh.Config{Cluster: "test", Role: foci.RoleClient, Node: foci.NodeID{1}, Incarnation: 1, Auth: auth.WithKey(auth.Key{1})})
 	head := g.query("music", "key").Append(nil)
 	for _, m := range []wire.Method{wire.MethodRelayed, wire.MethodForward, wire.MethodRoutes, wire.MethodStatus, 999} {
-		r := wire.Relayed{Requester: rights.Client("web"), Rights: rights.Data(), Protocol: 2, Method: m, Head: head}
+		r := wire.Relayed{Requester: rights.Client("web"), Rights: rights.Data(), Method: m, Head: head}
 		if _, err := ask(t, link, wire.MethodRelayed, r.Append(nil), nil); !errors.Is(err, foci.Denied) {
 			t.Errorf("%v: %v, want %v", m, err, foci.Denied)
 		}
@@ -331,7 +328,7 @@ func TestRelayedIsOneHop(t *testing.T) {
 	if _, err := ask(t, link, wire.MethodRelayed, []byte("malformed"), nil); !errors.Is(err, foci.Protocol) {
 		t.Errorf("malformed: %v", err)
 	}
-	r := wire.Relayed{Requester: rights.Client("web"), Rights: rights.Data(), Protocol: 2, Method: wire.MethodQuery, Head: head}
+	r := wire.Relayed{Requester: rights.Client("web"), Rights: rights.Data(), Method: wire.MethodQuery, Head: head}
 	if _, err := ask(t, link, wire.MethodRelayed, r.Append(nil), nil); err != nil {
 		t.Error(err)
 	}
@@ -341,7 +338,7 @@ func TestRelayedIsOneHop(t *testing.T) {
 func TestHintNeedsARecord(t *testing.T) {
 	t.Parallel()
 	g := guard(t)
-	g.become(t, "*=rw", 2)
+	g.become(t, "*=rw")
 	if _, err := call(t, g.link, g.hint("photos", "none")); !errors.Is(err, foci.NotFound) {
 		t.Errorf("%v, want %v", err, foci.NotFound)
 	}
@@ -357,7 +354,7 @@ func TestReaderHasItBrought(t *testing.T) {
 	t.Parallel()
 	g := guard(t)
 	other := g.second(t)
-	g.become(t, "photos=r", 2)
+	g.become(t, "photos=r")
 	bring := g.hint("photos", "key")
 	bring.Now = true
 	g.allowed(t, bring)
@@ -395,7 +392,7 @@ func TestWriteBacksPerPrincipal(t *testing.T) {
 	t.Parallel()
 	g := guard(t)
 	g.second(t)
-	g.become(t, "photos=r", 2)
+	g.become(t, "photos=r")
 	bring := g.hint("photos", "key")
 	bring.Now = true
 	n, end := g.node.BeginWriteBacks(share.Who{Principal: rights.Client("web")})

@@ -8,7 +8,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/serve"
 	"github.com/foci-store/foci/internal/core/access"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -54,9 +53,6 @@ func (rs *replicaService) checkPlacement(m *wire.Store) error {
 	}
 	if m.Epoch <= s.Epoch && !usesGroup(s, bucket, m.Group) && m.Epoch >= s.OwnedSince(m.Record.ID.Prefix()) {
 		return wrongGroupError(bucket, m.Group)
-	}
-	if m.Record.Encryption != "" && !s.Allows(feature.Protection) && m.Record.HoldsContent() {
-		return errMarkTooEarly
 	}
 	return checkAccess(s, m)
 }

@@ -37,7 +37,7 @@ func (ad *adminService) describe(s *report.NodeReport) {
 	if err := ad.guard.divergence(); err != nil {
 		s.NotVoting, s.DiskEpoch = err.Error(), ad.guard.missingEpoch()
 	}
-	s.Unlinked, s.HasOldPeers = ad.unlinkedNodes(), ad.hasOldPeers()
+	s.Unlinked = ad.unlinkedNodes()
 	s.SealingKeys = ad.cfg.Auth.Keys().PublicSealingKeys(time.Now())
 	s.SealingKey = s.SealingKeys[0]
 	if err := ad.home.Refusal(); err != nil {
@@ -75,7 +75,6 @@ func (ad *adminService) describeBackends(s *report.NodeReport) {
 		stats.ID, stats.Group, stats.Dir, stats.Hung = lb.ID, lb.Group, o.dir, hung != nil
 		stats.Hardware = o.volume.HardwareReport
 		stats.ServiceTime, stats.BestServiceTime = o.disk.ServiceTime()
-		ad.backends.addPendingIndex(&stats, o)
 		ad.backends.describeDisk(&stats, &refusedBackend{})
 		if o.hasDamagedLog() {
 			stats.Disk = report.DiskDamaged

@@ -31,7 +31,7 @@ func divided(t *testing.T) (g *guarded, other *node.Node) {
 	})
 	whole(t, g.node, other)
 	awaitQuorum(t, other)
-	g.become(t, "*=rw,admin", 2)
+	g.become(t, "*=rw,admin")
 	g.allowed(t, g.store("photos", "key"))
 	return g, other
 }
@@ -47,7 +47,7 @@ func wantInvalid(t *testing.T, what string, err error) {
 // heldElsewhere is what group 2 holds of photos/key.
 func heldElsewhere(t *testing.T, g *guarded, other *node.Node) []byte {
 	t.Helper()
-	g.become(t, "*=rw,admin", 2)
+	g.become(t, "*=rw,admin")
 	q := g.query("photos", "key")
 	q.Group = 2
 	r, err := call(t, g.dial(t, other), q)
@@ -92,14 +92,14 @@ func TestStrayHints(t *testing.T) {
 	t.Parallel()
 	g, _ := divided(t)
 	for _, c := range []struct {
-		rights   string
-		protocol uint16
-		now      bool
-	}{{"photos=r", 2, true}, {"photos=w", 2, false}, {"*=rw", 1, true}, {"*=rw", 1, false}} {
-		g.become(t, c.rights, c.protocol)
+		rights  string
+		isNamed bool
+		now     bool
+	}{{"photos=r", true, true}, {"photos=w", true, false}, {"*=rw", false, true}, {"*=rw", false, false}} {
+		g.become(t, c.rights)
 		h := g.hint("photos", "key")
 		h.Now = c.now
-		if c.protocol == 1 {
+		if !c.isNamed {
 			h.Scope = wire.Scope{}
 		}
 		_, err := call(t, g.link, h)
@@ -150,11 +150,11 @@ func TestWriterGetsNoMetadata(t *testing.T) {
 	s.Record.Payload, s.Record.Size, s.Record.Meta = nil, 0, []byte("secret")
 	s.Record.Seal()
 	g.allowed(t, s)
-	g.become(t, "*=w", 2)
+	g.become(t, "*=w")
 	if v := g.replicaState(t, "empty"); v.Inline || len(v.Meta) > 0 || v.Entry != (record.Entry{}) {
 		t.Errorf("a client that may only write got %+v", v)
 	}
-	g.become(t, "*=r", 2)
+	g.become(t, "*=r")
 	q := g.query("photos", "empty")
 	q.Inline = 1
 	r, err := call(t, g.link, q)
@@ -176,9 +176,9 @@ func TestStatQuery(t *testing.T) {
 	for _, inline := range []uint32{0, 1, wire.MaxInline} {
 		q := g.query("photos", "short")
 		q.For, q.Inline = wire.ForStat, inline
-		g.become(t, "*=w", 2)
+		g.become(t, "*=w")
 		g.denied(t, q)
-		g.become(t, "*=r", 2)
+		g.become(t, "*=r")
 		r, err := call(t, g.link, q)
 		var v wire.QueryReply
 		if err != nil || codec.Unmarshal(r.Head, &v) != nil || v.Inline || !v.Stat || string(v.Meta) != "secret" || len(r.Body) > 0 {
@@ -193,7 +193,7 @@ func TestWriterGetsNoSum(t *testing.T) {
 	t.Parallel()
 	g := guard(t)
 	for _, reader := range []string{"*=rw", "photos=r", "photos=rw,music=w"} {
-		g.become(t, reader, 2)
+		g.become(t, reader)
 		if g.replicaState(t, "key").ReplicaState.Sum == (record.Hash{}) {
 			t.Errorf("%s gets no sum", reader)
 		}
@@ -201,7 +201,7 @@ func TestWriterGetsNoSum(t *testing.T) {
 	want := g.replicaState(t, "key").ReplicaState
 	want.Sum = record.Hash{}
 	for _, writer := range []string{"*=w", "photos=w", "photos=w,music=rw"} {
-		g.become(t, writer, 2)
+		g.become(t, writer)
 		if got := g.replicaState(t, "key").ReplicaState; got != want {
 			t.Errorf("%s gets %+v, want %+v", writer, got, want)
 		}

@@ -26,12 +26,12 @@ func TestUsageNeedsARightOnTheBucket(t *testing.T) {
 		return strings.Join(names, " "), err
 	}
 	for rights, want := range map[string]string{"*=rw,admin": "music photos", "music=r": "music", "photos=w": "photos"} {
-		g.become(t, rights, 2)
+		g.become(t, rights)
 		if got, err := usage(); err != nil || got != want {
 			t.Errorf("%s: usage of %q, %v; want %q", rights, got, err, want)
 		}
 	}
-	g.become(t, "music=r", 2)
+	g.become(t, "music=r")
 	if got, err := usage("photos"); foci.KindOf(err) != foci.Denied {
 		t.Errorf("usage of another bucket: %q, %v", got, err)
 	}

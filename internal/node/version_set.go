@@ -21,9 +21,6 @@ func (rs *replicaService) versionSet(in *mesh.Incoming, m *wire.VersionSet) {
 	}
 	m.ID = visibleID(in, b, &m.Scope, m.ID)
 	reply, err := b.VersionSet(m)
-	if err == nil {
-		err = rs.adaptVersions(in, b, m, reply.Rows)
-	}
 	if err != nil {
 		in.Fail(err)
 		return

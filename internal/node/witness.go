@@ -7,7 +7,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/witness"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
@@ -20,9 +19,8 @@ const maxWitnessWrites = 1024
 // records without a witness may have missed that write.
 var errUnwitnessed = foci.Errorf(foci.OutcomeUnknown, "the layout changed while the record was being stored")
 
-// lacksWitness reports whether a record's witness must be raised before this replica stores the record. The replica is
-// responsible, because older clients know nothing of witnesses. A repair sent by a node only copies a stored record, but a
-// repair sent by a client may be part of a restore.
+// lacksWitness reports whether a record's witness must be raised before this replica stores the record. A repair sent by a
+// node only copies a stored record, but a repair sent by a client may be part of a restore.
 func (rs *replicaService) lacksWitness(in *mesh.Incoming, m *wire.Store) bool {
 	if _, ok := witness.Of(m.Record.Name); !ok || m.Witnessed {
 		return false
@@ -57,10 +55,6 @@ func (rs *replicaService) raiseWitness(p *peer.Peer, m *wire.Store) error {
 	access := wire.AccessObject
 	if effect := m.Effect(); effect == record.Deletes || effect == record.Restates || m.Access >= wire.AccessAccepted {
 		access = max(wire.AccessCopy, m.Access) // A full disk accepts the record, so it must accept the witness too.
-	}
-	// An older replica would treat the witness of a revocation as an ordinary write.
-	if !p.Allows(feature.Capacity) {
-		access = min(access, wire.AccessCopy)
 	}
 	name, _ := witness.Of(m.Record.Name)
 	err := p.StoreWitness(rs.running, witness.Put(name, m.Record.Version), access)

@@ -12,7 +12,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/digest"
 	"github.com/foci-store/foci/internal/protocol/codec"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/store"
 )
@@ -168,7 +167,7 @@ const renumberBatch = 128
 // a sweep would read the head of every chunk in the cluster. A move or an index rebuild then gives one replica the new
 // number, and no repair could remove that difference.
 func (c *Repairer) renumber(ctx context.Context, t *task, ids []foci.ID) map[foci.ID]bool {
-	if l := c.cfg.Host.Layout(); !l.Allows(feature.Assurance) || l.Regroup != nil {
+	if c.cfg.Host.Layout().Regroup != nil {
 		return nil
 	}
 	renumbered := map[foci.ID]bool{}

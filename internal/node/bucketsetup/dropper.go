@@ -12,7 +12,6 @@ import (
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/protocol/codec"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -101,13 +100,11 @@ func (s *Settler) isEmpty(ctx context.Context, l *layout.Snapshot, name string) 
 	if !l.MayDrop(name) {
 		return false, nil
 	}
+	// If the bucket's groups are not the default groups, its reference records must stay readable, so that replicas refuse
+	// a late head whose chunks are freed. The collector would also not find these records in a group that the bucket has left.
 	listed := []string{name}
-	if !l.UsesAllDefaultGroups(name) { // Reference records must stay readable, so that replicas refuse a late head whose chunks are freed.
-		listed = append(listed, rights.ReferencesOf(name))
-	}
-	// The collector would not find these records in a group that the bucket has left.
-	if l.Allows(feature.Capacity) && !(l.UsesAllDefaultGroups(name) && len(l.GroupsOf(name)) == len(l.DefaultGroups)) {
-		listed = []string{name, rights.ReferencesOf(name), rights.LocksOf(name)}
+	if !l.UsesAllDefaultGroups(name) || len(l.GroupsOf(name)) != len(l.DefaultGroups) {
+		listed = append(listed, rights.ReferencesOf(name), rights.LocksOf(name))
 	}
 	for _, bucket := range listed {
 		list := func(t wire.Target) codec.Message { return &wire.List{Target: t, Bucket: bucket, Limit: 1} }

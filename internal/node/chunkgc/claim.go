@@ -10,7 +10,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/claims"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/store"
@@ -88,25 +87,13 @@ func (c *Collector) Admit(ctx context.Context, b *store.Backend, s *wire.Store) 
 	if err != nil {
 		return nil, err
 	}
-	// Mark the head as in flight before reading the layout. If the layout enables reference records
-	// right after that read, the head has no claim, but every collector will see the mark.
-	land, err := c.admissions.begin(&s.Record, head)
+	// Mark the head as in flight first, so that no collector removes a claim that the head is about to use.
+	end, err = c.admissions.begin(&s.Record, head)
 	if err != nil {
 		return nil, err
 	}
-	end = land
-	switch {
-	case c.cfg.Host.Layout().Allows(feature.ObjectModel):
-		err = c.claimAll(ctx, b, s, head)
-	case s.Shared:
-		err = claims.ErrSharingOff
-	default:
-		var commit func()
-		commit, err = c.admitByAge(b, &s.Record, head)
-		end = func() { commit(); land() }
-	}
-	if err != nil {
-		land()
+	if err := c.claimAll(ctx, b, s, head); err != nil {
+		end()
 		return nil, err
 	}
 	return end, nil
@@ -138,7 +125,7 @@ func (c *Collector) claimAll(ctx context.Context, b *store.Backend, s *wire.Stor
 // Half of the sweep's margin allows for clocks that differ.
 func (c *Collector) mayBeSwept(m *record.Manifest) bool {
 	age := c.cfg.Host.AgeOf(m.Version.Time)
-	return age >= 0 && c.cfg.Now()-m.Version.Time > int64(age+age/margin/2) && c.cfg.Host.Layout().Allows(feature.Assurance)
+	return age >= 0 && c.cfg.Now()-m.Version.Time > int64(age+age/margin/2)
 }
 
 // claim admits one upload.

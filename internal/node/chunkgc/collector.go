@@ -16,7 +16,6 @@ import (
 	"github.com/foci-store/foci/internal/core/claims"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/codec"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/pace"
@@ -30,7 +29,7 @@ const (
 	roundsPerAge    = 28               // rounds per Age: every six hours by default
 	margin          = 7                // chunks are examined at Age + Age/margin, tombstones at Age/margin
 	timeout         = 30 * time.Second // timeout of one request, or of freeing one chunk
-	maxUnreferenced = 1 << 16          // limit of Collector.unreferenced
+	maxUnreferenced = 1 << 16          // limit on the uploads that a requested sweep remembers
 )
 
 // Host is the node that a [Collector] runs on. Its methods may be called concurrently.
@@ -80,14 +79,8 @@ type Config struct {
 // Collector frees unreferenced chunks and destroys old tombstones.
 type Collector struct {
 	cfg              Config
-	commits          commits
 	freed, destroyed atomic.Uint64 // number of chunks freed and of tombstones destroyed
 	failures         atomic.Uint64 // failures counts the requests of [agreed] that have failed.
-
-	// unreferenced holds the uploads that were unreferenced in the last round. They are freed one round
-	// later, so that a client can finish reading a replaced object. Only Run uses the map, and only
-	// until the layout allows reference records.
-	unreferenced map[foci.UploadID]bool
 
 	holders    holders
 	admissions admissions
@@ -153,8 +146,6 @@ func (c *Collector) runPrompt(ctx context.Context) {
 
 // round examines the old chunks and tombstones of the node's backends.
 func (c *Collector) round(ctx context.Context) {
-	lastRound := c.unreferenced
-	c.unreferenced = map[foci.UploadID]bool{}
 	if restoring, err := c.cfg.Host.Restoring(ctx, timeout); err != nil || restoring {
 		c.cfg.Log.Debug("chunk garbage collection is skipped", "restoring", restoring, "err", err)
 		return
@@ -163,7 +154,7 @@ func (c *Collector) round(ctx context.Context) {
 	now, grace := c.cfg.Now(), c.cfg.Age/margin
 	c.cfg.Host.Own(func(lb *layout.Backend, b *store.Backend) {
 		task := b.Device().NewTask(pace.Low, nil)
-		err := c.sweepChunks(ctx, lb, b, task, now-int64(c.cfg.Age+grace), lastRound)
+		err := c.sweepChunks(ctx, lb, b, task, now-int64(c.cfg.Age+grace))
 		if err == nil {
 			err = c.sweepTombstones(ctx, lb, b, task, now-int64(grace))
 		}
@@ -177,7 +168,7 @@ func (c *Collector) round(ctx context.Context) {
 }
 
 // sweepChunks frees a backend's unreferenced chunks whose version time is at most maxTime.
-func (c *Collector) sweepChunks(ctx context.Context, lb *layout.Backend, b *store.Backend, task *pace.Task, maxTime int64, lastRound map[foci.UploadID]bool) error {
+func (c *Collector) sweepChunks(ctx context.Context, lb *layout.Backend, b *store.Backend, task *pace.Task, maxTime int64) error {
 	for scan := b.Garbage().OldChunks(maxTime); !scan.Done() && ctx.Err() == nil; {
 		swept := b.Ranges().SweptAt()
 		var chunks []record.Record
@@ -190,7 +181,7 @@ func (c *Collector) sweepChunks(ctx context.Context, lb *layout.Backend, b *stor
 		}
 		uploads := slices.DeleteFunc(uploadsOf(c.cfg.Host.Layout(), lb.Group, chunks), c.holders.has)
 		for some := range slices.Chunk(uploads, wire.MaxUploads) {
-			c.collect(ctx, b, some, lastRound)
+			c.collect(ctx, b, some)
 		}
 		c.freeStrays(ctx, lb, b, swept, chunks)
 	}
@@ -248,31 +239,12 @@ func uploadsOf(l *layout.Snapshot, own foci.Group, chunks []record.Record) (all 
 	return all
 }
 
-// collect frees the chunks of the uploads that nothing references. Without reference records, an upload
-// must also have been unreferenced in the previous round.
-func (c *Collector) collect(ctx context.Context, b *store.Backend, all []*upload, lastRound map[foci.UploadID]bool) {
-	all = c.ask(ctx, all, false)
-	if c.cfg.Host.Layout().Allows(feature.ObjectModel) {
-		// The origins do not reference these uploads, but copies may. Those uploads appear in every
-		// round, and would fill c.unreferenced. A restore may have begun since the round began.
-		if len(all) > 0 && c.checkReady(ctx) == nil {
-			c.sweep(ctx, b, all, c.cfg.Now()-int64(c.cfg.Age), new(sync.Map), false)
-		}
-		return
-	}
-	for i := range all {
-		if len(c.unreferenced) < maxUnreferenced {
-			c.unreferenced[all[i].Upload.Upload] = true
-		}
-	}
-	all = slices.DeleteFunc(all, func(u *upload) bool { return !lastRound[u.Upload.Upload] })
-	for _, u := range c.ask(ctx, all, true) {
-		for i := range u.chunks {
-			if err := c.free(ctx, &u.chunks[i]); err != nil {
-				c.cfg.Log.Debug("cannot free an unreferenced chunk yet", "object", u.name, "err", err)
-				break
-			}
-		}
+// collect frees the chunks of the uploads that nothing references.
+func (c *Collector) collect(ctx context.Context, b *store.Backend, all []*upload) {
+	// The origins do not reference these uploads, but copies may. A restore may have begun since the round began.
+	all = c.ask(ctx, all)
+	if len(all) > 0 && c.checkReady(ctx) == nil {
+		c.sweep(ctx, b, all, c.cfg.Now()-int64(c.cfg.Age), new(sync.Map), false)
 	}
 }
 
@@ -287,41 +259,13 @@ func (c *Collector) free(ctx context.Context, chunk *record.Record) error {
 	return err
 }
 
-// ask returns the uploads that no owner of their objects references. If the refuse argument is true,
-// the owners also reject any future reference.
-func (c *Collector) ask(ctx context.Context, all []*upload, refuse bool) []*upload {
+// ask returns the uploads that no owner of their objects references.
+func (c *Collector) ask(ctx context.Context, all []*upload) []*upload {
 	return agreed(ctx, c, c.cfg.Host.Layout(), all, func(t wire.Target, items []*upload) codec.Message {
-		q := &wire.Uploads{Target: t, Refuse: refuse}
+		q := &wire.Uploads{Target: t}
 		for _, u := range items {
 			q.Uploads = append(q.Uploads, u.Upload)
 		}
 		return q
 	})
-}
-
-// commits counts the head records that are being written and that reference old uploads.
-type commits struct {
-	mu      sync.Mutex
-	running int
-	begun   uint64
-}
-
-func (c *commits) begin() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.running++
-	c.begun++
-}
-
-func (c *commits) end() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.running--
-}
-
-// quiet returns how many of the counted writes have started, and whether all have finished.
-func (c *commits) quiet() (begun uint64, is bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.begun, c.running == 0
 }

@@ -3,7 +3,6 @@ package chunkgc
 import (
 	"context"
 	"crypto/rand"
-	"encoding/binary"
 	"log/slog"
 	"runtime"
 	"sync/atomic"
@@ -42,9 +41,7 @@ func (h *sweepHost) Uploads(foci.Class) peer.Uploads {
 	return peer.Uploads{}
 }
 
-// TestRenamedObjectsDoNotHideAbandonedUploads: after a copy and a deletion of the source, the origin
-// never references the upload again. Any number of such uploads may precede an abandoned upload.
-func TestRenamedObjectsDoNotHideAbandonedUploads(t *testing.T) {
+func TestAbandonedUploadIsExaminedExceptDuringARestore(t *testing.T) {
 	addr, err := route.ParseAddress("127.0.0.1:1:2-0")
 	if err != nil {
 		t.Fatal(err)
@@ -60,19 +57,13 @@ func TestRenamedObjectsDoNotHideAbandonedUploads(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := New(Config{Host: h, Log: slog.New(slog.DiscardHandler), Now: func() int64 { return 1 }})
-	c.unreferenced = map[foci.UploadID]bool{}
-	for i := range uint32(maxUnreferenced) {
-		var renamed foci.UploadID
-		binary.BigEndian.PutUint32(renamed[1:], i)
-		c.unreferenced[renamed] = true
-	}
 	examine := func() int64 {
 		abandoned := &upload{Upload: wire.Upload{Upload: foci.UploadID{1}}, name: foci.Name{Bucket: "books", Key: "k"}}
-		c.collect(t.Context(), nil, []*upload{abandoned}, c.unreferenced)
+		c.collect(t.Context(), nil, []*upload{abandoned})
 		return h.examined.Swap(0)
 	}
-	if examine()+examine() == 0 {
-		t.Error("the abandoned upload was not examined in two rounds")
+	if examine() == 0 {
+		t.Error("the abandoned upload was not examined")
 	}
 	if h.restoring = true; examine() > 0 {
 		t.Error("an upload was examined during a restore")

@@ -13,17 +13,11 @@
 //     the chunk's backend and the head's backends keep in the same order.
 //   - [Collector.Request] releases expired heads and sweeps immediately. It can abort younger uploads.
 //
-// Until the feature level allows reference records, only the sweep runs, and it works by age (ADR 0084):
+// Releases up to 0.3.0 had no reference records, and freed an unreferenced upload by its age, after they had raised the
+// watermark to the upload's expiry (ADR 0084). A head with an old upload therefore needs a proof that the chunks still
+// exist; see [Collector.checkReferences].
 //
-//  1. Ask every group of the object whether any retained record references the upload.
-//  2. If none does, ask again in the next round. This time each replica first raises the watermark
-//     of the object's token range to the time at which the upload expired.
-//  3. If there is still no reference, overwrite the chunk with an empty record.
-//
-// After step 2 no new reference can appear. A head that references the upload for the first time
-// has a version either below the watermark or past the upload's expiry, and a replica rejects both.
-//
-// In neither mode does safety depend on synchronized clocks. Only the refusal of an upload that has outlived its
+// Safety does not depend on synchronized clocks. Only the refusal of an upload that has outlived its
 // bucket compares clocks, with a margin of half a day by default; see [Collector.mayBeSwept].
 //
 // Goroutines: [Collector.Run] starts a bounded number and waits for them, and so does

@@ -60,6 +60,6 @@ func (h *holders) sorted() []*upload {
 // checkHolders forgets the copies that have stopped referencing their uploads, so that the round examines those uploads.
 func (c *Collector) checkHolders(ctx context.Context) {
 	for some := range slices.Chunk(c.holders.sorted(), wire.MaxUploads) {
-		c.holders.remove(c.ask(ctx, some, false))
+		c.holders.remove(c.ask(ctx, some))
 	}
 }

@@ -67,7 +67,7 @@ func (h *soleHost) open() {
 func (h *soleHost) Own(f func(*layout.Backend, *store.Backend)) { f(&h.layout.Backends[0], h.backend) }
 
 func (h *soleHost) Call(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, error) {
-	return h.collector.Answer(h.layout, h.backend, q.(*wire.Uploads))
+	return h.collector.Answer(h.backend, q.(*wire.Uploads))
 }
 
 func (h *soleHost) store(all ...record.Record) {

@@ -15,7 +15,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/claims"
 	"github.com/foci-store/foci/internal/core/ring"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/store"
 )
@@ -109,9 +108,6 @@ func (c *Collector) releaseExpired(ctx context.Context, requested bool) {
 // checkReady returns an error unless claims may be removed. They must not be removed during a restore,
 // because a head that uses the upload may still be waiting to be restored.
 func (c *Collector) checkReady(ctx context.Context) error {
-	if !c.cfg.Host.Layout().Allows(feature.ObjectModel) {
-		return feature.ObjectModel.Refuse("freeing chunks before the upload age has passed")
-	}
 	restoring, err := c.cfg.Host.Restoring(ctx, timeout)
 	if err == nil && restoring {
 		return errRestoreRunning

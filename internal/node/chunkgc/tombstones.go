@@ -7,7 +7,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/protocol/codec"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/store"
@@ -68,9 +67,6 @@ func (c *Collector) confirmed(ctx context.Context, l *layout.Snapshot, all []*to
 //
 // Removed fails with the errors of [store.Garbage.Destroy].
 func (c *Collector) Removed(l *layout.Snapshot, b *store.Backend, m *wire.Removed) (*wire.Verdicts, error) {
-	if m.Of != wire.Tombstones && !l.Allows(feature.Capacity) {
-		return nil, feature.Capacity.Refuse("destroying leftover records")
-	}
 	reply := &wire.Verdicts{Epoch: m.Epoch, Yes: make([]bool, len(m.Objects))}
 	var items []wire.Tombstone
 	var at []int

@@ -155,7 +155,7 @@ func refuseUnderCompliance(ctx context.Context, c Cluster, l *layout.Snapshot, b
 		case result.Searching:
 			return &foci.Error{Kind: foci.Busy, Where: refusal.Where, Msg: "the nodes are still searching the bucket for compliance retention", Fix: "repeat the command in a few minutes"}
 		default:
-			refusal.Msg, refusal.Fix = harm+", and too few groups confirm that no version has compliance retention", "run foci node ls to see which nodes are down or run an older release"
+			refusal.Msg, refusal.Fix = harm+", and too few groups confirm that no version has compliance retention", "run foci node ls to see which nodes are down"
 			return refusal
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // CheckReservations refuses a request after which a node would delete the files of a backend without a complete drain.
@@ -18,9 +17,6 @@ func CheckReservations(l *layout.Snapshot, next *layout.Layout, q *status.Change
 	for _, r := range next.Reservations() {
 		old := l.Backend(r.Old)
 		isNew := l.Backend(r.ID) == nil
-		if isNew && !l.Allows(feature.Autonomy) { // An older node would not finish the move.
-			return feature.Autonomy.Refuse("moving a disk to another group")
-		}
 		if isNew && (old == nil || old.Node != r.Node || !slices.Contains(q.Remove, r.Old) || old.Dir != "" && old.Dir != r.DataDir) {
 			return &foci.Error{
 				Kind: foci.Invalid, Where: "directory " + foci.Clip(r.Dir), Msg: "this directory name and group are reserved for foci layout spread, and the request does not drain the backend that they name",

@@ -7,7 +7,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/node/groupcheck"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 func TestReservationsDeleteOnlyDrainedBackends(t *testing.T) {
@@ -37,20 +36,4 @@ func TestReservationsDeleteOnlyDrainedBackends(t *testing.T) {
 	next, err = c.l.EditMoves().GiveUp(old.ID)
 	c.want(err, "")
 	c.want(groupcheck.CheckReservations(c.l, next, &status.ChangeRequest{GiveUp: old.ID}), wouldDelete)
-}
-
-// A cluster that can still return to 0.5.0 must not have a move that only newer nodes can finish.
-func TestReservationsNeedTheFeatureLevel(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, "1 2 3 1", "123")
-	unfinalized := *c.l.Layout
-	unfinalized.StoredLevel, unfinalized.Buckets = layout.StoreLevel(feature.Recovery), nil
-	c.adopt(&unfinalized, nil)
-	old := c.l.Backends[0]
-	r, err := layout.Reserve(&old, old.Dir, 2)
-	c.want(err, "")
-	q := &status.ChangeRequest{Change: layout.Change{AddBackends: []layout.Backend{r}, Remove: []foci.BackendID{old.ID}}}
-	next, err := c.l.EditMembers().Change(&q.Change, c.random)
-	c.want(err, "")
-	c.want(groupcheck.CheckReservations(c.l, next, q), "foci upgrade finalize")
 }

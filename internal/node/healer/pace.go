@@ -8,7 +8,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/healplan"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/healing"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 const (
@@ -24,7 +23,7 @@ const (
 
 // isWatcher reports whether a node runs the rounds. The layout may be nil.
 func isWatcher(l *layout.Snapshot, node foci.NodeID) bool {
-	return l != nil && l.Allows(feature.Autonomy) && slices.Contains(l.KeeperIDs(), node)
+	return l != nil && slices.Contains(l.KeeperIDs(), node)
 }
 
 // round describes a finished round.

@@ -39,9 +39,9 @@ type Identity struct {
 	// may not know about the loss.
 	Anew    []foci.BackendID `json:"anew,omitempty"`
 	Uploads UploadAges       `json:"uploads,omitzero"`
-	// Disks describes the disks of the backends. It needs feature level 4.
+	// Disks describes the disks of the backends.
 	Disks map[foci.BackendID]disklife.Record `json:"disks,omitempty"`
-	// CopiesLayout makes the node keep a [Copy] on each disk, and start even if some disks are unusable. It needs feature level 5.
+	// CopiesLayout makes the node keep a [Copy] on each disk, and start even if some disks are unusable.
 	CopiesLayout bool `json:"copies_layout,omitempty"`
 }
 

@@ -10,7 +10,6 @@ import (
 	"github.com/foci-store/foci/internal/core/digest"
 	"github.com/foci-store/foci/internal/core/rangetransfer"
 	"github.com/foci-store/foci/internal/core/ring"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/version"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -108,14 +107,12 @@ func (p *puller) deleteGhostsAmong(ctx context.Context, l *layout.Snapshot, owne
 			return foci.Errorf(foci.NoQuorum, "too few replicas responded to determine whether %v was removed: %w", s.name, failed)
 		}
 		s.isGhost = rangetransfer.IsGhost(s.content, s.others, s.watermark)
-		// From feature level 6 on, single erasures are destroyed too, and the former owner reports its versions.
-		isVersionwise := s.versioned && l.Allows(feature.Capacity)
-		if isVersionwise {
+		if s.versioned { // Single erasures are destroyed too, and the former owner reports its versions.
 			if err := p.forgetGhostErasures(ctx, owners, s); err != nil {
 				return err
 			}
 		}
-		if !s.isGhost && !isVersionwise {
+		if !s.isGhost && !s.versioned {
 			continue
 		}
 		if err := p.deleteGhost(ctx, owners, s); err != nil {

@@ -100,7 +100,7 @@ func (p *puller) differingLogs(objects []wire.ObjectSum) (ids []foci.ID, err err
 		if err != nil {
 			return nil, err
 		}
-		if ours != o.Sum { // A source of release 0.5.0 sends zero, which matches no log.
+		if ours != o.Sum {
 			ids = append(ids, o.ID)
 		}
 	}
@@ -132,7 +132,7 @@ func (p *puller) outlines(ctx context.Context, ids []foci.ID) (int, error) {
 
 // outlinesOf returns the source's logs of the first objects in ids, without payloads. The first log starts at version from.
 func (p *puller) outlinesOf(ctx context.Context, ids []foci.ID, from foci.Version) ([]wire.FetchReply, error) {
-	q := wire.Pull{Target: p.target(), IDs: ids, From: from, Part: wire.PullOutline, For: p.group, Placeholders: p.rescuer != nil}
+	q := wire.Pull{Target: p.target(), IDs: ids, From: from, Part: wire.PullOutline, For: p.group, Placeholders: true}
 	reply, _, err := ask[wire.Pulled](ctx, p, &q)
 	if err != nil {
 		return nil, err

@@ -49,7 +49,7 @@ func (t *moveTask) configure(l *layout.Snapshot, p *puller) bool {
 
 func (t *moveTask) pull(ctx context.Context, l *layout.Snapshot, p *puller) (int, error) {
 	t.configure(l, p)
-	p.rescuer = t.f.newRescuer(l, t.cfg.Fragments, func(o ring.Member, set uint32) bool {
+	p.rescuer = t.f.newRescuer(t.cfg.Fragments, func(o ring.Member, set uint32) bool {
 		isGivenUp := t.cfg.Accepted && !t.cfg.AwaitAll && !t.f.linked(o)
 		return !isGivenUp && slices.Contains(l.SourceSets(t.move.Group, o.Group), set)
 	})

@@ -14,7 +14,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/rangetransfer"
 	"github.com/foci-store/foci/internal/core/ring"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -48,7 +47,7 @@ const (
 // prefill runs the prefills that are due before a pull from the given old owner. It returns the number of objects that
 // are new to the backend, and the error of that owner's prefill.
 func (f *Filler) prefill(ctx context.Context, w *filling, l *layout.Snapshot, at *stage, t task, from ring.Member) (int, error) {
-	if !l.Allows(feature.Autonomy) || !t.copiesMuch() {
+	if !t.copiesMuch() {
 		return 0, nil
 	}
 	plans := at.machine.BeginPrefill()

@@ -13,11 +13,9 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/core/rangetransfer"
 	"github.com/foci-store/foci/internal/protocol/codec"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/pace"
@@ -73,11 +71,10 @@ func TestRefillDoesNotSeekOrFlushForEachRecord(t *testing.T) {
 	}
 }
 
-// Nodes of release 0.5.0 do not know the requests of a prefill.
-func TestRefillBelowTheFeatureLevelOnlyPulls(t *testing.T) {
+// The pulls alone complete a refill whose prefills fail.
+func TestRefillWithoutPrefillsOnlyPulls(t *testing.T) {
 	t.Parallel()
 	r := newRefillRig(t, nil)
-	r.layout.StoredLevel = layout.StoreLevel(feature.Recovery)
 	objects := testmain.Size(100, 300)
 	records := slices.Concat(puts(objects, 1, 1000), puts(objects, 2, 1000))
 	r.put(records...)

@@ -76,7 +76,7 @@ func (t *regroupTask) configure(l *layout.Snapshot, p *puller) bool {
 
 func (t *regroupTask) pull(ctx context.Context, l *layout.Snapshot, p *puller) (int, error) {
 	t.configure(l, p)
-	p.rescuer = t.f.newRescuer(l, t.cfg.Fragments, func(o ring.Member, _ uint32) bool { return !t.isAbsent(o) })
+	p.rescuer = t.f.newRescuer(t.cfg.Fragments, func(o ring.Member, _ uint32) bool { return !t.isAbsent(o) })
 	switch {
 	case t.isAbsent(p.from):
 		return 0, foci.Errorf(foci.Unreachable, "the group is down")

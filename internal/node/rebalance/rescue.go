@@ -8,9 +8,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/ring"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -33,11 +31,7 @@ type rescuer struct {
 	failed  sync.Map // failed maps each old owner that has not responded to its error, so that one pull waits for it only once.
 }
 
-// newRescuer returns nil if the layout does not allow placeholders.
-func (f *Filler) newRescuer(l *layout.Snapshot, fragments []ring.Fragment, mayHold func(ring.Member, uint32) bool) *rescuer {
-	if !l.Allows(feature.Autonomy) {
-		return nil
-	}
+func (f *Filler) newRescuer(fragments []ring.Fragment, mayHold func(ring.Member, uint32) bool) *rescuer {
 	return &rescuer{fragments: fragments, mayHold: mayHold, timeout: f.timeoutFor}
 }
 
@@ -45,7 +39,7 @@ func (f *Filler) newRescuer(l *layout.Snapshot, fragments []ring.Fragment, mayHo
 func (p *puller) rescue(ctx context.Context, log []*wire.Store) (stores []*wire.Store) {
 	for _, s := range log {
 		r := &s.Record
-		if !r.Shard.Form.IsPlaceholder() || p.rescuer == nil { // The backend refuses a placeholder that was not requested.
+		if !r.Shard.Form.IsPlaceholder() {
 			stores = append(stores, s)
 			continue
 		}
@@ -140,11 +134,7 @@ func (p *puller) skips(id foci.ID, err error) bool {
 	if err == nil || foci.KindOf(err) != foci.Corrupt {
 		return false
 	}
-	fix := removeDamaged
-	if p.rescuer == nil {
-		fix += ", or when you have run foci upgrade finalize"
-	}
-	p.noteUnreadable(id, err, fix)
+	p.noteUnreadable(id, err, removeDamaged)
 	return true
 }
 

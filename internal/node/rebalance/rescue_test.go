@@ -5,7 +5,6 @@ import (
 	"context"
 	"log/slog"
 	"math"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -82,7 +81,7 @@ func rigOf(t *testing.T, source, other *store.Backend) *rescueRig {
 	return r
 }
 
-func (r *rescueRig) pull(ctx context.Context, allowsPlaceholders bool) error {
+func (r *rescueRig) pull(ctx context.Context) error {
 	all := []ring.TokenRange{{Last: math.MaxUint64}}
 	owners := []ring.Member{{Group: 1, Backend: r.source.ID()}, {Group: 2, Backend: r.other.ID()}}
 	call := func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
@@ -99,11 +98,9 @@ func (r *rescueRig) pull(ctx context.Context, allowsPlaceholders bool) error {
 		cfg:  &Config{Log: slog.New(slog.DiscardHandler), Host: &fakeHost{call: call}},
 		to:   r.to, group: 3, from: owners[0], sets: []uint32{0}, ranges: all, count: new(atomic.Int64), history: true,
 	}
-	if allowsPlaceholders {
-		p.rescuer = &rescuer{
-			fragments: []ring.Fragment{{TokenRanges: all, Owners: owners}},
-			mayHold:   func(ring.Member, uint32) bool { return true }, timeout: func(ring.Member) time.Duration { return time.Minute },
-		}
+	p.rescuer = &rescuer{
+		fragments: []ring.Fragment{{TokenRanges: all, Owners: owners}},
+		mayHold:   func(ring.Member, uint32) bool { return true }, timeout: func(ring.Member) time.Duration { return time.Minute },
 	}
 	_, err := p.run(ctx)
 	return err
@@ -123,14 +120,14 @@ func TestPullWaitsForAnIntactCopy(t *testing.T) {
 	r := newRescueRig(t)
 	storeIn(t, r.other, "rotten", putOf(2, rottenContent))
 	r.otherIsDown = true
-	if err := r.pull(t.Context(), true); foci.KindOf(err) != foci.Corrupt {
+	if err := r.pull(t.Context()); foci.KindOf(err) != foci.Corrupt {
 		t.Errorf("the pull ended with %v while the intact copy was unreachable, want corrupt", err)
 	}
 	if got, err := r.content(); got != "" || err != nil {
 		t.Errorf("the new owner has %q (%v), want nothing", got, err)
 	}
 	r.otherIsDown = false
-	if err := r.pull(t.Context(), true); err != nil {
+	if err := r.pull(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if got, err := r.content(); got != rottenContent || err != nil {
@@ -140,7 +137,7 @@ func TestPullWaitsForAnIntactCopy(t *testing.T) {
 
 func TestPullStoresAPlaceholderAsALastResort(t *testing.T) {
 	r := newRescueRig(t)
-	if err := r.pull(t.Context(), true); err != nil {
+	if err := r.pull(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if r.to.Stats().Damaged != 1 {
@@ -154,25 +151,10 @@ func TestPullStoresAPlaceholderAsALastResort(t *testing.T) {
 // TestPullKeepsTheMetadataOfAnyOwner pulls from a source whose head is damaged. The other owner has lost only the payload.
 func TestPullKeepsTheMetadataOfAnyOwner(t *testing.T) {
 	r := rigOf(t, rottenBackend(t, 1, "rotten"), rottenBackend(t, 2, rottenContent))
-	if err := r.pull(t.Context(), true); err != nil {
+	if err := r.pull(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if _, base, err := r.to.Stat(rottenID); err != nil || base == nil {
 		t.Errorf("the new owner describes the object as %+v (%v), want its metadata", base, err)
-	}
-}
-
-// TestRemovalUnblocksAPullWithoutPlaceholders covers a cluster whose upgrade is not finalized.
-func TestRemovalUnblocksAPullWithoutPlaceholders(t *testing.T) {
-	r := newRescueRig(t)
-	if err := r.pull(t.Context(), false); foci.KindOf(err) != foci.Corrupt || !strings.Contains(err.Error(), "foci upgrade finalize") {
-		t.Errorf("the pull ended with %v, want corrupt and a remedy", err)
-	}
-	storeIn(t, r.source, "rotten", record.Record{Entry: record.Entry{Op: record.OpRemove, Version: foci.Version{Time: 3, Nonce: 1}}})
-	if err := r.pull(t.Context(), false); err != nil {
-		t.Fatal(err)
-	}
-	if state, err := r.to.ReplicaState(rottenID); err != nil || state.BaseOp != record.OpRemove {
-		t.Errorf("the new owner has the state %+v (%v), want the tombstone", state, err)
 	}
 }

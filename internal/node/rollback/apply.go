@@ -6,7 +6,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/diskgen"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/storage/datadir"
 )
 
@@ -60,7 +59,7 @@ func (r *Detector) isSuspect(id foci.BackendID) bool {
 
 // OriginOf returns the information from the layout that a directory needs for a new generation.
 func OriginOf(l *layout.Snapshot, id foci.BackendID) datadir.Origin {
-	origin := datadir.Origin{Epoch: l.CreationEpoch(), RecordsFormer: l.Allows(feature.Assurance)}
+	origin := datadir.Origin{Epoch: l.Epoch, RecordsFormer: true}
 	if b := l.Backend(id); b != nil {
 		origin.Named = b.Birth
 	}

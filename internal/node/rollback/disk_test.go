@@ -7,7 +7,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/diskgen"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -44,7 +43,7 @@ func newRestoredDisk(t *testing.T) *restoredDisk {
 	l := *host.layout.Layout
 	listed := l.Backends[0]
 	listed.ID, listed.Disk, listed.Dir, listed.Group, listed.Birth = d.extra, main, "", 3, extra.Directory().Birth()
-	l.Backends, l.StoredLevel = append(slices.Clone(l.Backends), listed), layout.StoreLevel(feature.Assurance)
+	l.Backends = append(slices.Clone(l.Backends), listed)
 	l.Backends[0].Disk = main
 	if host.layout, err = layout.NewSnapshot(&l); err != nil {
 		t.Fatal(err)
