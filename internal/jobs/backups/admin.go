@@ -14,8 +14,6 @@ import (
 	"github.com/foci-store/foci/internal/backup"
 	"github.com/foci-store/foci/internal/backup/repo"
 	"github.com/foci-store/foci/internal/backup/s3repo"
-	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/remote/backupplan"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
@@ -33,9 +31,6 @@ func (a Admin) Add(ctx context.Context, name string, interval time.Duration, spe
 	spec.Repository = at.String()
 	j := job.Job{Name: name, Kind: job.Backup, Destination: at.Destination, Interval: interval}
 	if err := a.setSpec(ctx, &j, &spec); err != nil {
-		return j, err
-	}
-	if err := a.CheckLevel(ctx, job.Backup); err != nil {
 		return j, err
 	}
 	store, err := connect(ctx, destination.NewStore(a.Session), &j, &spec)
@@ -57,11 +52,6 @@ func (a Admin) setSpec(ctx context.Context, j *job.Job, spec *backupplan.Spec) (
 	}
 	if err := cmp.Or(spec.Validate(), j.Validate(), spec.CheckAt(j.Interval)); err != nil {
 		return err
-	}
-	if spec.At != "" {
-		if err := peer.Of(a.Session.Client()).Require(feature.Capacity, backupplan.AtAction); err != nil {
-			return err
-		}
 	}
 	return backup.CheckSelection(ctx, a.Session, spec.Buckets)
 }
@@ -112,9 +102,6 @@ func (a Admin) Change(ctx context.Context, name string, change func(*backupplan.
 // Acknowledge ends the report of the losses that a schedule has found so far. It returns their description, which is empty
 // if there are no losses.
 func (a Admin) Acknowledge(ctx context.Context, name string) (losses string, err error) {
-	if err := peer.Of(a.Session.Client()).Require(feature.Assurance, "acknowledging damaged backups"); err != nil {
-		return "", err
-	}
 	s, err := a.Status(ctx, name)
 	if err != nil {
 		return "", err

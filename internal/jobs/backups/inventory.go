@@ -5,15 +5,13 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/backup/repo"
-	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/remote/backupplan"
 )
 
-// track enters the condition of a backup in the inventory, if the feature level allows an inventory.
+// track enters the condition of a backup in the inventory.
 func (r *round) track(id string, c backupplan.Condition) {
 	m := &r.memo
-	if m.Inventory[id] == c || !peer.Of(r.env.Client).Allows(feature.Assurance) {
+	if m.Inventory[id] == c {
 		return
 	}
 	if m.Inventory == nil {

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/backup/repo"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/remote/backupplan"
 	"github.com/foci-store/foci/internal/remote/job"
 )
@@ -19,8 +18,8 @@ import (
 const noLoss = `^$`
 
 // newHistory returns a rig with two backups that hold different content, and whose runs verify almost no files.
-func newHistory(t *testing.T, level feature.Level) (r *rig, older, newer string) {
-	r = newRig(t, level)
+func newHistory(t *testing.T) (r *rig, older, newer string) {
+	r = newRig(t)
 	r.spec.Keep.Last, r.spec.VerifyRuns = 100, 1<<30
 	older = r.mustRound().Backup
 	r.write("books", "first", "other content")
@@ -58,7 +57,7 @@ func (r *rig) wantLoss(pattern string) {
 func (r *rig) acknowledge() { r.job.Acknowledged = backupplan.ParseMemo(r.memo).DamageFound }
 
 func TestLossIsReportedUntilTheFilesReturn(t *testing.T) {
-	r, older, _ := newHistory(t, feature.Newest)
+	r, older, _ := newHistory(t)
 	for _, c := range [][2]string{
 		{"data/*/" + older + "*.pack", `^files are missing.*` + older},
 		{"data/*/" + older + "*.cat", `^files are missing.*` + older},
@@ -77,7 +76,7 @@ func TestLossIsReportedUntilTheFilesReturn(t *testing.T) {
 }
 
 func TestAcknowledgmentCoversOnlyKnownLosses(t *testing.T) {
-	r, older, _ := newHistory(t, feature.Newest)
+	r, older, _ := newHistory(t)
 	r.lose("data/*/" + older + "*.pack")
 	r.wantLoss(older)
 	r.acknowledge()
@@ -94,7 +93,7 @@ func TestAcknowledgmentCoversOnlyKnownLosses(t *testing.T) {
 }
 
 func TestBackupWithoutAReadableManifestIsReported(t *testing.T) {
-	r, older, _ := newHistory(t, feature.Newest)
+	r, older, _ := newHistory(t)
 	r.lose("backups/" + older + ".copy")
 	must(t, r.Put(t.Context(), "backups/"+older+".json", []byte("noise")))
 	r.wantLoss(`damaged in 1 backup \(` + older)
@@ -111,7 +110,7 @@ func (s fullStore) Delete(ctx context.Context, name string) error {
 }
 
 func TestDeliberateRemovalIsNoLoss(t *testing.T) {
-	r, _, _ := newHistory(t, feature.Newest)
+	r, _, _ := newHistory(t)
 	all, err := repo.List(t.Context(), r)
 	must(t, err)
 	r.refused.Store(new(""))
@@ -129,7 +128,7 @@ type appendOnlyStore struct{ *rig }
 func (appendOnlyStore) Delete(context.Context, string) error { return os.ErrPermission }
 
 func TestRefusedRemovalKeepsTheBackup(t *testing.T) {
-	r, older, newer := newHistory(t, feature.Newest)
+	r, older, newer := newHistory(t)
 	all, err := repo.List(t.Context(), r)
 	must(t, err)
 	if _, err := repo.Discard(t.Context(), appendOnlyStore{r}, all); !errors.Is(err, os.ErrPermission) {
@@ -141,7 +140,7 @@ func TestRefusedRemovalKeepsTheBackup(t *testing.T) {
 }
 
 func TestVersionedStoreCanUndoARemoval(t *testing.T) {
-	r, older, newer := newHistory(t, feature.Newest)
+	r, older, newer := newHistory(t)
 	all, err := repo.List(t.Context(), r)
 	must(t, err)
 	undelete := r.lose("backups/" + older + ".*")
@@ -152,7 +151,7 @@ func TestVersionedStoreCanUndoARemoval(t *testing.T) {
 }
 
 func TestBackupWithAMissingFileDisplacesNoGoodBackup(t *testing.T) {
-	r, older, newer := newHistory(t, feature.Newest)
+	r, older, newer := newHistory(t)
 	r.lose("data/*/" + newer + "*.pack")
 	r.spec.Keep.Last = 1
 	r.refused.Store(new(".pack"))
@@ -163,12 +162,4 @@ func TestBackupWithAMissingFileDisplacesNoGoodBackup(t *testing.T) {
 	r.spec.Keep.Last = 2
 	r.refused.Store(nil)
 	r.want(0, older, newer, r.mustRound().Backup)
-}
-
-func TestLevel4FindsMissingFilesWithoutAnInventory(t *testing.T) {
-	r, _, newer := newHistory(t, feature.Autonomy)
-	r.lose("data/*/" + newer + "*.pack")
-	if m := r.mustRound(); m.Damaged != 1 || m.Inventory != nil {
-		t.Errorf("the memo is %+v", m)
-	}
 }

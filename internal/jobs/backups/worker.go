@@ -18,7 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/jobs/runner"
 	"github.com/foci-store/foci/internal/remote/backupplan"
 	"github.com/foci-store/foci/internal/remote/destination"
-	"github.com/foci-store/foci/internal/s3/migrate"
+	"github.com/foci-store/foci/internal/s3/restoring"
 )
 
 // maxText limits a text in the memo, in bytes.
@@ -103,7 +103,7 @@ func (r *round) saveMemo(ctx context.Context) error {
 // backUp adds a backup. An incomplete backup is not an error, because another attempt would most likely lack the same data.
 func (r *round) backUp(ctx context.Context) error {
 	// A backup of a partly restored cluster would become the newest backup, which the next restore takes by default.
-	if err := migrate.RefuseRestore(ctx, r.env.Client.Session(client.SessionOptions{})); err != nil {
+	if err := restoring.Refuse(ctx, r.env.Client.Session(client.SessionOptions{})); err != nil {
 		return err
 	}
 	progress := new(backup.Progress)

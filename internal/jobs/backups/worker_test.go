@@ -24,7 +24,6 @@ import (
 	"github.com/foci-store/foci/internal/backup/s3repo"
 	"github.com/foci-store/foci/internal/core/schedule"
 	"github.com/foci-store/foci/internal/jobs/runner"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/backupplan"
@@ -55,8 +54,8 @@ type rig struct {
 
 var errFull = errors.New("the destination is full")
 
-func startCluster(t *testing.T, level feature.Level) *client.Client {
-	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1, Level: &level})
+func startCluster(t *testing.T) *client.Client {
+	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1})
 	must(t, err)
 	cl, err := client.Dial(t.Context(), client.Config{Remotes: c.Addrs, Timeout: 5 * time.Minute})
 	must(t, err)
@@ -64,9 +63,9 @@ func startCluster(t *testing.T, level feature.Level) *client.Client {
 	return cl
 }
 
-func newRig(t *testing.T, level feature.Level) *rig {
+func newRig(t *testing.T) *rig {
 	t.Parallel()
-	r := &rig{t: t, client: startCluster(t, level), dir: t.TempDir(), spec: backupplan.Spec{Repository: "dest://far/backups", Keep: schedule.Retention{Last: 1}, VerifyRuns: 1}}
+	r := &rig{t: t, client: startCluster(t), dir: t.TempDir(), spec: backupplan.Spec{Repository: "dest://far/backups", Keep: schedule.Retention{Last: 1}, VerifyRuns: 1}}
 	r.Store, r.job = repo.Directory(r.dir), job.Job{ID: "id", Interval: time.Hour}
 	r.write("books", "first", "the first object")
 	return r
@@ -144,7 +143,7 @@ func (r *rig) damage() {
 }
 
 func TestFailedRoundsRemoveNothing(t *testing.T) {
-	r := newRig(t, feature.Newest)
+	r := newRig(t)
 	manual, err := backup.SaveTo(t.Context(), r.client, r, backup.Plan{}, backup.Options{})
 	must(t, err)
 	good := r.mustRound()
@@ -162,7 +161,7 @@ func TestFailedRoundsRemoveNothing(t *testing.T) {
 }
 
 func TestLostJobRemovesNothing(t *testing.T) {
-	r := newRig(t, feature.Newest)
+	r := newRig(t)
 	good := r.mustRound()
 	r.lost = true
 	if _, err := r.round(); err == nil {
@@ -175,7 +174,7 @@ func TestLostJobRemovesNothing(t *testing.T) {
 }
 
 func TestIncompleteBackupsLeaveTheLastGoodBackup(t *testing.T) {
-	r := newRig(t, feature.Newest)
+	r := newRig(t)
 	must(t, focifs.Create(t.Context(), r.client, "home", focifs.CreateOptions{}))
 	good := r.mustRound()
 	r.write("home", fsformat.SuperKey, "not a superblock")
@@ -188,7 +187,7 @@ func TestIncompleteBackupsLeaveTheLastGoodBackup(t *testing.T) {
 }
 
 func TestDamageIsNotInherited(t *testing.T) {
-	r := newRig(t, feature.Newest)
+	r := newRig(t)
 	r.spec.Keep.Last, r.spec.VerifyRuns = 100, 5
 	r.mustRound()
 	r.damage()
@@ -208,7 +207,7 @@ func TestDamageIsNotInherited(t *testing.T) {
 }
 
 func TestNothingExpiresWhileDamageCannotBeMarked(t *testing.T) {
-	r := newRig(t, feature.Newest)
+	r := newRig(t)
 	first := r.mustRound()
 	r.damage()
 	r.refused.Store(new("damaged/"))
@@ -222,7 +221,7 @@ func TestNothingExpiresWhileDamageCannotBeMarked(t *testing.T) {
 }
 
 func TestNoBackupDuringARestore(t *testing.T) {
-	r := newRig(t, feature.Newest)
+	r := newRig(t)
 	r.write(rights.Restoring.Bucket, rights.Restoring.Key, "{}")
 	if _, err := r.round(); foci.KindOf(err) != foci.Busy {
 		t.Errorf("got %v, want Busy", err)
@@ -232,7 +231,7 @@ func TestNoBackupDuringARestore(t *testing.T) {
 
 // The backup expires after a restore has opened it.
 func TestRestoreOfAnExpiredBackupNamesTheCause(t *testing.T) {
-	r := newRig(t, feature.Newest)
+	r := newRig(t)
 	from, err := backup.OpenRepository(t.Context(), r, r.mustRound().Backup)
 	must(t, err)
 	_, err = r.client.Session(client.SessionOptions{}).Remove(t.Context(), foci.Name{Bucket: "books", Key: "first"})
@@ -246,7 +245,7 @@ func TestRestoreOfAnExpiredBackupNamesTheCause(t *testing.T) {
 
 // An operator defines jobs during a restore. The restore must still bring back the schedule.
 func TestRestoreKeepsNewJobs(t *testing.T) {
-	r, ctx := newRig(t, feature.Newest), t.Context()
+	r, ctx := newRig(t), t.Context()
 	define := func(c *client.Client, kind job.Kind, names ...string) {
 		for _, name := range names {
 			_, err := job.Store{Session: c.Session(client.SessionOptions{})}.Create(ctx, job.Job{Name: name, Kind: kind, Destination: "far", Interval: time.Hour}, nil)
@@ -256,7 +255,7 @@ func TestRestoreKeepsNewJobs(t *testing.T) {
 		}
 	}
 	define(r.client, job.Backup, "daily", "taken")
-	to := startCluster(t, feature.Newest)
+	to := startCluster(t)
 	s := to.Session(client.SessionOptions{})
 	var once sync.Once
 	from, err := backup.OpenRepository(ctx, readHook{r, func() {
@@ -303,7 +302,7 @@ func (s ownStore) Put(ctx context.Context, name string, data []byte) error {
 }
 
 func TestProbeRefusesTheClusterItself(t *testing.T) {
-	r := newRig(t, feature.Newest)
+	r := newRig(t)
 	admin := Admin{job.Store{Session: r.client.Session(client.SessionOptions{})}}
 	at := s3repo.Location{Destination: "far", Bucket: "books", Prefix: "site/"}
 	must(t, admin.probe(t.Context(), r, at))
@@ -313,13 +312,5 @@ func TestProbeRefusesTheClusterItself(t *testing.T) {
 	must(t, r.client.Close())
 	if err := admin.probe(t.Context(), r, at); err == nil || !strings.Contains(err.Error(), "cannot check") {
 		t.Errorf("a cluster that cannot be read gives %v", err)
-	}
-}
-
-func TestScheduleNeedsLevel4(t *testing.T) {
-	r := newRig(t, feature.Recovery)
-	admin := Admin{job.Store{Session: r.client.Session(client.SessionOptions{})}}
-	if _, err := admin.Add(t.Context(), "daily", time.Hour, r.spec); err == nil || !strings.Contains(err.Error(), "feature level 4") {
-		t.Errorf("got %v", err)
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/jobs/runner"
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/lifecycle"
-	"github.com/foci-store/foci/internal/s3/migrate"
+	"github.com/foci-store/foci/internal/s3/restoring"
 )
 
 // saveInterval is the shortest time between two saves of a run's progress. A crash repeats about this much work.
@@ -36,7 +36,7 @@ func (*worker) Close() error { return nil }
 
 // Sync implements [runner.Periodic].
 func (w *worker) Sync(ctx context.Context) (time.Time, error) {
-	if err := migrate.RefuseRestore(ctx, w.session); err != nil {
+	if err := restoring.Refuse(ctx, w.session); err != nil {
 		return time.Time{}, err
 	}
 	run := &lifecycle.Run{Catalog: catalog.New(w.session, time.Now), Session: w.session, Log: w.env.Log, Now: time.Now(), Progress: parseMemo(w.env.Memo())}

@@ -12,8 +12,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/remote/s3store"
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/iam"
@@ -36,9 +34,6 @@ type run struct {
 // Run imports buckets with a session that has administrator rights. It reports the keys and the buckets that it
 // cannot import as findings of the kind [Failed], and continues. It returns an error only if the run ended early.
 func Run(ctx context.Context, store *s3store.Store, s *client.Session, o *Options) error {
-	if !peer.Of(s.Client()).Layout().Allows(feature.Recovery) {
-		return feature.Recovery.Refuse("an import")
-	}
 	if err := s.Client().CheckEncryption(ctx, o.Encryption); err != nil {
 		return err
 	}

@@ -47,7 +47,7 @@ func (a Admin) Add(ctx context.Context, d Definition) (j job.Job, notes []string
 		return j, nil, err
 	}
 	d.Spec.ID, d.Spec.Created = newID(), time.Now().UTC()
-	d.Spec.Inherit = d.Spec.Adopt && !bucket.FileSystem && a.hasLevel4()
+	d.Spec.Inherit = d.Spec.Adopt && !bucket.FileSystem
 	// The feed includes locks even without object lock, because the bucket can get it later.
 	j = job.Job{Name: d.Name, Kind: job.Mirror, Bucket: d.Bucket, Locks: true, Destination: d.Destination, Interval: d.Interval, Paused: d.Paused}
 	if bucket.FileSystem {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/remote/job"
 )
 
@@ -73,9 +72,6 @@ type Finding struct {
 // If the mirror does not exist, Failback first adds it, paused, for the bucket of the same name. It creates a missing bucket
 // like the destination's. Failback reports the keys that it cannot fetch, and returns an error only if the run ended early.
 func (a Admin) Failback(ctx context.Context, name string, o *FailbackOptions) error {
-	if !o.DryRun && !a.hasLevel4() {
-		return feature.Autonomy.Refuse("a failback")
-	}
 	j, err := a.mirrorToFailBack(ctx, name, o)
 	if err != nil {
 		return err

@@ -11,7 +11,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/jobs/runner"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // fociTarget is a bucket in another Foci cluster.
@@ -54,11 +53,6 @@ func (t *fociTarget) Prepare(ctx context.Context) (notes []string, err error) {
 	bucket, source := t.spec.Bucket, t.src.Settings()
 	if bucket == t.src.Bucket && isSameCluster(t.src.Client, t.dst) {
 		return nil, withFix(foci.Errorf(foci.Invalid, "the destination is bucket %s itself", bucket), "choose another cluster or another bucket")
-	}
-	if !peer.Of(t.dst).Layout().Allows(feature.Recovery) {
-		err := feature.Recovery.Refuse("receiving a mirror")
-		err.Where = "the destination"
-		return nil, err
 	}
 	exists, err := t.session.BucketExists(ctx, bucket)
 	if err == nil && !exists {

@@ -16,7 +16,6 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/jobs/runner"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
@@ -29,8 +28,6 @@ type fociRig struct {
 	spec     Spec
 	// during, if not nil, runs once while content is being copied.
 	during func()
-	// level, if not nil, is the feature level of new clusters.
-	level *feature.Level
 }
 
 func (r *fociRig) must(err error) {
@@ -41,7 +38,7 @@ func (r *fociRig) must(err error) {
 }
 
 func (r *fociRig) cluster(groups int, hasKeys bool) *client.Session {
-	nodes, err := testcluster.New(testcluster.Config{Dir: r.TempDir(), Tables: testcluster.Nodes(groups), Groups: groups, Level: r.level, Change: func(_ int, c *node.Config) {
+	nodes, err := testcluster.New(testcluster.Config{Dir: r.TempDir(), Tables: testcluster.Nodes(groups), Groups: groups, Change: func(_ int, c *node.Config) {
 		if c.KeepersNow = true; !hasKeys {
 			c.MasterKeys = nil
 		}
@@ -58,12 +55,6 @@ func TestFociTarget(t *testing.T) {
 	t.Parallel()
 	site := &fociRig{T: t}
 	from, to, keyless := site.cluster(1, true), site.cluster(3, true), site.cluster(1, false)
-	level := feature.Protection
-	old := &fociRig{T: t, from: from, bucket: "old", spec: Spec{Bucket: "old"}, level: &level}
-	old.to = old.cluster(1, true)
-	if _, err := old.target().Prepare(t.Context()); err == nil || !strings.Contains(err.Error(), "feature level 3") {
-		t.Errorf("a destination whose upgrade is not finalized: got %v", err)
-	}
 	versioned := client.BucketSettings{Versioning: client.VersioningEnabled}
 	for name, c := range map[string]struct {
 		source client.BucketSettings

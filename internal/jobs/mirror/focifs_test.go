@@ -10,7 +10,6 @@ import (
 	"github.com/foci-store/foci/internal/filesys/fsreplica"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/jobs/runner"
-	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -19,7 +18,7 @@ func TestFileSystemRounds(t *testing.T) {
 	t.Parallel()
 	r, ctx := &fociRig{T: t}, t.Context()
 	from, to := r.cluster(1, true).Client(), r.cluster(1, true).Client()
-	r.must(volume.Create(ctx, from, "home", volume.CreateOptions{Mode: 0o777, Format: fsformat.Format2}))
+	r.must(volume.Create(ctx, from, "home", volume.CreateOptions{Mode: 0o777}))
 	src, worked := NewSource(from, "home"), make(chan struct{}, 1)
 	src.Progress = fociProgress{report: func() {
 		select {

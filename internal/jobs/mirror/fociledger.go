@@ -41,16 +41,16 @@ type entry struct {
 	// Source is the Written of the copied content. It is not set for a version with the source's ID.
 	Source foci.Version `json:"source,omitzero"`
 	// The next four fields identify a copy in an unversioned bucket. Written is set once the put has returned.
-	// From feature level 4 on, a version that was copied from unversioned content can have a Sum too.
+	// A version that was copied from unversioned content can have a Sum too.
 	Written foci.Version `json:"written,omitzero"`
 	Size    int64        `json:"size,omitempty"`
 	MetaSum []byte       `json:"meta_sum,omitempty"`
 	Sum     []byte       `json:"sum,omitempty"`
-	// Rewrite is a later write of unversioned content whose content and attributes this version has. It needs feature level 4.
+	// Rewrite is a later write of unversioned content whose content and attributes this version has.
 	Rewrite foci.Version `json:"rewrite,omitzero"`
-	// Fetched is the beginning of the failback that has found the copy at the destination. It needs feature level 4.
+	// Fetched is the beginning of the failback that has found the copy at the destination.
 	Fetched time.Time `json:"fetched,omitzero"`
-	// Adopted reports that the destination already had the data when the mirror was added. It needs feature level 4.
+	// Adopted reports that the destination already had the data when the mirror was added.
 	Adopted bool `json:"adopted,omitempty"`
 }
 

@@ -88,7 +88,7 @@ func (k *fociKey) findAlias(ctx context.Context) error {
 // saveAlias enters k.alias in the ledger. The copy must have the source's attributes.
 func (k *fociKey) saveAlias(ctx context.Context) error {
 	a := &k.alias
-	if a.record == nil || a.record.entries[0].Rewrite == a.source || !k.src.hasRecords() {
+	if a.record == nil || a.record.entries[0].Rewrite == a.source {
 		return nil
 	}
 	e := a.record.entries[0]
@@ -117,7 +117,7 @@ const minSummed = 64 << 10
 // later change of tags need not read the copy.
 func (k *fociKey) putContent(ctx context.Context, c *fociContent, record *page, o client.PutVersionOptions) (stored bool, err error) {
 	unversioned := k.src.Settings().Versioning == client.VersioningOff
-	if unversioned && c.info.Size >= minSummed && c.info.Appends == 0 && len(record.entries) > 0 && k.src.hasRecords() {
+	if unversioned && c.info.Size >= minSummed && c.info.Appends == 0 && len(record.entries) > 0 {
 		c.sum = sha256.New()
 	}
 	stored, err = k.session.PutVersion(ctx, k.to, c, c.info.Size, o)

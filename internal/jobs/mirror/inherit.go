@@ -2,13 +2,9 @@ package mirror
 
 import (
 	"time"
-
-	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
-// A mirror changes only its own copies. Data that it did not write becomes its own in three ways, which all need feature
-// level 4:
+// A mirror changes only its own copies. Data that it did not write becomes its own in three ways:
 //
 //  1. A failback has fetched the data, or has found it in the source.
 //  2. The mirror was added with [Spec.Inherit], and the data equals something that the source had at that time. In an S3
@@ -21,9 +17,6 @@ import (
 
 // fixNotOwn is the remedy for a key whose destination has other data.
 const fixNotOwn = "fetch the destination's changes with foci mirror failback, or replace them with foci mirror resync --overwrite"
-
-// hasRecords reports whether the source's cluster allows the formats of inherited copies.
-func (s *Source) hasRecords() bool { return peer.Of(s.Client).Layout().Allows(feature.Autonomy) }
 
 // inherits reports whether a copy of the source's content with the given time becomes the mirror's own.
 func (s *Spec) inherits(written int64) bool { return s.Inherit && written < s.Created.UnixNano() }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/display"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/remote/job"
 )
 
@@ -23,8 +22,8 @@ const (
 	MinBandwidth = 64 << 10
 )
 
-// storedSpec is the stored form of a [Spec]. Release 0.5.0 would ignore a prefix and a bandwidth, and would drop them in a
-// change. That release refuses settings without the field "id", so a restricted mirror stores its ID in another field.
+// storedSpec is the stored form of a [Spec]. A mirror with a prefix or a bandwidth stores its ID in "restricted_id"
+// instead of "id". That ID is the key of the mirror's ledger.
 type storedSpec struct {
 	Spec
 	RestrictedID string `json:"restricted_id,omitempty"`
@@ -53,8 +52,6 @@ func (a Admin) CheckRestrictions(spec *Spec, fileSystem bool) error {
 		return &foci.Error{Kind: foci.Invalid, Msg: "the mirror of a file system cannot have a prefix, because a snapshot needs all its objects", Fix: "leave out --prefix"}
 	case spec.BytesPerSecond != 0 && spec.BytesPerSecond < MinBandwidth:
 		return foci.Errorf(foci.Invalid, "a bandwidth of %v per second is too low: want at least %v, or 0 for no limit", display.Size(spec.BytesPerSecond), display.Size(MinBandwidth))
-	case !a.hasLevel4():
-		return feature.Autonomy.Refuse("a mirror with a prefix or a bandwidth limit")
 	}
 	return nil
 }

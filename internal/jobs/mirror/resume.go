@@ -9,12 +9,8 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/remote/job"
 )
-
-func (a Admin) hasLevel4() bool { return peer.Of(a.Client).Layout().Allows(feature.Autonomy) }
 
 // Resume continues any job, as [job.Store.Resume] does. The destination of a mirror can be ahead of its source after a
 // restore, after the source's bucket was removed, and during a failback. Resume then compares both sides, and fails with
@@ -27,8 +23,6 @@ func (a Admin) Resume(ctx context.Context, name string, overwrite bool) (notes [
 	case j.Kind != job.Mirror && overwrite:
 		err = errNoOverwrite(name)
 	case j.Kind != job.Mirror:
-	case overwrite && !a.hasLevel4():
-		notes = []string{"below feature level 4, the mirror overwrites only its own copies, and other keys fail"}
 	case overwrite:
 		err = a.allowOverwrite(ctx, name)
 	case !j.Failback.Complete:
@@ -111,8 +105,6 @@ func (a Admin) Resync(ctx context.Context, name string, overwrite bool) (notes [
 		return nil, err
 	case overwrite && j.Kind != job.Mirror:
 		return nil, errNoOverwrite(name)
-	case overwrite && !a.hasLevel4():
-		return nil, feature.Autonomy.Refuse("overwriting other data at a mirror's destination")
 	}
 	spec.Adopt = true // The bucket may hold the mirror's copies.
 	if j.Spec, err = spec.encode(); err != nil {

@@ -143,7 +143,7 @@ func (k *s3Key) load(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := k.read(ctx); err != nil || !slices.ContainsFunc(k.Copies, k.isForeign) || !k.src.hasRecords() {
+	if err := k.read(ctx); err != nil || !slices.ContainsFunc(k.Copies, k.isForeign) {
 		return err
 	}
 	if k.inherited.copies == nil {

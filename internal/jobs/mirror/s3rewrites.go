@@ -72,7 +72,6 @@ func (k *s3Key) matchRewritten(ctx context.Context) error {
 func (k *s3Key) saveRewrite(ctx context.Context) (err error) {
 	t, key := k.rewriteTable()
 	switch {
-	case !k.src.hasRecords():
 	case k.rewrite != nil && !k.rewrite.saved:
 		_, err = t.Put(ctx, key, []inheritedCopy{k.rewrite.match}, k.rewrite.version)
 	case k.Delete && len(k.Source) == 0 && len(k.Copies) > 0:

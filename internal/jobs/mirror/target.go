@@ -29,9 +29,6 @@ type Spec struct {
 	// SkipEncrypted leaves out the encrypted objects that the destination cannot store encrypted. Without
 	// it, their keys fail.
 	SkipEncrypted bool `json:"skip_encrypted,omitempty"`
-
-	// The remaining fields need feature level 4.
-
 	// Inherit lets the mirror replace adopted data if the source had the same data when the mirror was added.
 	Inherit bool `json:"inherit,omitempty"`
 	// Overwrite, unless it is zero, lets the mirror replace the data that others wrote to the destination before this time.

@@ -58,7 +58,7 @@ func (c *connection) leadsElsewhere(ctx context.Context) bool {
 	return !isSameCluster(c.cluster.Client, present.Client)
 }
 
-// siteIdentity identifies a bucket in another Foci cluster. From feature level 4 on, it is the memo of the job.
+// siteIdentity identifies a bucket in another Foci cluster. It is the memo of the job.
 type siteIdentity struct {
 	Nodes  []foci.NodeID `json:"nodes"`
 	Marker foci.Version  `json:"marker,omitzero"` // Marker is zero if the bucket has no marker.
@@ -117,7 +117,7 @@ func (w *worker) watchSite(ctx context.Context, d runner.Deliveries) error {
 		}
 	}
 	w.site = present
-	if !w.src.hasRecords() || saved != nil && saved.Marker == present.Marker && slices.Equal(saved.Nodes, present.Nodes) {
+	if saved != nil && saved.Marker == present.Marker && slices.Equal(saved.Nodes, present.Nodes) {
 		return nil
 	}
 	memo, err := json.Marshal(present)

@@ -39,8 +39,8 @@ type event struct {
 }
 
 // eventOf returns the event for a change, or false if the change causes no event. The caller must set the place and the time
-// of a version's deletion. marks reports whether the feature level allows an [objmeta.Rewrite].
-func eventOf(b *client.Bucket, c *client.Change, o *client.ChangeOutcome, marks bool) (event, bool) {
+// of a version's deletion.
+func eventOf(b *client.Bucket, c *client.Change, o *client.ChangeOutcome) (event, bool) {
 	e := event{key: c.Key, write: c.Version}
 	if o.Versioned {
 		e.versionID = o.Version.ID
@@ -52,7 +52,7 @@ func eventOf(b *client.Bucket, c *client.Change, o *client.ChangeOutcome, marks 
 		e.name = notification.Delete
 		e.write, _ = foci.ParseVersion(string(c.VersionID)) // The outcome was read with this ID.
 	case o.Exists && !o.Version.DeleteMarker:
-		e.describe(b.Name, o, marks)
+		e.describe(b.Name, o)
 	case o.Exists:
 		e.name, e.write = notification.MarkerCreated, o.Version.Cursor
 	case !o.Versioned || c.VersionID == "" || c.Kind == client.ChangeRemove:
@@ -83,7 +83,7 @@ func eventOf(b *client.Bucket, c *client.Change, o *client.ChangeOutcome, marks 
 const maxMarkable = foci.MaxMetaLen - objmeta.LineageRoom - 256
 
 // describe makes e report the content that an object or version has.
-func (e *event) describe(bucket string, o *client.ChangeOutcome, marks bool) {
+func (e *event) describe(bucket string, o *client.ChangeOutcome) {
 	info := objmeta.VersionInfo(bucket, &o.Version)
 	a := objmeta.Of(&info)
 	e.name, e.size, e.etag, e.write = notification.Put, &info.Size, a.ETag(&info), o.Version.Written
@@ -98,10 +98,10 @@ func (e *event) describe(bucket string, o *client.ChangeOutcome, marks bool) {
 	}
 	// New tags or a new ACL rewrite an unversioned object.
 	e.write = objmeta.ContentWrite(o)
-	if marks && len(o.Version.Meta) <= maxMarkable {
+	if len(o.Version.Meta) <= maxMarkable {
 		return
 	}
-	// The feature level or the size of the metadata may have ruled out a mark, so use the time in the metadata to find the
+	// The size of the metadata may have ruled out a mark, so use the time in the metadata to find the
 	// write that stored the content. This also matches new content whose metadata was copied from the old object.
 	if i := slices.IndexFunc(o.Earlier, func(v foci.Version) bool { return v.Time == a.Written }); i >= 0 && a.Size != nil && a.Rewrite == nil {
 		e.write = o.Earlier[i]

@@ -53,7 +53,6 @@ type history struct {
 	sent      recent[struct{}]     // sent holds the IDs of delivered events.
 	keys      recent[writes]       // keys holds the reported writes of each key.
 	versions  recent[foci.Version] // versions holds a write of each reported version.
-	contents  recent[content]      // contents holds the reported content of unversioned objects that have a saved time.
 	deletions recent[deletion]
 	last      time.Time // last is the time of the latest deletion.
 

@@ -2,17 +2,13 @@ package notify
 
 import (
 	"strings"
-	"sync"
-	"testing"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/s3/notification"
 	"github.com/foci-store/foci/internal/s3/objmeta"
-	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
 // importedMeta is s3Meta with the modification time that the object had in another store.
@@ -44,7 +40,7 @@ func testTagsOfAnyObject(r *rig) {
 	r.want("Put imported", "Put native")
 }
 
-// An object that was tagged below feature level 4 has a saved time and no mark. A client that replaces the content and
+// An object that release 0.5.0 has tagged has a saved time and no mark. A client that replaces the content and
 // keeps the metadata must cause an event.
 func testUnmarkedMetadataOnNewContent(r *rig) {
 	t, ctx := r.t, r.t.Context()
@@ -90,27 +86,4 @@ func testTagsOfOldVersions(r *rig) {
 	r.want()
 	must(r.s.PutVersion(ctx, r.name("k"), strings.NewReader("x"), 1, client.PutVersionOptions{ID: inserted}))(t)
 	r.want("Put k " + inserted.String())
-}
-
-// Below feature level 4 a rewrite has no mark, but a receiver that tags new objects must not loop.
-func TestTagsBeforeTheUpgradeIsFinalized(t *testing.T) {
-	t.Parallel()
-	level := feature.Recovery
-	cluster, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1, Level: &level})
-	check(t, err)
-	t.Cleanup(func() { check(t, cluster.Close()) })
-	r := newRig(t, client.Hosted(cluster.Nodes[0].Peer()).Session(client.SessionOptions{Timeout: patience}), "level3", new(sync.Mutex))
-	r.start(notification.Rule{})
-	r.put("k", importedMeta)
-	r.want("Put k")
-	r.tag("k")
-	r.tag("k")
-	r.want()
-	if info := must(r.s.Stat(t.Context(), r.name("k")))(t); strings.Contains(string(info.Meta), "rewrite") {
-		t.Errorf("the metadata %s has a field of level 4", info.Meta)
-	}
-	r.remove("k")
-	r.want("Delete k")
-	must(r.s.Put(t.Context(), r.name("k"), strings.NewReader("content"), 7, client.PutOptions{Meta: client.Meta([]byte(importedMeta)), IfAbsent: true}))(t)
-	r.want("Put k")
 }

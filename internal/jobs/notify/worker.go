@@ -8,9 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/jobs/runner"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/s3/notification"
@@ -147,13 +145,9 @@ func (w *worker) eventsOf(ctx context.Context, c *client.Change) (events []event
 		return nil, err
 	}
 	bucket := w.session.Client().Bucket(w.job.Bucket)
-	marks := peer.Of(w.session.Client()).Layout().Allows(feature.Autonomy)
-	e, ok := eventOf(&bucket, c, &outcome, marks)
+	e, ok := eventOf(&bucket, c, &outcome)
 	if !ok {
 		return nil, nil
-	}
-	if !outcome.Versioned && !marks {
-		w.history.recognize(&e, &outcome)
 	}
 	if e.restated || outcome.Versioned {
 		if horizon, err := w.horizon(ctx); err != nil || e.restated && e.time.Before(horizon) {

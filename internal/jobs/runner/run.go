@@ -13,9 +13,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/lock"
 	"github.com/foci-store/foci/internal/base/wait"
-	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/backoff"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
 )
@@ -139,7 +137,7 @@ func (r *run) start(ctx context.Context) error {
 	}
 	now := time.Now()
 	r.problems.inherit(&r.state, now)
-	if r.job.Kind == job.Mirror && peer.Of(r.Client).Layout().Allows(feature.Autonomy) {
+	if r.job.Kind == job.Mirror {
 		r.state.Downtimes = r.state.DowntimesUntil(now)
 	}
 	if r.job.Kind.Traits().Periodic {

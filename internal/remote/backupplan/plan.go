@@ -38,7 +38,7 @@ type Spec struct {
 	// Buckets selects buckets and file systems. If it is empty, the backups cover the whole cluster.
 	Buckets []string           `json:"buckets,omitempty"`
 	Keep    schedule.Retention `json:"keep"`
-	// At is the time of day at which the runs begin, such as 03:00+01:00, or is empty. It needs feature level 6.
+	// At is the time of day at which the runs begin, such as 03:00+01:00, or is empty.
 	At string `json:"at,omitempty"`
 	// VerifyRuns is the number of runs that together verify the whole repository. Zero selects the number of runs in
 	// [VerifyPeriod].
@@ -109,7 +109,7 @@ type Memo struct {
 	// or damage in the newest backup.
 	Damaged     int       `json:"damaged,omitempty"`
 	DamageFound time.Time `json:"damage_found,omitzero"`
-	// Inventory needs feature level 5.
+	// Inventory is nil if the schedule has not run since release 0.6.0.
 	Inventory Inventory `json:"inventory,omitempty"`
 	// Error says why the last run could not verify the repository or remove the expired backups.
 	Error string `json:"error,omitempty"`

@@ -12,9 +12,6 @@ const (
 	atLayout = "15:04Z07:00"
 )
 
-// AtAction names the use of [Spec.At] in the error of a cluster whose feature level is too low.
-const AtAction = "a time of day for backups"
-
 // LocalAt adds the offset of now to a time of day that has no offset, such as 03:00. It returns any other text unchanged.
 func LocalAt(text string, now time.Time) string {
 	t, err := time.Parse("15:04", text)

@@ -26,7 +26,7 @@ type Secret struct {
 	Token string `json:"token,omitempty"`
 	// SigningKey signs the requests to a webhook. Every webhook has one.
 	SigningKey string `json:"signing_key,omitempty"`
-	// Authorization is the optional value of a webhook's Authorization header. It needs feature level 4.
+	// Authorization is the optional value of a webhook's Authorization header.
 	Authorization string `json:"authorization,omitempty"`
 	// User and Password log in to a NATS server.
 	User     string `json:"user,omitempty"`

@@ -8,7 +8,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/remote/sealing"
@@ -155,9 +154,6 @@ func (s *Store) newRecord(ctx context.Context, d Destination, secret *Secret) (r
 	if err := d.Validate(); err != nil {
 		return r, err
 	}
-	if !peer.Of(s.session.Client()).Layout().Allows(feature.Recovery) {
-		return r, feature.Recovery.Refuse("a destination")
-	}
 	r = record{d, d.sealed}
 	if secret != nil {
 		r.Secret, err = s.seal(ctx, &d, *secret)
@@ -169,9 +165,6 @@ func (s *Store) newRecord(ctx context.Context, d Destination, secret *Secret) (r
 func (s *Store) seal(ctx context.Context, d *Destination, secret Secret) (*sealing.Secret, error) {
 	if err := secret.validate(d.Kind); err != nil || secret.IsZero() {
 		return nil, err
-	}
-	if secret.Authorization != "" && !peer.Of(s.session.Client()).Layout().Allows(feature.Autonomy) { // An older node would not send it.
-		return nil, feature.Autonomy.Refuse("an Authorization header for a webhook")
 	}
 	text, err := json.Marshal(plainSecret(secret))
 	if err != nil || len(text) > MaxSecret+MaxSecret/2 { // Escapes make the JSON longer than the text.

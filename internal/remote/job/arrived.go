@@ -8,13 +8,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/remote/destination"
 )
 
 // Failback describes the latest failback of a mirror, which fetches the changes that were made at the destination.
-// It needs feature level 4.
 type Failback struct {
 	// Began is when the first run began. It identifies the failback, which can have several runs.
 	Began time.Time `json:"began"`
@@ -43,11 +40,8 @@ func (s *Status) Arrived() time.Time {
 }
 
 // NoteArrivals sets [Job.Arrived] in the result of [Restored], for a backup that began at the given time. Call it
-// after the backup has read all objects. It changes nothing below feature level 4.
+// after the backup has read all objects.
 func (s Store) NoteArrivals(ctx context.Context, restored []byte, began time.Time) ([]byte, error) {
-	if !peer.Of(s.Session.Client()).Layout().Allows(feature.Autonomy) {
-		return restored, nil
-	}
 	jobs, err := parseDefinitions(restored)
 	if err != nil {
 		return nil, err

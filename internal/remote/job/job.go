@@ -64,8 +64,7 @@ type Job struct {
 	// Spec holds the settings of the job's kind. It must not hold secrets.
 	Spec   json.RawMessage `json:"spec,omitempty"`
 	Paused bool            `json:"paused,omitempty"`
-	// Acknowledged is the time at which a backup schedule found the latest loss that an operator has acknowledged. It needs
-	// feature level 5.
+	// Acknowledged is the time at which a backup schedule found the latest loss that an operator has acknowledged.
 	Acknowledged time.Time `json:"acknowledged,omitzero"`
 
 	// The store sets the fields below.
@@ -88,7 +87,7 @@ type Job struct {
 // Owner describes the S3 request that defined a job, so that the nodes can authorize the job again while it runs.
 type Owner struct {
 	Name string `json:"name"`
-	// Origin distinguishes the user from a later user of the same name. It needs feature level 5, and is empty for a derived pair.
+	// Origin distinguishes the user from a later user of the same name. It is empty for a derived pair, and before release 0.7.0.
 	Origin string `json:"origin,omitempty"`
 	// Rights is the text of the access key's rights. If the user has a record, the record's rights apply instead.
 	Rights string `json:"rights,omitempty"`
@@ -98,7 +97,7 @@ type Owner struct {
 	Conditions map[string]string `json:"conditions,omitempty"`
 }
 
-// removedKey is the [Owner.Key] of a removed user. No named key has this ID, so earlier releases also refuse such an owner.
+// removedKey is the [Owner.Key] of a removed user. No named key has this ID.
 const removedKey = "removed"
 
 // IsRemoved reports whether [Store.EndOwner] has permanently ended the owner's access.

@@ -1,14 +1,9 @@
 package job
 
-import "github.com/foci-store/foci/internal/protocol/feature"
-
 // Kind selects the code that runs a job.
 type Kind string
 
 // The kinds of jobs. The names are stored.
-//
-// When a command of an earlier release edits any job, it drops all fields of [Job] that it does not know. A new kind
-// must therefore keep all its settings in Job.Spec.
 const (
 	// Mirror follows the change feed, and compares the whole bucket when the feed is not enough.
 	Mirror Kind = "mirror"
@@ -28,8 +23,6 @@ const (
 type Traits struct {
 	// Noun names the kind in messages.
 	Noun string
-	// Level is the feature level that a cluster needs for such a job.
-	Level feature.Level
 	// Bucket reports that a job belongs to the bucket Job.Bucket. Otherwise the job belongs to the whole cluster.
 	Bucket bool
 	// Destination reports that a job delivers to Job.Destination.
@@ -42,12 +35,12 @@ type Traits struct {
 }
 
 var traits = map[Kind]Traits{
-	Mirror:           {Noun: "a mirror", Level: feature.Recovery, Bucket: true, Destination: true},
-	FileSystemMirror: {Noun: "the mirror of a file system", Level: feature.Recovery, Bucket: true, Destination: true, Periodic: true},
-	Notification:     {Noun: "a notification rule", Level: feature.Recovery, Bucket: true, Destination: true},
-	Backup:           {Noun: "a backup schedule", Level: feature.Autonomy, Destination: true, Periodic: true, Costly: true},
-	Lifecycle:        {Noun: "the lifecycle job", Level: feature.Autonomy, Periodic: true, Costly: true},
-	Alerts:           {Noun: "the job of alerts", Level: feature.Autonomy, Destination: true, Periodic: true},
+	Mirror:           {Noun: "a mirror", Bucket: true, Destination: true},
+	FileSystemMirror: {Noun: "the mirror of a file system", Bucket: true, Destination: true, Periodic: true},
+	Notification:     {Noun: "a notification rule", Bucket: true, Destination: true},
+	Backup:           {Noun: "a backup schedule", Destination: true, Periodic: true, Costly: true},
+	Lifecycle:        {Noun: "the lifecycle job", Periodic: true, Costly: true},
+	Alerts:           {Noun: "the job of alerts", Destination: true, Periodic: true},
 }
 
 // Traits returns the kind's traits. They are zero for a kind of a later release.

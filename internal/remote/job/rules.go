@@ -100,7 +100,7 @@ func (s Store) continueRules(ctx context.Context, bucket string, old, wanted []J
 }
 
 // EndOwner marks the owner of a user's jobs as removed, so that a later user of the same name cannot revive the jobs.
-// [Owner.Origin] alone is not enough, because release 0.6.0 neither stores nor keeps that field.
+// [Owner.Origin] alone is not enough, because the jobs from releases before 0.7.0 lack that field.
 func (s Store) EndOwner(ctx context.Context, user string) error {
 	isOwned := func(j Job) bool { return j.Owner.Name == user && !j.Owner.IsRemoved() }
 	if all, err := s.List(ctx); !slices.ContainsFunc(all, isOwned) {

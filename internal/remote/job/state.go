@@ -31,7 +31,6 @@ type State struct {
 	Stopped bool      `json:"stopped,omitempty"`
 	Saved   time.Time `json:"saved"`
 	// InMemory reports that the node may hold a later state in memory, which differs only in its times and its cursor.
-	// It needs feature level 6.
 	InMemory bool `json:"in_memory,omitempty"`
 	// Settled reports that the node stopped with no request to the destination in flight.
 	Settled bool `json:"settled,omitempty"`
@@ -52,7 +51,7 @@ type State struct {
 	Target string `json:"target,omitempty"`
 	// Memo belongs to the job's worker.
 	Memo json.RawMessage `json:"memo,omitempty"`
-	// Downtimes lists the periods between the runs of a mirror. It needs feature level 4.
+	// Downtimes lists the periods between the runs of a mirror.
 	Downtimes []Downtime `json:"downtimes,omitempty"`
 	// Attempts is set only in a job with costly rounds.
 	Attempts Attempts `json:"attempts,omitzero"`

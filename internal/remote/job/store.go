@@ -13,7 +13,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/remote/destination"
 )
@@ -41,11 +40,8 @@ func (s Store) read(ctx context.Context, n foci.Name) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(r, maxRecord))
 }
 
-// Available reports whether the cluster's feature level allows jobs.
-func (s Store) Available() bool {
-	l := peer.Of(s.Session.Client()).Layout()
-	return l != nil && l.Allows(feature.Recovery)
-}
+// Available reports whether the process has a layout, without which it cannot read the jobs.
+func (s Store) Available() bool { return peer.Of(s.Session.Client()).Layout() != nil }
 
 // List returns all jobs, sorted by name.
 func (s Store) List(ctx context.Context) ([]Job, error) {
@@ -160,12 +156,9 @@ func (s Store) nextStart(ctx context.Context, j *Job) (Start, error) {
 	start := Start{Number: j.Start.Number + 1, Time: time.Now().UTC()}
 	t := j.Kind.Traits()
 	if !t.Bucket {
-		return start, s.CheckLevel(ctx, j.Kind)
+		return start, nil
 	}
 	if _, err := s.Session.StatBucket(ctx, j.Bucket); err != nil { // The reads also refresh an outdated layout.
-		return start, err
-	}
-	if err := s.checkLevel(t); err != nil {
 		return start, err
 	}
 	if !t.Periodic {
@@ -185,24 +178,6 @@ func (s Store) nextStart(ctx context.Context, j *Job) (Start, error) {
 			return start, err
 		}
 	}
-}
-
-// Allows reports whether the cluster's feature level allows a kind of job.
-func (s Store) Allows(k Kind) bool { return s.checkLevel(k.Traits()) == nil }
-
-// CheckLevel fails unless the cluster's feature level allows a kind of job.
-func (s Store) CheckLevel(ctx context.Context, kind Kind) error {
-	if _, err := s.List(ctx); err != nil { // The read refreshes an outdated layout.
-		return err
-	}
-	return s.checkLevel(kind.Traits())
-}
-
-func (s Store) checkLevel(t Traits) error {
-	if l := peer.Of(s.Session.Client()).Layout(); l == nil || !l.Allows(t.Level) {
-		return t.Level.Refuse(t.Noun)
-	}
-	return nil
 }
 
 // marker returns the version with which a bucket's marker was written, or zero if the bucket has no marker. It does not

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // A block ends a person's sessions, logins and keys for good. Sessions are not stored, so the provider remembers each
@@ -50,22 +49,11 @@ func (p *Provider) Unblocked(old *Provider) []string {
 	return slices.DeleteFunc(slices.Clone(old.Blocked), func(value string) bool { return slices.Contains(p.Blocked, value) })
 }
 
-// sharesRuleWith reports whether a rule of p has the ID of a rule of old, so that the grants of that rule stay valid.
-func (p *Provider) sharesRuleWith(old *Provider) bool {
-	return slices.ContainsFunc(p.Rules, func(r Rule) bool {
-		return slices.ContainsFunc(old.Rules, func(o Rule) bool { return o.ID == r.ID })
-	})
-}
-
-// endBlocks remembers the blocks that old has and p lacks. allowed reports whether the cluster has feature level 4.
-// Below that level, a block may end only together with all grants of the provider.
-func (p *Provider) endBlocks(old *Provider, allowed bool, now time.Time) error {
+// endBlocks remembers the blocks that old has and p lacks.
+func (p *Provider) endBlocks(old *Provider, now time.Time) error {
 	lifted := p.Unblocked(old)
-	switch {
-	case len(lifted) == 0, !allowed && !p.sharesRuleWith(old):
+	if len(lifted) == 0 {
 		return nil
-	case !allowed:
-		return feature.Autonomy.Refuse("unblocking a person without bringing back the person's earlier sessions")
 	}
 	p.ended = slices.DeleteFunc(slices.Clone(old.ended), func(b endedBlock) bool {
 		return slices.Contains(lifted, b.Value) || b.Stamp < now.Add(-blockMemory).Unix()

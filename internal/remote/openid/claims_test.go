@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/foci-store/foci"
 )
 
 var exampleDomain = Match{"email", "*@example.com"}
@@ -39,26 +41,19 @@ func TestEmailDomainNeedsAnExactAndVerifiedAddress(t *testing.T) {
 	}
 }
 
-func TestStoredRulesAreGuarded(t *testing.T) {
-	plain := Rule{Role: "a", Claims: []Match{{"groups", "a"}}, ID: "1"}
-	if p := (Provider{Rules: []Rule{plain}}); !reflect.DeepEqual(p.guardedRules(), p.Rules) {
-		t.Errorf("a provider without new settings has the rules %v", p.guardedRules())
+func TestGuardsOfStoredRulesAreIgnored(t *testing.T) {
+	const guard = `{"claim":"iss","value":"* (this provider needs Foci 0.6.0)"}`
+	const stored = `{"name":"corp","issuer":"https://login.example","client_id":"foci","rules":[
+{"role":"a","claims":[{"claim":"groups","value":"a"}],"id":"1"},
+{"role":"b","claims":[{"claim":"email","value":"*@example.com"},` + guard + `],"id":"2"},
+{"role":"self","claims":[` + guard + `]}]}`
+	var r record
+	if err := json.Unmarshal([]byte(stored), &r); err != nil {
+		t.Fatal(err)
 	}
-	for _, p := range []Provider{
-		{Rules: []Rule{plain}, InternalURL: "https://internal.example"},
-		{Rules: []Rule{plain, {Role: "b", Claims: []Match{exampleDomain}, ID: "2"}}},
-	} {
-		stored := Provider{Rules: p.guardedRules()}
-		if stored.checkRules() == nil {
-			t.Errorf("a release that does not know the guard could rewrite %v", stored.Rules)
-		}
-		c := claims{"iss": "https://login.example", "groups": "a", "email": "*@example.com", "email_verified": true}
-		if got := stored.person("s", "", c).Rules; !reflect.DeepEqual(got, []Rule{plain}) {
-			t.Errorf("a release that does not know the guard applies %v", got)
-		}
-		if got := withoutGuards(stored.Rules); !reflect.DeepEqual(got, p.Rules) {
-			t.Errorf("read %v, want %v", got, p.Rules)
-		}
+	want := []Rule{{Role: "a", Claims: []Match{{"groups", "a"}}, ID: "1"}, {Role: "b", Claims: []Match{exampleDomain}, ID: "2"}}
+	if p, err := r.provider("corp", foci.Version{Time: 1}); err != nil || !reflect.DeepEqual(p.Rules, want) {
+		t.Errorf("read %+v, %v; want the rules %v", p, err, want)
 	}
 }
 

@@ -48,11 +48,10 @@ type Provider struct {
 	UserInfo bool `json:"user_info,omitempty"`
 	// NameClaim is the claim that names a person. The default is email, then preferred_username, then sub.
 	NameClaim string `json:"name_claim,omitempty"`
-	// PolicyClaims lists the claims that identity policies can use as variables. It needs feature level 4.
+	// PolicyClaims lists the claims that identity policies can use as variables.
 	PolicyClaims []string `json:"policy_claims,omitempty"`
 
 	// InternalURL is the address at which the nodes reach the issuer's host. Browsers and tokens keep using Issuer.
-	// It needs feature level 4.
 	InternalURL string `json:"internal_url,omitempty"`
 
 	JWKS string `json:"jwks,omitempty"` // JWKS replaces the address of the keys in the discovery document.

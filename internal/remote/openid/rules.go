@@ -35,7 +35,7 @@ type Match struct {
 	// Claim is the name of a claim. Dots can select a nested claim, as in realm_access.roles.
 	Claim string `json:"claim"`
 	// Value must equal the claim, or an element of a list. A final * matches any suffix. For the claim email, the
-	// value *@DOMAIN matches the verified addresses in exactly that domain, and needs feature level 4.
+	// value *@DOMAIN matches the verified addresses in exactly that domain.
 	Value string `json:"value"`
 }
 

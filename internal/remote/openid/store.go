@@ -11,7 +11,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/remote/sealing"
 	"github.com/foci-store/foci/internal/remote/table"
@@ -40,15 +39,11 @@ const (
 type record struct {
 	Provider
 	Secrets sealedSecrets `json:"secrets,omitzero"`
-	Ended   []endedBlock  `json:"ended_blocks,omitempty"` // Ended needs feature level 4.
+	Ended   []endedBlock  `json:"ended_blocks,omitempty"`
 }
 
 func (s Store) table() table.Table[record] {
 	return table.New[record](s.Session, reserved.Bucket, reserved.Providers)
-}
-
-func (s Store) allows(level feature.Level) bool {
-	return peer.Of(s.Session.Client()).Layout().Allows(level)
 }
 
 // provider returns the provider of a record that was read. It fails with NotFound if the record does not exist.
@@ -117,7 +112,7 @@ func (s Store) Update(ctx context.Context, name string, secrets Secrets, change 
 			return table.Keep, old.fail(foci.Invalid, "the name and the issuer of a provider cannot change", "add another provider")
 		}
 		p.Created, p.Version, p.sealed, p.ended = old.Created, old.Version, old.sealed, old.ended
-		if err := p.endBlocks(old, s.allows(feature.Autonomy), time.Now()); err != nil {
+		if err := p.endBlocks(old, time.Now()); err != nil {
 			return table.Keep, err
 		}
 		*r, err = s.newRecord(ctx, p, secrets)
@@ -130,16 +125,7 @@ func (s Store) Validate(ctx context.Context, p *Provider) error {
 	if err := p.Validate(); err != nil {
 		return err
 	}
-	if err := s.checkOthers(ctx, p); err != nil {
-		return err
-	}
-	if !s.allows(feature.Recovery) {
-		return feature.Recovery.Refuse("an OpenID provider")
-	}
-	if setting := p.level4Setting(); setting != "" && !s.allows(feature.Autonomy) {
-		return feature.Autonomy.Refuse(setting)
-	}
-	return nil
+	return s.checkOthers(ctx, p)
 }
 
 // newRecord validates p, and returns its stored form.
@@ -153,7 +139,6 @@ func (s Store) newRecord(ctx context.Context, p Provider, secrets Secrets) (r re
 		}
 	}
 	r.Provider, r.Ended = p, p.ended
-	r.Rules = p.guardedRules()
 	if r.Secrets.ClientSecret, err = s.seal(ctx, &p, clientSecret, secrets.ClientSecret, p.sealed.ClientSecret); err != nil {
 		return r, err
 	}

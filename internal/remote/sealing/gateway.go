@@ -82,9 +82,8 @@ func (k *gatewayKey) isSealedFor(public []byte) bool {
 }
 
 // mayOpenOn reports whether a node may be able to open k. A node that can open k adds its copies to the record.
-// Nodes of older releases neither add copies nor report their keys.
 func (k *gatewayKey) mayOpenOn(n *client.NodeReport) bool {
-	return len(n.SealingKeys) == 0 || slices.ContainsFunc(n.SealingKeys, k.isSealedFor)
+	return slices.ContainsFunc(n.SealingKeys, k.isSealedFor)
 }
 
 // publicKey returns the public gateway key, with which secrets are sealed. It creates a gateway key if none
@@ -99,12 +98,10 @@ func publicKey(ctx context.Context, s *client.Session, resealedBy time.Time) ([]
 	}
 	var sealing [][]byte
 	for n := range s.Client().NodeStates(ctx) {
-		if n.Node == nil || len(n.Node.SealingKey) == 0 {
+		if n.Node == nil || len(n.Node.SealingKeys) == 0 {
 			continue
 		}
-		if sealing = n.Node.SealingKeys; len(sealing) == 0 {
-			sealing = [][]byte{n.Node.SealingKey}
-		}
+		sealing = n.Node.SealingKeys
 		if version.IsZero() {
 			break
 		}
