@@ -129,7 +129,25 @@ func (c *call) serveOperation() error {
 	if err := cmp.Or(c.checkFields(), sourceErr); err != nil {
 		return err
 	}
+	if err := c.requireMigrated(); err != nil {
+		return err
+	}
 	return c.run(h)
+}
+
+// requireMigrated applies [catalog.Catalog.RequireBucketMigrated] to the operations that change objects or list versions.
+// A read of one version is checked when the version is selected, because it may be the source of a copy.
+func (c *call) requireMigrated() error {
+	switch op := c.req.Op; op.Name {
+	case "DeleteObjects", "ListObjectVersions", "PostObject":
+	case "UploadPart", "UploadPartCopy", "AbortMultipartUpload":
+		return nil
+	default:
+		if op.Level != s3op.Object || op.Method == http.MethodGet || op.Method == http.MethodHead {
+			return nil
+		}
+	}
+	return c.server.catalog.RequireBucketMigrated(c.req.Context(), c.req.Bucket)
 }
 
 // run reserves the memory for the request's document, if there is one, and runs the handler.

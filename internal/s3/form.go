@@ -72,5 +72,8 @@ func (c *call) acceptForm(file io.Reader, p *sigv4.Policy, fields map[string]str
 	if err := c.checkFields(); err != nil {
 		return err
 	}
+	if err := c.requireMigrated(); err != nil {
+		return err
+	}
 	return objectPuts(c).Post(file, p, fields)
 }

@@ -11,12 +11,10 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/accesslog"
 	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -125,18 +123,6 @@ func TestLoggingConfiguration(t *testing.T) {
 	d.check(err)
 	d.plant(reserved.Marker+source, "")
 	d.want(d.do("GET", path, ""), 200, `/"></BucketLoggingStatus>`)
-}
-
-func TestLoggingNeedsItsFeatureLevel(t *testing.T) {
-	t.Parallel()
-	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1, Level: new(feature.Recovery)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
-	d := newDoorOn(t, c)
-	d.bucket("old")
-	d.want(d.with(d.pair).putLogging("old", loggingXML("old", "")), 501, "feature level 4")
 }
 
 func TestAccessLogLines(t *testing.T) {

@@ -7,11 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/s3/access"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/sigv4"
-	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
 // onlyIf adds the members of a Condition to a statement.
@@ -137,27 +135,4 @@ func TestOfficePolicyAllowsSettingsFromTheOffice(t *testing.T) {
 			}
 		}
 	}
-}
-
-// Release 0.6.0 would deny more than such a policy says, and it can still run until the upgrade is finalized.
-func TestNewPolicyElementsNeedFeatureLevel(t *testing.T) {
-	t.Parallel()
-	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1, Level: new(feature.Autonomy)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
-	d := newDoorOn(t, c)
-	d.bucket("early")
-	old := denying("s3:*", "ARN/*")
-	for _, statement := range []string{onlyIf(old, `"StringEquals":{"s3:authType":"POST"}`), strings.Replace(old, "{", `{"NotAction":[],`, 1)} {
-		d.want(d.do("PUT", "/early?policy", policyOf("early", statementFor("*", statement))), 400, "foci upgrade finalize")
-		_, err := account.Policies{Session: d.s.s}.Add(t.Context(), "early", []byte(policyOf("early", statement)))
-		if err == nil || !strings.Contains(err.Error(), "feature level 5") {
-			t.Errorf("%s: %v", statement, err)
-		}
-	}
-	d.want(d.do("GET", "/early?policy", ""), 404, "")
-	d.putPolicy("early", statementFor("*", old))
-	d.addPolicy("early", "early", old)
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/s3/account"
@@ -24,7 +23,7 @@ const expireAll = `<LifecycleConfiguration><Rule><ID>a</ID><Filter></Filter><Sta
 func TestRevocationsOnFullDisks(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	o, ctx := newOutage(t, feature.Newest), t.Context()
+	o, ctx := newOutage(t), t.Context()
 	s := o.s.s
 	users, settings := account.Users{Session: s}, catalog.New(s, time.Now)
 	o.bucket("full")

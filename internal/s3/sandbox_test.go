@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/xml"
@@ -17,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/lifecycle"
 	"github.com/foci-store/foci/internal/s3/sigv4"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testcluster"
@@ -87,6 +89,12 @@ func (s *sandbox) check(err error) {
 
 func (s *sandbox) now() time.Time {
 	return sandboxEpoch.Add(time.Duration(s.day.Load())*oneDay + time.Since(s.began))
+}
+
+// runRules applies the lifecycle rules of all buckets as of the given time. It saves no progress.
+func (s *Server) runRules(ctx context.Context, now time.Time) error {
+	run := lifecycle.Run{Catalog: s.catalog, Session: s.s, Log: s.cfg.Log, Now: now}
+	return run.Continue(ctx)
 }
 
 // runRulesAfter advances the calendar and runs the lifecycle rules.

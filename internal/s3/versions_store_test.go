@@ -4,11 +4,15 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/migrate/versions"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // wantError checks the status and the error code of a response.
@@ -157,8 +161,23 @@ func TestUnmigratedBucketServesOnlyCurrentVersions(t *testing.T) {
 		{"GET", "a", "versionId=" + id},
 		{"DELETE", "a", "versionId=" + id},
 		{"GET", "", "versions"},
+		{"POST", "", "delete"},
 	} {
 		s.wantError(s.do(r[0], r[1], r[2], ""), 503, "ServiceUnavailable")
 	}
 	s.wantContent("a", "", "x")
+
+	// A write begins the migration, and waits for it.
+	_, err := s.session.Remove(t.Context(), rights.Restoring)
+	s.check(err)
+	var migration sync.WaitGroup
+	defer migration.Wait()
+	migration.Go(func() {
+		testwait.True(t, time.Minute, "the migration has begun", func() bool { return s.session.Client().Bucket(sandboxBucket).Migrating })
+		if err := (versions.Migrator{Session: s.session}).Bucket(t.Context(), sandboxBucket); err != nil {
+			t.Error(err)
+		}
+	})
+	s.must("PUT", "a", "", "y")
+	s.wantContent("a", id, "x")
 }

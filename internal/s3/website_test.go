@@ -9,13 +9,11 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/s3/bucketadmin"
 	"github.com/foci-store/foci/internal/s3/s3xml"
 	"github.com/foci-store/foci/internal/s3/sigv4"
-	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
 const (
@@ -304,20 +302,4 @@ func TestLeftoverWebsiteFromAFastClockIsIgnored(t *testing.T) {
 	_, err = s.s.s.Put(t.Context(), reserved.Name(reserved.Website, s.name), strings.NewReader(text), int64(len(text)), client.PutOptions{Meta: client.Meta(old.Meta)})
 	s.check(err)
 	s.want(s.do("GET", "/site-skewed?website", ""), 404, "NoSuchWebsiteConfiguration")
-}
-
-func TestWebsiteNeedsFeatureLevel(t *testing.T) {
-	t.Parallel()
-	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1, Level: new(feature.Recovery)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
-	d := newDoorOn(t, c)
-	d.bucket("site-early")
-	d.want(d.do("PUT", "/site-early?website", websiteXML(siteIndex)), 501, "foci upgrade finalize")
-	if err := bucketadmin.SetWebsite(t.Context(), d.s.s, "site-early", &s3xml.Website{IndexSuffix: "a"}); foci.KindOf(err) != foci.Invalid {
-		t.Errorf("got %v", err)
-	}
-	d.want(d.do("GET", "/site-early?website", ""), 404, "NoSuchWebsiteConfiguration")
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/witness"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -50,20 +49,24 @@ func (d *fillableDisk) GetDiskUsage(string) (pebblevfs.DiskUsage, error) {
 	return pebblevfs.DiskUsage{AvailBytes: d.freeMiB.Load() << 20, TotalBytes: 1 << 40}, nil
 }
 
-func newOutage(t *testing.T, level feature.Level) *outage {
+// newOutage starts a cluster, calls the functions that store its old data, and then starts a server.
+func newOutage(t *testing.T, before ...func(*outage, *testcluster.Cluster)) *outage {
 	o := &outage{disk: fillableDisk{FS: testcluster.Unsynced(vfs.OS())}}
 	o.disk.freeMiB.Store(1 << 20)
-	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(6), Groups: 3, Level: &level, Change: func(_ int, cfg *node.Config) {
+	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(6), Groups: 3, Change: func(_ int, cfg *node.Config) {
 		cfg.CompareEvery, cfg.FS = -1, &o.disk
 	}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { o.check(c.Close()) })
+	o.peer, o.doomed = c.Nodes[0].Peer(), []foci.NodeID{c.Nodes[4].ID(), c.Nodes[5].ID()}
+	for _, store := range before {
+		store(o, c)
+	}
 	o.door = newDoorOn(t, c, func(cfg *Config) {
 		cfg.Now = func() time.Time { return time.Now().Add(time.Duration(o.passed.Load())) }
 	})
-	o.peer, o.doomed = c.Nodes[0].Peer(), []foci.NodeID{c.Nodes[4].ID(), c.Nodes[5].ID()}
 	return o
 }
 
@@ -110,6 +113,23 @@ func (o *outage) storeOn(n foci.Name, op record.Op, content string, groups ...fo
 	o.check(err)
 }
 
+// storeUnwitnessed writes a record directly to the backends of some groups, as a release before 0.7.0 left it.
+func storeUnwitnessed(t *testing.T, c *testcluster.Cluster, n foci.Name, content string, groups ...foci.Group) {
+	r := record.Record{ID: foci.ObjectID(n), Name: n, Payload: []byte(content)}
+	r.Entry = record.Entry{Op: record.OpPut, Size: uint64(len(content)), Version: foci.Version{Time: time.Now().UnixNano(), Nonce: 1}}
+	r.Seal()
+	l := c.Nodes[0].Layout()
+	for _, g := range groups {
+		backend, owner, _ := l.Owner(g, r.ID)
+		at := slices.IndexFunc(c.Nodes, func(n *node.Node) bool { return n.ID() == owner })
+		stored := make(chan error, 1)
+		c.Nodes[at].OwnBackend(backend).Put(&wire.Store{Target: wire.Target{Epoch: l.Epoch}, Record: r}, func(_ bool, err error) { stored <- err })
+		if err := <-stored; err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 // awaitTrust waits for the server's own check of the witnesses.
 func (o *outage) awaitTrust() {
 	testwait.Until(o.t, time.Minute, "the server has checked the witnesses", func() error {
@@ -139,7 +159,7 @@ func (o *outage) stop() {
 
 func TestRequestsSurviveRecordsWithoutAQuorum(t *testing.T) {
 	t.Parallel()
-	o, ctx := newOutage(t, feature.Newest), t.Context()
+	o, ctx := newOutage(t), t.Context()
 	plain := o.bucketLosing("plain", reserved.Marker, reserved.Policy, reserved.Limits, reserved.Versioning, reserved.Lifecycle)
 	denied := o.bucketLosing("denied", reserved.Policy)
 	o.putPolicy(denied, denyAllGets)
@@ -172,24 +192,23 @@ func TestRequestsSurviveRecordsWithoutAQuorum(t *testing.T) {
 	o.want(removed.do("GET", "/"+plain+"/k", ""), 403, "InvalidAccessKeyId")
 }
 
-// The surviving replica has missed a change of the policy, which happened before or after the upgrade was finalized.
+// The surviving replica has missed a change of the policy, which happened before or after the upgrade to a release with witnesses.
 func TestWitnessRejectsAnOutdatedReplica(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	o, ctx := newOutage(t, feature.Autonomy), t.Context()
+	var intact, early string
+	o, ctx := newOutage(t, func(o *outage, c *testcluster.Cluster) {
+		intact, early = o.name("intact", reserved.Policy), o.name("early", reserved.Policy)
+		for bucket, groups := range map[string][]foci.Group{intact: {1, 2, 3}, early: {2, 3}} {
+			storeUnwitnessed(t, c, reserved.Name(reserved.Marker, bucket), "", 1, 2, 3)
+			storeUnwitnessed(t, c, reserved.Name(reserved.Policy, bucket), policyOf(bucket, denyAllGets), groups...)
+		}
+	}), t.Context()
 	policy := func(stem string) (string, foci.Name) {
 		bucket := o.name(stem, reserved.Policy)
 		o.bucket(bucket)
 		return bucket, reserved.Name(reserved.Policy, bucket)
 	}
-	intact, n := policy("intact")
-	o.storeOn(n, record.OpPut, policyOf(intact, denyAllGets), 1, 2, 3)
-	early, earlyPolicy := policy("early")
-	o.storeOn(earlyPolicy, record.OpPut, policyOf(early, denyAllGets), 2, 3)
-	if o.hasRecord(reserved.Witnesses+reserved.Policy, intact) {
-		t.Error("a witness was stored below feature level 5")
-	}
-	o.check(o.s.s.Client().Admin().FinalizeUpgrade(ctx, client.FinalizeOptions{}))
 	o.awaitTrust()
 
 	added, addedPolicy := policy("added")
@@ -215,6 +234,7 @@ func TestWitnessRejectsAnOutdatedReplica(t *testing.T) {
 		}
 	}
 
+	n := reserved.Name(reserved.Policy, intact)
 	for i := 0; o.isLost(n) || !o.isLost(reserved.Name(reserved.Witnesses, n.Key)); i++ {
 		n = reserved.Name(reserved.Policy, fmt.Sprint("unwitnessed", i))
 	}
@@ -227,7 +247,7 @@ func TestWitnessRejectsAnOutdatedReplica(t *testing.T) {
 func TestOnlyUnusedWitnessesAreRemoved(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	o, ctx := newOutage(t, feature.Newest), t.Context()
+	o, ctx := newOutage(t), t.Context()
 	o.awaitTrust()
 	const witnesses = reserved.Witnesses + reserved.UserLimits
 	o.storeOn(reserved.Name(witnesses, "crashed"), record.OpPut, "", 1, 2, 3)
@@ -247,7 +267,7 @@ func TestOnlyUnusedWitnessesAreRemoved(t *testing.T) {
 func TestWitnessesOnFullDisks(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	o := newOutage(t, feature.Newest)
+	o := newOutage(t)
 	o.bucket("full")
 	o.putPolicy("full", denyAllGets)
 	o.disk.freeMiB.Store(21)

@@ -14,11 +14,10 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/reserved"
-	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/checksum"
-	"github.com/foci-store/foci/internal/s3/migrate"
 	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/s3/request"
+	"github.com/foci-store/foci/internal/s3/restoring"
 	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/s3/sse"
 )
@@ -27,7 +26,7 @@ func (c cluster) deliver(ctx context.Context, b *batch) error {
 	if b.name.Key == "" { // A retry keeps the name, so that the lines are stored at most once.
 		b.name = b.record.newName(b.bucket, b.day, time.Now())
 	}
-	if err := migrate.RefuseRestore(ctx, c.session); err != nil {
+	if err := restoring.Refuse(ctx, c.session); err != nil {
 		return err
 	}
 	if err := c.authorize(ctx, b.bucket, b.record, b.name); err != nil {
@@ -84,7 +83,7 @@ func (c cluster) refuseRemoval(ctx context.Context, bucket string) error {
 // encryption, retention, quota and erasure code.
 func (c cluster) put(ctx context.Context, b *batch) error {
 	buckets := c.catalog()
-	if err := buckets.RequireMigrated(ctx, catalog.Scope{Bucket: b.name.Bucket, Key: b.name.Key}); err != nil {
+	if err := buckets.RequireBucketMigrated(ctx, b.name.Bucket); err != nil {
 		return err
 	}
 	digest := checksum.NewDigest(bytes.NewReader(b.text), checksum.Default)

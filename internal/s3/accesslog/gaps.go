@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/remote/table"
 )
@@ -38,9 +36,6 @@ func (c cluster) gaps() table.Table[map[string]Gap] {
 }
 
 func (c cluster) saveGaps(ctx context.Context, gaps map[string]Gap) error {
-	if !peer.Of(c.session.Client()).Allows(feature.Assurance) {
-		return nil
-	}
 	current := map[string]Gap{}
 	for bucket, gap := range gaps {
 		r, err := c.read(ctx, bucket)

@@ -82,9 +82,6 @@ func (h Handlers) Put() error {
 
 func (h Handlers) enable(logging *s3xml.Logging) (err error) {
 	ctx, c := h.Req.Context(), h.Req.Client
-	if err := requireLevel(h.Session); err != nil {
-		return s3err.NotImplemented("access logging").With("%v", err)
-	}
 	if c.Session != nil || c.UserName() == "" {
 		return errOwner
 	}

@@ -48,7 +48,7 @@ var (
 
 // storage is the cluster, as a Logger needs it.
 type storage interface {
-	// enabled reports whether any bucket can have logging. It does no I/O.
+	// enabled reports whether the process has a layout, without which it cannot read any setting. It does no I/O.
 	enabled() bool
 	// read returns a bucket's record, or nil if logging is off. Any error may be temporary.
 	read(ctx context.Context, bucket string) (*record, error)

@@ -9,7 +9,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/s3/access"
@@ -92,11 +91,6 @@ func Remove(ctx context.Context, s *client.Session, bucket string) error {
 	return catalog.New(s, time.Now).Remove(ctx, bucket, catalog.Logging)
 }
 
-// requireLevel fails unless the cluster's feature level allows the records.
-func requireLevel(s *client.Session) error {
-	return peer.Of(s.Client()).Require(feature.Autonomy, "access logging")
-}
-
 // cluster implements [storage]. It caches nothing, so each decision uses the present records.
 type cluster struct {
 	session *client.Session
@@ -105,7 +99,7 @@ type cluster struct {
 
 func (c cluster) catalog() *catalog.Catalog { return catalog.New(c.session, time.Now) }
 
-func (c cluster) enabled() bool { return peer.Of(c.session.Client()).Allows(feature.Autonomy) }
+func (c cluster) enabled() bool { return peer.Of(c.session.Client()).Layout() != nil }
 
 func (c cluster) read(ctx context.Context, bucket string) (*record, error) {
 	text, info, err := c.catalog().ReadWithInfo(ctx, bucket, catalog.Logging)
@@ -137,9 +131,6 @@ func (c cluster) check(ctx context.Context, bucket string, r *record) error {
 		return err
 	}
 	if _, err := c.session.StatBucket(ctx, bucket); err != nil {
-		return err
-	}
-	if err := requireLevel(c.session); err != nil {
 		return err
 	}
 	// Authorize first, so that a user cannot learn which buckets exist.

@@ -36,12 +36,6 @@ func (u Users) AdoptRecord(ctx context.Context, name string, content []byte) err
 	if former == nil {
 		return nil
 	}
-	if err := requireRestrictions(u.Session, "restoring the restrictions of user "+name); err != nil {
-		if former.HasRestrictions() {
-			return err
-		}
-		return nil
-	}
 	users := u.userTable()
 	users.RetryUnknown = true
 	return users.Update(ctx, name, func(record *userRecord, _ foci.Version) (table.Action, error) {

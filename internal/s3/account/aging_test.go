@@ -1,13 +1,10 @@
 package account
 
 import (
-	"bytes"
 	"testing"
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
-	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/remote/openid"
 	"github.com/foci-store/foci/internal/testing/testprovider"
 )
@@ -29,7 +26,6 @@ func (r *rig) setDuration(role string, d time.Duration) error {
 	return r.roles.Update(r.t.Context(), role, func(r *Role) error { r.MaxDuration = d; return nil })
 }
 
-// testKeyLosesGroup needs only feature level 3.
 func testKeyLosesGroup(t *testing.T, r *rig) {
 	p := r.startProvider("left")
 	login := must(r.logIn(p, "left", "r", "w"))(t)
@@ -65,7 +61,7 @@ func testLoginLosesGroup(t *testing.T, r *rig) {
 	}
 }
 
-// testLoginWithoutHistory checks a login that began before the upgrade was finalized.
+// testLoginWithoutHistory checks a login that release 0.5.0 began.
 func testLoginWithoutHistory(t *testing.T, r *rig) {
 	ctx, p, ends := t.Context(), r.startProvider("prior"), r.now.Add(30*time.Minute).Truncate(time.Second)
 	prior := must(r.logIn(p, "prior", "r", "w"))(t).Identity
@@ -149,53 +145,4 @@ func testUnblock(t *testing.T, r *rig) {
 		wantError(t, errorOf(r.authenticate(key)), ErrWrongSecret, "")
 	}
 	must(r.Resolve(ctx, other.Identity, r.now))(t)
-}
-
-func TestNothingReturnsBelowLevel4(t *testing.T) {
-	t.Parallel()
-	r := startRig(t, feature.Recovery)
-	testKeyLosesGroup(t, r)
-	for owner, err := range r.historyTable().Keys(t.Context(), "") {
-		t.Errorf("a history was stored for %s: %v", owner, err)
-	}
-	testLongerDurationBelowLevel4(t, r.server(t, r.key))
-	testUnblockBelowLevel4(t, r.server(t, r.key))
-	testSettingsNeedLevel4(t, r.server(t, r.key))
-}
-
-func testLongerDurationBelowLevel4(t *testing.T, r *rig) {
-	ctx, p := t.Context(), r.startProvider("early")
-	r.now = time.Now().Add(-30 * time.Minute)
-	old := must(r.person(p.Token(inGroups("r", "w"))))(t)
-	expired, session := r.ownKey(old, "expired"), r.issue(old, SessionRequest{Role: "early-w"})
-	r.now = time.Now()
-	valid := r.ownKey(must(r.person(p.Token(inGroups("r", "w"))))(t), "valid")
-	check(t, r.setDuration("early-w", MinDuration))
-	check(t, r.setDuration("early-w", 2*time.Hour))
-	wantError(t, errorOf(r.session(session)), ErrRevoked, "")
-	wantRights(t, must(r.Resolve(ctx, old.Identity, r.now))(t), "photos=r")
-	wantRights(t, r.client(expired), "photos=r")
-	wantRights(t, r.client(valid), "music=w,photos=r")
-	if record := r.readRecord(reserved.Roles + "early-w"); bytes.Contains(record, []byte("former")) {
-		t.Errorf("the role has a field of level 4: %s", record)
-	}
-}
-
-func testUnblockBelowLevel4(t *testing.T, r *rig) {
-	ctx, p := t.Context(), r.startProvider("soon")
-	login := must(r.logIn(p, "soon", "r"))(t)
-	key, session := r.ownKey(login, "laptop"), r.issue(login, SessionRequest{})
-	others := r.ownKey(must(r.person(p.Token(testprovider.Claims{"sub": "bob", "groups": "r"})))(t), "laptop")
-	r.changeProvider("soon", func(p *openid.Provider) { p.Blocked = []string{"alice"} })
-	unblock := func(p *openid.Provider) error { p.Blocked = nil; return nil }
-	wantError(t, r.providers.Update(ctx, "soon", openid.Secrets{}, unblock), foci.Invalid, "foci upgrade finalize")
-	check(t, r.UpdateProvider(ctx, "soon", openid.Secrets{}, unblock))
-	wantError(t, errorOf(r.session(session)), ErrRevoked, "")
-	wantError(t, errorOf(r.Resolve(ctx, login.Identity, r.now)), ErrRevoked, "")
-	wantError(t, errorOf(r.authenticate(key)), ErrWrongSecret, "")
-	wantRights(t, r.client(others), "photos=r")
-	wantRights(t, must(r.logIn(p, "soon", "r"))(t), "photos=r")
-	if record := r.readRecord(reserved.Providers + "soon"); bytes.Contains(record, []byte("ended_blocks")) {
-		t.Errorf("the provider has a field of level 4: %s", record)
-	}
 }

@@ -91,7 +91,7 @@ type Identity struct {
 	Person   string `json:"person,omitempty"` // Person is the name to display, which is neither unique nor stable.
 	// SubjectHash is a hash of the issuer and the subject.
 	SubjectHash string `json:"hash,omitempty"`
-	// BlockStamp is [openid.Person.BlockStamp] at the login. It is zero below feature level 4.
+	// BlockStamp is [openid.Person.BlockStamp] at the login. Release 0.5.0 left it zero.
 	BlockStamp int64 `json:"block_stamp,omitempty"`
 	// Claims is [openid.Person.Variables] at the login.
 	Claims map[string]string `json:"claims,omitempty"`

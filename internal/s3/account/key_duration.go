@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // FormatDuration formats a duration for a person to edit, in the largest unit that needs no rounding, such as 90d or 36h.
@@ -52,12 +51,12 @@ func (d durations) end(id *Identity) time.Time {
 	return earliest(since.Add(d.key), time.Unix(id.Began, 0).UTC().Add(d.session))
 }
 
-// storedDurations is the stored form of a role's durations. Release 0.5.0 applies MaxSeconds to keys and sessions alike,
-// and drops the other fields when it rewrites the record. MaxSeconds therefore holds the shorter duration.
+// storedDurations is the stored form of a role's durations. MaxSeconds holds the shorter duration, and applies to keys and
+// sessions alike if the other fields are missing.
 type storedDurations struct {
 	MaxSeconds     int64 `json:"max_seconds"`
-	SessionSeconds int64 `json:"max_session_seconds,omitempty"` // SessionSeconds needs feature level 4.
-	KeySeconds     int64 `json:"max_key_seconds,omitempty"`     // KeySeconds needs feature level 4.
+	SessionSeconds int64 `json:"max_session_seconds,omitempty"`
+	KeySeconds     int64 `json:"max_key_seconds,omitempty"`
 }
 
 func (d durations) stored(separate bool) storedDurations {
@@ -77,12 +76,8 @@ func (s storedDurations) durations() durations {
 
 // CheckKeyDuration fails with Invalid unless the cluster can store the role's MaxKeyDuration.
 func (s Roles) CheckKeyDuration(r *Role) error {
-	switch d := r.MaxKeyDuration; {
-	case d == 0:
-	case d < MinDuration || d > MaxRoleDuration:
+	if d := r.MaxKeyDuration; d != 0 && (d < MinDuration || d > MaxRoleDuration) {
 		return r.fail(foci.Invalid, fmt.Sprintf("the maximum duration %v of keys is out of range", d), "choose a duration from 15 minutes to 90 days")
-	case !RecordsEndedAccess(s.Session):
-		return feature.Autonomy.Refuse("a separate maximum duration for keys")
 	}
 	return nil
 }

@@ -97,18 +97,4 @@ func testEmailDomain(t *testing.T, r *rig) {
 	wantError(t, errorOf(r.person(p.Token(testprovider.Claims{"sub": "bob", "email": "bob@example.com"}))), foci.Denied, "no rule")
 	r.changeProvider("mail", func(p *openid.Provider) { p.NameClaim = "name" })
 	wantRights(t, must(r.Resolve(t.Context(), login.Identity, r.later()))(t), "photos=r")
-	if record := r.readRecord(reserved.Providers + "mail"); !bytes.Contains(record, []byte("needs Foci 0.6.0")) {
-		t.Errorf("the record has no guard against release 0.5.0: %s", record)
-	}
-}
-
-func testSettingsNeedLevel4(t *testing.T, r *rig) {
-	r.startProvider("new")
-	wantError(t, r.setKeyDuration("new-r", month), foci.Invalid, "foci upgrade finalize")
-	for _, change := range []func(*openid.Provider) error{
-		func(p *openid.Provider) error { p.InternalURL = "https://internal.example"; return nil },
-		func(p *openid.Provider) error { p.Rules = []openid.Rule{domainRule("new-r")}; return nil },
-	} {
-		wantError(t, r.providers.Update(t.Context(), "new", openid.Secrets{}, change), foci.Invalid, "foci upgrade finalize")
-	}
 }

@@ -7,9 +7,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/table"
@@ -18,7 +15,7 @@ import (
 // keyring is the record of an owner's named keys.
 //
 // A user's keys must end when the user is removed, even if the name is used again. An ID in the user's record
-// cannot ensure that, because release 0.4.0 drops unknown fields when it rewrites the record. That release does keep
+// cannot ensure that, because release 0.4.0 dropped unknown fields when it rewrote the record. That release did keep
 // the sealed secrets, and no two users ever share a sealed secret. A keyring therefore belongs to the user who has one of the
 // secrets in Anchors, and [Users.Renew] adds each new secret before it changes the user.
 type keyring struct {
@@ -140,23 +137,6 @@ func (u Users) updateKeyring(ctx context.Context, keyrings table.Table[keyring],
 		u.dropUses(ctx, owner)
 	}
 	return err
-}
-
-// requireLevel fails unless the cluster's feature level allows the records and tokens of this package.
-func requireLevel(s *client.Session, action string) error {
-	switch l := peer.Of(s.Client()).Layout(); {
-	case l == nil:
-		return foci.Errorf(foci.NotReady, "the cluster has no layout yet")
-	case !l.Allows(feature.Recovery):
-		return feature.Recovery.Refuse(action)
-	}
-	return nil
-}
-
-// RecordsEndedAccess reports whether the cluster has feature level 4, at which it stores lost roles, former durations
-// and ended blocks.
-func RecordsEndedAccess(s *client.Session) bool {
-	return peer.Of(s.Client()).Allows(feature.Autonomy)
 }
 
 // narrowToKey applies the limits of the key c.Identity.KeyID to the rights of its owner. The user is nil for a person.

@@ -12,7 +12,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/sealing"
@@ -26,7 +25,7 @@ const (
 	MaxKeyName = 32 // MaxKeyName keeps an access key within the 128 bytes that AWS allows.
 )
 
-// keyPrefix starts the access key of a named key. Like [linkPrefix], it makes older gateways reject the key.
+// keyPrefix starts the access key of a named key.
 const keyPrefix = "key" + separator + separator
 
 // IsNamedKey reports whether an access key has the form of a named key.
@@ -144,9 +143,6 @@ func (u Users) addKey(ctx context.Context, creator Identity, spec KeySpec, secre
 		case len(ring.Keys) >= MaxKeys:
 			return &foci.Error{Kind: foci.TooLarge, Where: "user " + owner, Msg: fmt.Sprintf("there are %d named keys, which is the limit", MaxKeys), Fix: "remove an unused or expired key"}
 		}
-		if err := requireLevel(u.Session, "a named access key"); err != nil {
-			return err
-		}
 		k.Secret, err = u.seal(ctx, k.purpose(owner), secret)
 		ring.Keys = slices.Insert(ring.Keys, i, k)
 		return err
@@ -171,9 +167,6 @@ func (u Users) RemoveKey(ctx context.Context, owner, name string) error {
 
 // SetKeyDisabled suspends a named key and its sessions, or ends that suspension. It fails with NotFound if there is no such key.
 func (u Users) SetKeyDisabled(ctx context.Context, owner, name string, isDisabled bool) error {
-	if err := peer.Of(u.Client()).Require(feature.Capacity, "a disabled access key"); isDisabled && err != nil {
-		return err
-	}
 	if !isDisabled {
 		ctx = peer.Ordinary(ctx)
 	}

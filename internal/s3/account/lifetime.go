@@ -6,8 +6,7 @@ import "strings"
 // would bring back sessions, logins and keys that have ended.
 //
 // A role therefore gets a new ID whenever a duration rises, and keeps the former ID with the former durations. This
-// needs no clock. If a former ID is lost, for example because release 0.5.0 rewrites the record, its grants end. Below
-// feature level 4, no former ID is stored; see renewal.go.
+// needs no clock. If a former ID is lost, its grants end.
 
 // formerID is an ID that a role had before its maximum duration was raised.
 type formerID struct {

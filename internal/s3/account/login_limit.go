@@ -10,12 +10,12 @@ import (
 
 // ResolveLogin is like [Directory.Resolve] for a console login that ends at the given time.
 //
-// A later login can take a role from this login only if the person's history lists that role. There is no history below
-// feature level 4, so the login may hold a role that the person is known to have lost. The [Client] of such a login expires
+// A later login can take a role from this login only if the person's history lists that role. Release 0.5.0 kept no
+// history, so its login may hold a role that the person is known to have lost. The [Client] of such a login expires
 // with the login, and so do the keys, sessions and links that the client creates.
 func (b *Directory) ResolveLogin(ctx context.Context, id Identity, ends, now time.Time) (*Client, error) {
 	c, err := b.Resolve(ctx, id, now)
-	if err != nil || id.Provider == "" || id.KeyID != "" || !ends.Before(latest(c.Expires, c.keyEnd)) { // A key loses its roles at every level.
+	if err != nil || id.Provider == "" || id.KeyID != "" || !ends.Before(latest(c.Expires, c.keyEnd)) { // A key loses its roles without the history.
 		return c, err
 	}
 	tracked, err := resolver{Directory: b, now: now}.tracksRoles(ctx, c.Identity)
@@ -31,9 +31,6 @@ func (b *Directory) ResolveLogin(ctx context.Context, id Identity, ends, now tim
 
 // tracksRoles reports whether the person's history would record the loss of each role of an identity.
 func (r resolver) tracksRoles(ctx context.Context, id Identity) (bool, error) {
-	if !RecordsEndedAccess(r.users.Session) {
-		return false, nil
-	}
 	h, err := load(ctx, r, r.records.histories, id.Owner(), r.users.readHistory)
 	if err != nil {
 		return false, err
@@ -52,7 +49,7 @@ func (c *Client) errKeyTooLong() error {
 	if c.EndsWithLogin && c.KeyLimit().Equal(c.Expires) {
 		return &foci.Error{
 			Kind: foci.Invalid, Msg: "the key cannot outlive this login, which ends at " + end + ", because the cluster has no record of the login's roles",
-			Fix: "choose an earlier expiry, or log in again after an administrator has run foci upgrade finalize",
+			Fix: "choose an earlier expiry, or log in again",
 		}
 	}
 	return &foci.Error{

@@ -15,8 +15,8 @@ import (
 
 // When a person's claims show that the person has lost a role, the access from earlier logins loses the role too:
 //
-//  1. The person's keys lose the proof of the role. This also applies to their sessions, and needs no new format.
-//  2. From feature level 4 on, the person's history records the time of the loss. This applies to the logins, sessions
+//  1. The person's keys lose the proof of the role. This also applies to their sessions.
+//  2. The person's history records the time of the loss. This applies to the logins, sessions
 //     and links, which are not stored, and to the keys that an earlier login creates afterwards.
 //  3. A login whose roles are not in the history keeps the role, but creates nothing that outlives the login; see
 //     [Directory.ResolveLogin].
@@ -114,9 +114,6 @@ func (u Users) storeObservation(ctx context.Context, o observation) (lost bool, 
 		lost = lost || dropped
 		return putIf(dropped), nil
 	})
-	if !RecordsEndedAccess(u.Session) {
-		return lost, err
-	}
 	historyErr := u.historyTable().Update(ctx, o.id.Owner(), func(h *history, _ foci.Version) (table.Action, error) {
 		found := h.noteLosses(o)
 		changed := h.noteHeld(o)

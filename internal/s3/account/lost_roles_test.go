@@ -11,7 +11,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -20,7 +19,7 @@ func TestLostRoleOnFullDisks(t *testing.T) {
 	t.Parallel()
 	var full atomic.Bool
 	writes := []errorfs.OpKind{errorfs.OpFileWrite, errorfs.OpFileWriteAt, errorfs.OpCreate, errorfs.OpFilePreallocate}
-	r := startRig(t, feature.Newest, func(c *node.Config) {
+	r := startRig(t, func(c *node.Config) {
 		c.FS = vfs.WithErrors(vfs.OS(), func(op vfs.Op) error {
 			if full.Load() && slices.Contains(writes, op.Kind) && strings.Contains(op.Path, "segments") {
 				return syscall.ENOSPC

@@ -7,7 +7,7 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Release 0.5.0 cannot read a role that has a policy. It therefore leaves a removed user on such a role, and can then add
+// Release 0.5.0 could not read a role that has a policy. It therefore left a removed user on such a role, and could then add
 // another user of the same name. The role stores the origin of each of its users, so that the new user does not inherit
 // the role.
 

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/remote/job"
 )
 
@@ -65,9 +63,5 @@ func (u Users) PresentOwner(ctx context.Context, o *job.Owner) (*Client, error) 
 
 // OwnerOrigin returns the value of [job.Owner.Origin] for a client. Its errors are those of [Users.Origin].
 func (u Users) OwnerOrigin(ctx context.Context, c *Client) (string, error) {
-	origin, err := u.Origin(ctx, c.Identity) // The call also refuses the cached credentials of a removed user.
-	if !peer.Of(u.Client()).Allows(feature.Assurance) {
-		return "", err
-	}
-	return origin, err
+	return u.Origin(ctx, c.Identity) // The call also refuses the cached credentials of a removed user.
 }

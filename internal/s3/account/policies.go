@@ -9,7 +9,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/remote/table"
 	"github.com/foci-store/foci/internal/s3/iam"
@@ -141,12 +140,6 @@ func (s Policies) store(ctx context.Context, name string, text []byte, replace b
 	if err != nil {
 		return nil, err
 	}
-	if err := requireRestrictions(s.Session, "an identity policy"); err != nil {
-		return nil, err
-	}
-	if err := iam.LoadIdentityPolicy(text, nil).CheckLevel(peer.Of(s.Session.Client()).Allows); err != nil {
-		return nil, err
-	}
 	records := s.table()
 	records.IgnoreDamage = true
 	return warnings, records.Update(ctx, name, func(record *policyRecord, version foci.Version) (table.Action, error) {
@@ -222,17 +215,9 @@ func (s Policies) checkAttached(ctx context.Context, names, attached []string) (
 		if slices.Contains(attached, name) {
 			continue
 		}
-		if err := requireRestrictions(s.Session, "an identity policy"); err != nil {
-			return nil, err
-		}
 		if _, err := s.Get(ctx, name); err != nil {
 			return nil, err
 		}
 	}
 	return names, nil
-}
-
-// requireRestrictions fails unless the cluster's feature level allows policies and disabled users.
-func requireRestrictions(s *client.Session, action string) error {
-	return peer.Of(s.Client()).Require(feature.Autonomy, action)
 }

@@ -7,13 +7,11 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
-// Earlier releases ignore unknown fields, and drop them when they rewrite a record. They would therefore serve a disabled
-// user, or an identity with a policy, as if it had no restriction. Two encodings prevent that:
+// Restrictions are stored in two encodings, which releases before 0.6.0 could neither use nor drop. Stored records depend
+// on both encodings, and a reader that ignored them would widen access:
 //
-//   - In the record of such a user or role, the field name holds an object instead of a string. An earlier release
-//     cannot decode the record, so it can neither use nor rewrite the record.
-//   - One record holds all keys of an owner, and the other keys must keep working. A key's policies are therefore a part of
-//     the text of its rights. An earlier release cannot parse that text, but keeps it when it rewrites the record.
+//   - In the record of a disabled user, or of a user or role with a policy, the field name holds an object instead of a string.
+//   - A key's policies are a part of the text of its rights.
 
 // storedName returns the value of the field name in the record of a user or a role.
 func storedName(name string, restricted bool) any {
@@ -39,8 +37,7 @@ func (u *User) HasRestrictions() bool { return u.Disabled || len(u.Policies) > 0
 // keyPolicies starts the rights of a key with policies, as in "policy:a+b" or "policy:a,photos=r".
 const keyPolicies = "policy:"
 
-// disabledKey is the first of the policies of a disabled key. No policy can have this name, and a missing policy denies everything,
-// so an earlier release refuses the key too.
+// disabledKey is the first of the policies of a disabled key. No policy can have this name.
 const disabledKey = "(disabled)"
 
 // encodeKeyRights returns the value of [storedKey.Rights].

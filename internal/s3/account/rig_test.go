@@ -8,10 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/openid"
@@ -31,10 +29,10 @@ type rig struct {
 	now       time.Time
 }
 
-func startRig(t testing.TB, level feature.Level, changes ...func(*node.Config)) *rig {
+func startRig(t testing.TB, changes ...func(*node.Config)) *rig {
 	key := auth.Key{1}
 	c := must(testcluster.New(testcluster.Config{
-		Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1, Level: &level,
+		Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1,
 		Change: func(_ int, cfg *node.Config) {
 			cfg.Auth = auth.WithKey(key)
 			for _, change := range changes {
@@ -58,7 +56,7 @@ func (r *rig) server(t testing.TB, keys ...auth.Key) *rig {
 
 func TestAccounts(t *testing.T) {
 	t.Parallel()
-	shared := startRig(t, feature.Newest)
+	shared := startRig(t)
 	for name, test := range map[string]func(*testing.T, *rig){
 		"key rights": testKeyRights, "key expiry": testKeyExpiry, "key limits": testKeyLimits, "key use": testKeyUse,
 		"removed user": testRemovedUser, "old release": testOldRelease, "login": testAuthenticate, "lost cluster key": testLostClusterKey,
@@ -78,24 +76,6 @@ func TestAccounts(t *testing.T) {
 			test(t, r)
 		})
 	}
-}
-
-func TestNewRecordsNeedTheFeatureLevel(t *testing.T) {
-	t.Parallel()
-	r, ctx := startRig(t, feature.Protection), t.Context()
-	user := r.client(r.addUser("alice", "*=rw"))
-	_, key := r.AddKey(ctx, "alice", KeySpec{Name: "app"}, NewSecret())
-	_, session := r.Issue(ctx, user, SessionRequest{}, r.now)
-	provider := r.providers.Add(ctx, openid.Provider{Name: "corp", Issuer: "https://login.example", ClientID: "foci"}, openid.Secrets{})
-	for _, err := range []error{
-		key, session, provider, errorOf(Policies{r.Session}.Add(ctx, "p", denyDeletes)),
-		r.Change(ctx, "alice", func(a *Access) { a.Disabled = true }), r.Change(ctx, "alice", func(a *Access) { a.Policies = []string{"backup"} }),
-		r.roles.Add(ctx, Role{Name: "readers"}), r.SetKeyDisabled(ctx, "alice", "app", true),
-	} {
-		wantError(t, err, foci.Invalid, "foci upgrade finalize")
-	}
-	check(t, r.Renew(ctx, "alice", NewSecret(), false))
-	check(t, r.Remove(ctx, "alice"))
 }
 
 func check(t testing.TB, err error) {

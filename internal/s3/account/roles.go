@@ -37,10 +37,10 @@ type Role struct {
 	Rights string `json:"rights"`
 	// MaxDuration limits sessions, and also the console logins of OpenID people. Zero stands for [DefaultRoleDuration].
 	MaxDuration time.Duration `json:"-"`
-	// MaxKeyDuration limits the named keys of OpenID people. Zero stands for MaxDuration. Other values need feature level 4.
+	// MaxKeyDuration limits the named keys of OpenID people. Zero stands for MaxDuration.
 	MaxKeyDuration time.Duration `json:"-"`
 	Users          []string      `json:"users,omitempty"`    // Users may assume the role with their own secret keys.
-	Policies       []string      `json:"policies,omitempty"` // Policies names the role's identity policies. It needs feature level 4.
+	Policies       []string      `json:"policies,omitempty"` // Policies names the role's identity policies.
 
 	// The store sets the remaining fields.
 
@@ -57,9 +57,9 @@ type roleRecord struct {
 	Role
 	storedDurations
 	Memberships map[string]string `json:"memberships,omitempty"`
-	Origins     map[string]string `json:"origins,omitempty"` // Origins needs feature level 4.
-	Former      []formerID        `json:"former,omitempty"`  // Former needs feature level 4.
-	StoredName  any               `json:"name"`              // StoredName hides Role.Name; see [storedName].
+	Origins     map[string]string `json:"origins,omitempty"`
+	Former      []formerID        `json:"former,omitempty"`
+	StoredName  any               `json:"name"` // StoredName hides Role.Name; see [storedName].
 }
 
 // role returns the role of a record that was read. It fails with NotFound if the record does not exist.
@@ -133,7 +133,7 @@ func (s Roles) Add(ctx context.Context, r Role) error {
 	if err != nil {
 		return err
 	}
-	if _, err := s.Get(ctx, r.Name); foci.KindOf(err) == foci.NotFound { // Release 0.5.0 leaves the limit of a removed role.
+	if _, err := s.Get(ctx, r.Name); foci.KindOf(err) == foci.NotFound { // Release 0.5.0 left the limit of a removed role.
 		if err := dropLimit(ctx, s.Session, RoleLimits, r.Name); err != nil {
 			return err
 		}
@@ -146,14 +146,13 @@ func (s Roles) Add(ctx context.Context, r Role) error {
 }
 
 // Update changes a role. It calls change with the current role, and again whenever another request has changed the
-// record first. Below feature level 4, a longer duration ends all sessions and logins that have the role.
+// record first.
 func (s Roles) Update(ctx context.Context, name string, change func(*Role) error) error {
 	if err := CheckRoleName(name); err != nil {
 		return err
 	}
-	var old, next *Role
-	err := s.table().Update(ctx, name, func(record *roleRecord, version foci.Version) (_ table.Action, err error) {
-		old, err = record.role(name, version)
+	return s.table().Update(ctx, name, func(record *roleRecord, version foci.Version) (table.Action, error) {
+		old, err := record.role(name, version)
 		if err != nil {
 			return table.Keep, err
 		}
@@ -166,13 +165,8 @@ func (s Roles) Update(ctx context.Context, name string, change func(*Role) error
 			return table.Keep, err
 		}
 		*record, err = s.newRecord(ctx, r, old)
-		next = &record.Role
 		return table.Put, err
 	})
-	if err != nil || next.ID == old.ID || len(next.former) > 0 {
-		return err
-	}
-	return s.renewRoleInKeys(ctx, old, next)
 }
 
 // newRecord validates r as the successor of old, and returns its stored form.
@@ -200,9 +194,7 @@ func (s Roles) newRecord(ctx context.Context, r Role, old *Role) (record roleRec
 	r.former = old.former
 	if d := r.durations(); old.MaxDuration != 0 && d.atMost(old.durations()) != d {
 		r.ID = rand.Text()
-		if RecordsEndedAccess(s.Session) {
-			r.keepFormerIDs(old)
-		}
+		r.keepFormerIDs(old)
 	}
 	if r.origins, err = s.userOrigins(ctx, &r, old); err != nil {
 		return record, err
@@ -211,7 +203,7 @@ func (s Roles) newRecord(ctx context.Context, r Role, old *Role) (record roleRec
 	for _, name := range r.Users {
 		record.Memberships[name] = cmp.Or(old.memberships[name], rand.Text())
 	}
-	return record, requireLevel(s.Session, "a role")
+	return record, nil
 }
 
 // userGrant returns the grant of the role to a user, and reports whether the role lists the user.

@@ -78,7 +78,7 @@ func (b *Directory) Issue(ctx context.Context, parent *Client, q SessionRequest,
 	case len(q.Policy) > MaxPolicy:
 		return nil, foci.Errorf(foci.TooLarge, "the session policies have %d bytes: want at most %d", len(q.Policy), MaxPolicy)
 	}
-	if err := cmp.Or(parent.checkExpiry(now), requireLevel(b.users.Session, "a temporary credential")); err != nil {
+	if err := parent.checkExpiry(now); err != nil {
 		return nil, err
 	}
 	c, err := b.assume(ctx, parent, q.Role, now)
@@ -202,7 +202,7 @@ func (b *Directory) sessionClient(ctx context.Context, content *tokenContent, pa
 	return c, nil
 }
 
-// sessionPrefix starts the access key of a session. Like [linkPrefix], it makes older gateways reject the key.
+// sessionPrefix starts the access key of a session.
 const sessionPrefix = "tmp" + separator + separator
 
 // IsSession reports whether an access key has the form of temporary credentials.

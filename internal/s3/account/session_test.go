@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/s3/sigv4"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -191,7 +190,7 @@ func FuzzToken(f *testing.F) {
 
 // BenchmarkFind compares the lookups of a request with a permanent key and with temporary credentials.
 func BenchmarkFind(b *testing.B) {
-	r, ctx := startRig(b, feature.Newest), b.Context()
+	r, ctx := startRig(b), b.Context()
 	s := r.issue(r.client(r.addUser("alice", "*=rw")), SessionRequest{Policy: make([]byte, 2048)})
 	for name, find := range map[string]func() (*Client, error){
 		"permanent": func() (*Client, error) { return r.Directory.Find(ctx, "alice", time.Now()) },

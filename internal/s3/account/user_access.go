@@ -42,11 +42,6 @@ func (u Users) Change(ctx context.Context, name string, change func(*Access)) er
 
 // setAccess validates the settings, and copies them to the user.
 func (u Users) setAccess(ctx context.Context, user *User, a Access) error {
-	if a.Disabled {
-		if err := requireRestrictions(u.Session, "a disabled user"); err != nil {
-			return err
-		}
-	}
 	policies, err := Policies{u.Session}.checkAttached(ctx, a.Policies, user.Policies)
 	if err != nil {
 		return err

@@ -32,10 +32,8 @@ type User struct {
 	Name    string   `json:"name"`
 	Rights  string   `json:"rights"`
 	Secrets []Secret `json:"secrets"` // Secrets lists up to maxSecrets secrets, newest first. It is empty if the user was removed.
-	// Origin keeps the result of [Users.Origin] when a secret is replaced. It needs feature level 4.
+	// Origin keeps the result of [Users.Origin] when a secret is replaced.
 	Origin string `json:"origin,omitempty"`
-
-	// Policies and Disabled need feature level 4.
 
 	Policies []string `json:"policies,omitempty"` // Policies names the user's identity policies.
 	// Disabled suspends the user's secrets, named keys, sessions, logins and links.
@@ -132,9 +130,7 @@ func (u Users) Renew(ctx context.Context, name, secret string, revokePrevious bo
 	if err := u.anchorKeys(ctx, user, sealed); err != nil {
 		return err
 	}
-	if RecordsEndedAccess(u.Session) {
-		user.Origin = user.origin()
-	}
+	user.Origin = user.origin()
 	if revokePrevious {
 		user.Secrets = nil
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/erasure"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // A removed bucket keeps its groups and its code while tombstones remain under its name, and a new bucket of that name
@@ -70,7 +69,7 @@ func InheritsPlacement(l *layout.Snapshot, name string) bool {
 		want = *l.DefaultErasure
 	}
 	isSame := left.Code == want.Code && slices.Equal(slices.Sorted(slices.Values(left.Groups)), slices.Sorted(slices.Values(want.Groups)))
-	return l.Buckets[name].Removed && !isSame && l.Allows(feature.Recovery)
+	return l.Buckets[name].Removed && !isSame
 }
 
 // useDefaultPlacement makes the options name the cluster's default redundancy, unless they name another.

@@ -53,7 +53,7 @@ func RequireMigrated(ctx context.Context, s *client.Session, bucket string) erro
 	if pending, err := (oldversions.Store{Session: s}).Pending(ctx, bucket); err != nil || !pending {
 		return err
 	}
-	return &foci.Error{Kind: foci.NotReady, Where: "bucket " + bucket, Msg: "the versions that an earlier release stored have not been migrated yet", Fix: "upgrade all nodes, and try again after the migration"}
+	return &foci.Error{Kind: foci.NotReady, Where: "bucket " + bucket, Msg: "the versions that an earlier release stored have not been migrated yet", Fix: "try again in a few minutes"}
 }
 
 // Rule is a new lifecycle rule. Its fields are those of [s3xml.LifecycleRule].

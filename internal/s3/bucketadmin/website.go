@@ -14,10 +14,9 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
-// CheckWebsite fails with Invalid if [SetWebsite] would refuse the configuration, or if the cluster's feature level is
-// too low. It writes nothing, and needs no bucket.
-func CheckWebsite(s *client.Session, w *s3xml.Website) error {
-	_, err := encodeWebsite(s, w)
+// CheckWebsite fails with Invalid if [SetWebsite] would refuse the configuration. It writes nothing, and needs no bucket.
+func CheckWebsite(_ *client.Session, w *s3xml.Website) error {
+	_, err := encodeWebsite(w)
 	return err
 }
 
@@ -26,7 +25,7 @@ func SetWebsite(ctx context.Context, s *client.Session, bucket string, w *s3xml.
 	if _, err := s.StatBucket(ctx, bucket); err != nil {
 		return err
 	}
-	text, err := encodeWebsite(s, w)
+	text, err := encodeWebsite(w)
 	if err != nil {
 		return err
 	}
@@ -34,7 +33,7 @@ func SetWebsite(ctx context.Context, s *client.Session, bucket string, w *s3xml.
 }
 
 // encodeWebsite returns the record of a configuration that passes the checks of PutBucketWebsite.
-func encodeWebsite(s *client.Session, w *s3xml.Website) ([]byte, error) {
+func encodeWebsite(w *s3xml.Website) ([]byte, error) {
 	text, err := w.Marshal()
 	if err != nil {
 		return nil, err
@@ -52,5 +51,5 @@ func encodeWebsite(s *client.Session, w *s3xml.Website) ([]byte, error) {
 	if !reflect.DeepEqual(parsed, w) {
 		return nil, foci.Errorf(foci.Invalid, "the website configuration has characters that XML cannot represent: remove them")
 	}
-	return text, catalog.New(s, time.Now).RequireWebsites()
+	return text, nil
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/reserved"
 )
 
-// Bound returns a setting like d that a later bucket of the same name does not inherit, even if release 0.5.0 removes the bucket.
+// Bound returns a setting like d that a later bucket of the same name does not inherit, even if release 0.5.0 removed the bucket.
 func Bound(d Document) *Document {
 	d.bound = true
 	return &d

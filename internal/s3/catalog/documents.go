@@ -28,7 +28,7 @@ type Document struct {
 	parseStored func(bucket string, text []byte, dialect string) (any, error)
 	// dialect is stored as the metadata of the setting's record.
 	dialect string
-	// bound marks a setting that release 0.5.0 leaves behind when it removes a bucket. Instead of a dialect, the record's
+	// bound marks a setting that release 0.5.0 left behind when it removed a bucket. Instead of a dialect, the record's
 	// metadata holds the version of the bucket's marker, so that a later bucket of that name does not inherit the setting.
 	bound bool
 	// Trim, unless nil, normalizes a valid text before it is stored.

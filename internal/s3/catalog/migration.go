@@ -2,40 +2,30 @@ package catalog
 
 import (
 	"context"
+	"errors"
 	"time"
 
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/s3/migrate"
 	"github.com/foci-store/foci/internal/s3/oldversions"
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// Scope names the keys whose versions an operation reads or changes.
-type Scope struct {
-	Bucket string
-	Key    string
-	Prefix bool // Prefix reports that the scope includes all keys that begin with Key.
-}
+const (
+	maxMigrationWait = 20 * time.Second // maxMigrationWait is how long a request waits for the migration of its bucket.
+	migrationPoll    = 250 * time.Millisecond
+)
 
-// maxMigrationWait is how long a request waits for the migration of its keys.
-const maxMigrationWait = 20 * time.Second
-
-// RequireMigrated first migrates the keys in a scope if they may still have versions in the format of
-// an earlier release; see package migrate. It fails with ServiceUnavailable if that is not possible
-// yet, or takes too long. The gateway calls it before every write, and before every read of a specific
-// version or of a list of versions. It sends no request for a bucket that has been migrated.
-func (c *Catalog) RequireMigrated(ctx context.Context, scope Scope) error {
-	if pending, err := c.needsMigration(ctx, scope.Bucket); err != nil || !pending {
+// RequireBucketMigrated waits until the nodes have migrated the versions that release 0.3.0 stored in a bucket; see package
+// oldversions. It fails with ServiceUnavailable if that takes too long. Call it before a write, which would replace a
+// current version without keeping it, and before a read of a specific version or of a list of versions.
+func (c *Catalog) RequireBucketMigrated(ctx context.Context, bucket string) error {
+	if pending, err := c.needsMigration(ctx, bucket); err != nil || !pending {
 		return err
 	}
-	if err := c.migrate(ctx, scope); err != nil {
-		fault := s3err.ServiceUnavailable
-		if s3err.IsFull(err) {
-			fault = s3err.InsufficientStorage
-		}
-		return fault.With("The versions of bucket %s were stored by an earlier release and have not been migrated yet: %v. Send the request again later.", scope.Bucket, err)
+	if err := c.awaitMigration(ctx, bucket); err != nil {
+		return s3err.ServiceUnavailable.With("The versions of bucket %s were stored by an earlier release and have not been migrated yet: %v. Send the request again later.", bucket, err)
 	}
 	return nil
 }
@@ -52,27 +42,17 @@ func (c *Catalog) needsMigration(ctx context.Context, bucket string) (bool, erro
 	return pending, err
 }
 
-// RequireBucketMigrated calls [Catalog.RequireMigrated] for all keys of a bucket.
-func (c *Catalog) RequireBucketMigrated(ctx context.Context, bucket string) error {
-	return c.RequireMigrated(ctx, Scope{Bucket: bucket, Prefix: true})
-}
-
-func (c *Catalog) migrate(ctx context.Context, scope Scope) error {
+// awaitMigration begins the migration itself, because the nodes may need a minute to find a restored bucket.
+func (c *Catalog) awaitMigration(ctx context.Context, bucket string) error {
 	ctx, cancel := context.WithTimeout(ctx, maxMigrationWait)
 	defer cancel()
-	m, n := migrate.Migrator{Session: c.session}, foci.Name{Bucket: scope.Bucket, Key: scope.Key}
-	isMigrating := func() bool { return c.session.Client().Bucket(scope.Bucket).Migrating }
-	err := m.Begin(ctx, scope.Bucket)
-	switch {
-	case err != nil || !isMigrating():
+	if err := (oldversions.Store{Session: c.session}).Begin(ctx, bucket); err != nil {
 		return err
-	case scope.Prefix:
-		return m.Prefix(ctx, scope.Bucket, scope.Key)
-	case n.Validate() != nil: // the operation reports the invalid key
-		return nil
 	}
-	if err := m.Key(ctx, n); err != nil && isMigrating() {
-		return err
+	for c.session.Client().Bucket(bucket).Migrating {
+		if !wait.For(ctx, migrationPoll) {
+			return errors.New("the migration is still running")
+		}
 	}
 	return nil
 }

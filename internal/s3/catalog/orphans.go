@@ -7,7 +7,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/reserved"
-	"github.com/foci-store/foci/internal/s3/migrate"
+	"github.com/foci-store/foci/internal/s3/restoring"
 )
 
 // TidySettings handles the settings that release 0.3.0 stored for buckets without a marker. If the
@@ -31,7 +31,7 @@ func (c *Catalog) TidySettings(ctx context.Context) error {
 // tidySetting handles one version of a setting. The version was read before the check that the bucket
 // does not exist, so it cannot belong to a new bucket.
 func (c *Catalog) tidySetting(ctx context.Context, prefix, bucket string, v foci.Version) error {
-	if err := migrate.RefuseRestore(ctx, c.session); err != nil { // The bucket's marker and objects may not be loaded yet.
+	if err := restoring.Refuse(ctx, c.session); err != nil { // The bucket's marker and objects may not be loaded yet.
 		return err
 	}
 	if _, err := c.session.Stat(ctx, bucketRecord(bucket)); foci.KindOf(err) != foci.NotFound {

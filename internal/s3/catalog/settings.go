@@ -10,7 +10,6 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/remote/job"
-	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/s3/s3xml"
 )
@@ -81,11 +80,6 @@ func (c *Catalog) StoreIf(ctx context.Context, bucket string, d *Document, text 
 }
 
 func (c *Catalog) store(ctx context.Context, bucket string, d *Document, text []byte, o client.PutOptions) error {
-	if d == Policy {
-		if err := iam.LoadPolicy(bucket, text, d.dialect).CheckLevel(peer.Of(c.session.Client()).Allows); err != nil {
-			return err
-		}
-	}
 	if err := c.pinBucket(ctx, bucket); err != nil {
 		return err
 	}
@@ -99,8 +93,8 @@ func (c *Catalog) store(ctx context.Context, bucket string, d *Document, text []
 	}
 	_, err := c.session.Put(ctx, d.record(bucket), bytes.NewReader(text), int64(len(text)), o)
 	c.settings.Forget(d.Prefix + bucket)
-	if jobs := (job.Store{Session: c.session}); err == nil && d == Lifecycle && jobs.Allows(job.Lifecycle) {
-		_ = jobs.SetLifecycle(ctx, true) // The rules are stored. Each gateway repeats this call hourly, and logs a failure.
+	if err == nil && d == Lifecycle {
+		_ = job.Store{Session: c.session}.SetLifecycle(ctx, true) // The rules are stored. Each gateway repeats this call hourly, and logs a failure.
 	}
 	return err
 }

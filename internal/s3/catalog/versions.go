@@ -33,7 +33,7 @@ func (c *Catalog) SelectVersion(ctx context.Context, n foci.Name, text string) (
 	if err != nil {
 		return "", err
 	}
-	return id, c.RequireMigrated(ctx, Scope{Bucket: n.Bucket, Key: n.Key})
+	return id, c.RequireBucketMigrated(ctx, n.Bucket)
 }
 
 // LookUp describes a version of an object, or a file of an export. An empty text selects the current version.

@@ -5,8 +5,6 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/s3/s3xml"
@@ -22,9 +20,4 @@ func (c *Catalog) Website(ctx context.Context, bucket string) (*s3xml.Website, e
 	v, err := c.Setting(ctx, bucket, Website)
 	site, _ := v.(*s3xml.Website)
 	return site, err
-}
-
-// RequireWebsites fails unless the cluster's feature level allows website configurations.
-func (c *Catalog) RequireWebsites() error {
-	return peer.Of(c.session.Client()).Require(feature.Autonomy, "a website configuration")
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/core/witness"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/wire"
-	"github.com/foci-store/foci/internal/s3/migrate"
+	"github.com/foci-store/foci/internal/s3/restoring"
 )
 
 // CheckWitnesses gives every record its witness, and then lets this process use witnesses; see package witness. It also
@@ -79,7 +79,7 @@ func (c *Catalog) removeWitness(ctx context.Context, key string, v foci.Version)
 	if c.now().Sub(time.Unix(0, v.Time)) < witness.Grace {
 		return nil
 	}
-	if err := migrate.RefuseRestore(ctx, c.session); err != nil { // A restore writes old versions.
+	if err := restoring.Refuse(ctx, c.session); err != nil { // A restore writes old versions.
 		return err
 	}
 	all := c.session.With(client.SessionOptions{Read: foci.All})

@@ -1,7 +1,6 @@
 package iam
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -111,9 +110,6 @@ func (p *parser) condition(op operator, m member, actions []string) (condition, 
 	c.restricts = true
 	if err := c.checkKey(m, actions, p.identity); err != nil {
 		return c, err
-	}
-	if info, _ := describeKey(c.key); info.recent {
-		p.recent = cmp.Or(p.recent, "the condition key "+m.name)
 	}
 	values := elements(m.values[0])
 	if len(values) == 0 {

@@ -29,8 +29,6 @@ type keyInfo struct {
 	set bool
 	// values lists the possible values of the key. The value "" stands for a request without the key. Nil means any value.
 	values []string
-	// recent reports whether storing a policy with the key needs feature level 5; see [Policy.CheckLevel].
-	recent bool
 }
 
 func (k keyInfo) definedFor(action string) bool {
@@ -131,12 +129,12 @@ var extendedKeys = map[string]keyInfo{
 	"s3:object-lock-retain-until-date": {actions: retainActions, types: dateType},
 	"s3:object-lock-legal-hold":        {actions: []string{"s3:PutObject", "s3:PutObjectLegalHold"}},
 
-	viaService:    {recent: true, types: boolType, values: []string{"false"}},
-	AuthType:      {recent: true, values: []string{"", AuthHeader, AuthQuery, AuthForm}},
-	SignatureAge:  {recent: true, types: numberType},
-	IfNoneMatch:   {recent: true, actions: putActions, values: []string{"", "*"}},
-	CreatesObject: {recent: true, actions: putActions, types: boolType, values: []string{"true", "false"}},
-	Location:      {recent: true, actions: []string{"s3:CreateBucket"}},
+	viaService:    {types: boolType, values: []string{"false"}},
+	AuthType:      {values: []string{"", AuthHeader, AuthQuery, AuthForm}},
+	SignatureAge:  {types: numberType},
+	IfNoneMatch:   {actions: putActions, values: []string{"", "*"}},
+	CreatesObject: {actions: putActions, types: boolType, values: []string{"true", "false"}},
+	Location:      {actions: []string{"s3:CreateBucket"}},
 }
 
 func isVariable(key string) bool {

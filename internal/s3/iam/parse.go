@@ -47,7 +47,7 @@ func LoadPolicy(bucket string, text []byte, dialect string) *Policy {
 // whose name is empty.
 //
 // An element that earlier releases refuse to store needs no new dialect, because no stored policy of this dialect can
-// contain the element by accident. See [Policy.CheckLevel] for such elements.
+// contain the element by accident.
 const Dialect = "2"
 
 // TrimPolicy removes a byte order mark and white space from the start of a policy.
@@ -76,7 +76,6 @@ type parser struct {
 	err       error
 	warns     bool // warns reports whether the parser collects warnings.
 	warnings  []Problem
-	recent    string // recent is copied to Policy.recent.
 
 	// The following fields locate errors and warnings. Each of their values is a slice of text.
 	text    []byte
@@ -143,7 +142,6 @@ func (p *parser) policy(text []byte) *Policy {
 			}
 		}
 	}
-	policy.recent = p.recent
 	return policy
 }
 
@@ -259,7 +257,6 @@ func (p *parser) element(o object, name string, deny bool) (values []json.RawMes
 		return nil, false, malformed("A statement cannot have both %s and Not%s: remove one", name, name)
 	}
 	// Other stores print both forms, and leave the unused form empty.
-	p.recent = cmp.Or(p.recent, "both "+name+" and Not"+name)
 	if isEmpty(negated) {
 		return values, false, nil
 	}

@@ -3,8 +3,6 @@ package iam
 import (
 	"slices"
 	"strings"
-
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // Policy is a parsed bucket policy, session policy or identity policy.
@@ -13,8 +11,6 @@ type Policy struct {
 	degraded   bool
 	// inactive holds the actions, in lower case, that an identity policy cannot allow because they are newer than the policy.
 	inactive map[string]bool
-	// recent describes the first element that release 0.6.0 does not understand, or is empty.
-	recent string
 }
 
 // Statement identifies a statement in the text of its policy. The zero value stands for no statement.
@@ -195,15 +191,6 @@ func (p *Policy) Grants(user string) bool {
 // HasDeny reports whether the policy has a Deny statement.
 func (p *Policy) HasDeny() bool {
 	return p != nil && slices.ContainsFunc(p.statements, func(s statement) bool { return s.deny })
-}
-
-// CheckLevel fails with Invalid unless the cluster's feature level allows storing the policy. Release 0.6.0 fails closed on the
-// elements that it does not understand, so a rollback to that release could lock out the users of such a policy.
-func (p *Policy) CheckLevel(allows func(feature.Level) bool) error {
-	if p.recent != "" && !allows(feature.Assurance) {
-		return feature.Assurance.Refuse("a policy with " + p.recent)
-	}
-	return nil
 }
 
 // Degraded reports whether [LoadPolicy] had to narrow an Allow, widen a Deny or skip an

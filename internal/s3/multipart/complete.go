@@ -14,7 +14,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/checksum"
 	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/objmeta"
@@ -58,9 +57,6 @@ func (h Handlers) Complete() error {
 		return err
 	}
 	if err := in.Drain(); err != nil {
-		return err
-	}
-	if err := h.Catalog.RequireMigrated(h.Req.Context(), catalog.Scope{Bucket: h.Req.Bucket, Key: h.Req.Key}); err != nil {
 		return err
 	}
 	u, err := h.upload()
@@ -327,12 +323,10 @@ func (h Handlers) join(u *upload.Upload, parts []*upload.Part, a *objmeta.Attrib
 	}
 	var open *upload.Upload
 	var unannounced error
-	if h.Uploads.Announces() {
-		one.Announce(func(ctx context.Context, limit time.Time) error {
-			unannounced = h.Uploads.Announce(ctx, open, limit)
-			return unannounced
-		})
-	}
+	one.Announce(func(ctx context.Context, limit time.Time) error {
+		unannounced = h.Uploads.Announce(ctx, open, limit)
+		return unannounced
+	})
 	return h.Writer.Commit(func(info *client.Info, now *objmeta.Attributes) (err error) {
 		open, err = h.mayReplace(u, info, now, when)
 		return err

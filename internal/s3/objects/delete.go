@@ -174,9 +174,6 @@ func (h Deletes) Delete() error {
 func (h Deletes) remove(key, id string, when *objmeta.Expected, done *s3xml.DeletedKey) error {
 	n := foci.Name{Bucket: h.Req.Bucket, Key: key}
 	done.Key, done.VersionID = key, id
-	if err := h.Catalog.RequireMigrated(h.Req.Context(), catalog.Scope{Bucket: h.Req.Bucket, Key: key}); err != nil {
-		return err
-	}
 	// In an unversioned bucket, "null" names whichever content is current, so a condition needs a
 	// compare-and-set.
 	if id == "" || id == string(client.NullVersion) && when != nil && !h.Catalog.Versioned(h.Req.Bucket) {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/filesys/fsexport"
-	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/s3/request"
 	"github.com/foci-store/foci/internal/s3/s3err"
@@ -39,9 +38,6 @@ func (h Lists) Versions() error {
 	}
 	if request.MarkerGroup(o.AfterKey, o.Prefix, o.Delimiter) != "" {
 		o.AfterVersion = ""
-	}
-	if err := h.Catalog.RequireMigrated(h.Req.Context(), catalog.Scope{Bucket: h.Req.Bucket, Key: o.Prefix, Prefix: true}); err != nil {
-		return err
 	}
 	out := &s3xml.Versions{
 		Name: h.Req.Bucket, Prefix: encode(o.Prefix), KeyMarker: encode(o.AfterKey), VersionIDMarker: id, MaxKeys: limit,

@@ -133,9 +133,6 @@ func (h Metadata) changeObject(change func(*objmeta.Attributes), status int) err
 // changeAttributes changes the attributes of a version, and returns its ID. An empty text selects the current
 // version.
 func (h Metadata) changeAttributes(text string, change func(*objmeta.Attributes)) (client.VersionID, error) {
-	if err := h.Catalog.RequireMigrated(h.Req.Context(), catalog.Scope{Bucket: h.Req.Bucket, Key: h.Req.Key}); err != nil {
-		return "", err
-	}
 	for range objwrite.MaxAttempts {
 		if h.Catalog.Versioned(h.Req.Bucket) {
 			return h.changeVersion(text, change)

@@ -49,7 +49,7 @@ type Attributes struct {
 	Written int64 `json:"written,omitempty"`
 	// WrittenFor is a checksum of the name of the object for which Written was set, or zero.
 	WrittenFor uint32 `json:"written_for,omitempty"`
-	// Rewrite is set if a write has changed only the attributes of unversioned content. It needs feature level 4.
+	// Rewrite is set if a write has changed only the attributes of unversioned content.
 	Rewrite *Rewrite `json:"rewrite,omitempty"`
 
 	// CopyOf is the Written version of an object that had the same content. Only foci sync sets and

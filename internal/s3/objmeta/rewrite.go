@@ -6,8 +6,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // Rewrite marks a write that stored unversioned content again, with other attributes. In the log, such a write looks like
@@ -30,7 +28,7 @@ func (a *Attributes) EncodeRewrite(ctx context.Context, s *client.Session, info 
 	a.KeepAge(info)
 	a.Rewrite = nil
 	// No condition identifies content with appends.
-	if info.Appends > 0 || !peer.Of(s.Client()).Layout().Allows(feature.Autonomy) {
+	if info.Appends > 0 {
 		return a.EncodeChanged()
 	}
 	o, err := s.StatChange(ctx, info.Name.Bucket, client.Change{Key: info.Name.Key})

@@ -6,7 +6,6 @@ package objwrite
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"io"
 	"net/http"
@@ -14,8 +13,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/s3/access"
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/lifecycle"
@@ -47,7 +44,7 @@ func (w *Writer) NewObject() (*objmeta.Attributes, error) {
 	if err := w.Req.Name().Validate(); err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(request.RefuseUnsupported(w.Req.HTTP.Header), w.checkStorageClass()); err != nil {
+	if err := request.RefuseUnsupported(w.Req.HTTP.Header); err != nil {
 		return nil, err
 	}
 	if err := w.Catalog.RequireBucket(w.Req.Context(), w.Req.Bucket); err != nil {
@@ -55,9 +52,6 @@ func (w *Writer) NewObject() (*objmeta.Attributes, error) {
 	}
 	acl, err := w.Access.NewObjectACL()
 	if err != nil {
-		return nil, err
-	}
-	if err := w.Catalog.RequireMigrated(w.Req.Context(), catalog.Scope{Bucket: w.Req.Bucket, Key: w.Req.Key}); err != nil {
 		return nil, err
 	}
 	if w.Req.HTTP.Header.Get("X-Amz-Tagging") != "" {
@@ -215,13 +209,4 @@ func (w *Writer) ShowExpiration(written foci.Version, a *objmeta.Attributes) {
 		rules, _ := w.Catalog.Rules(w.Req.Context(), w.Req.Bucket) // An informational header must not fail the request.
 		lifecycle.ShowExpiry(w.Req.W.Header(), rules, w.Req.Key, time.Unix(0, written.Time), *a.Size, a.Tags)
 	}
-}
-
-// checkStorageClass refuses a storage class that a downgrade would lose.
-func (w *Writer) checkStorageClass() error {
-	class := w.Req.HTTP.Header.Get("X-Amz-Storage-Class")
-	if class == "" || class == objmeta.Standard || peer.Of(w.Session.Client()).Layout().Allows(feature.Recovery) {
-		return nil
-	}
-	return s3err.NotImplemented("the storage class").With("%v", feature.Recovery.Refuse("the storage class "+foci.Clip(class)))
 }

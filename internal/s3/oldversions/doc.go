@@ -1,5 +1,6 @@
 // Package oldversions reads the noncurrent versions and delete markers that gateways of earlier
-// releases stored, so that they can be migrated into the objects' own logs. It writes nothing.
+// releases stored, so that they can be migrated into the objects' own logs. Package
+// [github.com/foci-store/foci/internal/migrate/versions] does that, after [Store.Begin] has marked the bucket.
 //
 // Those gateways kept the current version in the object itself, with its version ID in the metadata.
 // Before they replaced or removed the object, they copied it to a record in the reserved bucket:

@@ -12,8 +12,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
-	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
@@ -123,11 +121,7 @@ func (s Store) Check(of Subject, l Limit) error {
 	if err := cmp.Or(of.Validate(), l.Validate()); err != nil || l == (Limit{}) {
 		return err
 	}
-	c := s.Session.Client()
-	if err := peer.Of(c).Require(feature.Autonomy, "a rate limit"); err != nil {
-		return err
-	}
-	if of.Kind == Bucket && c.Bucket(of.Name).FileSystem {
+	if of.Kind == Bucket && s.Session.Client().Bucket(of.Name).FileSystem {
 		return &foci.Error{Kind: foci.Invalid, Where: of.String(), Msg: "the bucket holds a file system, and limits do not apply to mounts"}
 	}
 	return nil

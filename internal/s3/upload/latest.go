@@ -7,37 +7,36 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // A client may upload a part number several times, and the last upload must win. The timestamps of the records cannot
 // decide that, because they come from nodes whose clocks differ. Each upload of a part therefore removes the earlier record.
 //
-// A listing would find the earlier record, but needs a quorum in every token range. From feature level 5 on, each part
-// number has a pointer instead, which holds the key of the latest record.
+// A listing would find the earlier record, but needs a quorum in every token range. Each part number has a pointer
+// instead, which holds the key of the latest record.
 //
-// A gateway of an older release writes no pointer, and removes all earlier records. Therefore:
+// Releases before 0.7.0 wrote no pointer, and removed all earlier records. Therefore:
 //
-//  1. If the record that a pointer names still exists, no older gateway has replaced that record, so it is the latest.
-//  2. The record of an older gateway, or of a concurrent or failed upload, may remain
+//  1. If the record that a pointer names still exists, no such release has replaced that record, so it is the latest.
+//  2. The record of such a release, or of a concurrent or failed upload, may remain
 //     beside the latest record until the upload ends.
 
-// pointerName returns the name of a part number's pointer. Older gateways do not list that name with the upload's
-// parts, but they expire it.
+// pointerName returns the name of a part number's pointer. A listing of the upload's parts does not include that name.
 func pointerName(id string, number int) foci.Name {
 	return foci.Name{Bucket: Reserved, Key: fmt.Sprintf("%s%s.%05d", parts, id, number)}
 }
 
-func (s Store) usesPointers() bool { return peer.Of(s.Client()).Allows(feature.Assurance) }
-
 // Earlier returns the keys of the records that a new part with the given number replaces. Call Earlier before storing
 // the part's content, so that a failure leaves no content behind.
 func (s Store) Earlier(ctx context.Context, id string, number int) ([]string, error) {
-	if s.usesPointers() {
-		return s.readPointer(ctx, id, number)
+	info, err := s.Stat(ctx, pointerName(id, number))
+	switch {
+	case err == nil:
+		return []string{string(info.Meta)}, nil
+	case foci.KindOf(err) == foci.NotFound:
+		return nil, nil
 	}
-	return s.listRecords(ctx, id, number)
+	return nil, err
 }
 
 // AddPart records a stored part as the latest part with its number, and removes the records that [Store.Earlier] has
@@ -50,7 +49,7 @@ func (s Store) AddPart(ctx context.Context, id string, p *Part, earlier []string
 	if err != nil && foci.KindOf(err) != foci.OutcomeUnknown && p.Free != nil {
 		p.Free() // Without a record, not even an abort would find the content.
 	}
-	if err == nil && s.usesPointers() {
+	if err == nil {
 		_, err = s.Put(ctx, pointerName(id, p.Number), strings.NewReader(""), 0, client.PutOptions{Meta: client.Meta([]byte(n.Key))})
 	}
 	if err != nil {
@@ -68,27 +67,4 @@ func (s Store) AddPart(ctx context.Context, id string, p *Part, earlier []string
 		}
 	}
 	return replaced, nil
-}
-
-// listRecords returns the keys of all records of a part number.
-func (s Store) listRecords(ctx context.Context, id string, number int) (keys []string, err error) {
-	for item, err := range s.List(ctx, Reserved, client.ListOptions{Prefix: fmt.Sprintf("%s%s/%05d/", parts, id, number)}) {
-		if err != nil {
-			return nil, err
-		}
-		keys = append(keys, item.Key)
-	}
-	return keys, nil
-}
-
-// readPointer returns the key in a part number's pointer, or no key if the number has no pointer.
-func (s Store) readPointer(ctx context.Context, id string, number int) (keys []string, err error) {
-	info, err := s.Stat(ctx, pointerName(id, number))
-	switch {
-	case err == nil:
-		return []string{string(info.Meta)}, nil
-	case foci.KindOf(err) == foci.NotFound:
-		return nil, nil
-	}
-	return nil, err
 }

@@ -82,9 +82,7 @@ func listedNumber(fields string) int {
 
 // latest returns the current part of a number, given its listed records. It returns nil if the number has no part.
 func (s Store) latest(ctx context.Context, id string, r *partRecords) (*Part, error) {
-	mayBeReplaced := r.hasTombstone || len(r.live) > 1
-	// Without pointers, a lookup is another listing, which cannot choose among several records either.
-	if mayBeReplaced && (s.usesPointers() || len(r.live) == 0) {
+	if r.hasTombstone || len(r.live) > 1 { // The listing may show a replaced record.
 		if p, err := s.lookUp(ctx, id, r.number); p != nil || err != nil {
 			return p, err
 		}
@@ -96,7 +94,7 @@ func (s Store) latest(ctx context.Context, id string, r *partRecords) (*Part, er
 }
 
 // lookUp returns the part whose record [Store.Earlier] names. It returns nil if there is no such record, for example
-// because the record has expired, or because an older gateway has replaced it.
+// because the record has expired, or because a release before 0.7.0 has replaced it.
 func (s Store) lookUp(ctx context.Context, id string, number int) (*Part, error) {
 	var missing []string
 	for {

@@ -9,8 +9,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
@@ -37,9 +35,6 @@ type Completion struct {
 const maxAttempts = 32
 
 var errContended = s3err.SlowDown.With("Other requests keep changing the upload. Send the request again.")
-
-// Announces reports whether completions must call [Store.Announce].
-func (s Store) Announces() bool { return peer.Of(s.Client()).Allows(feature.Capacity) }
 
 // Announce records the limit of an attempt to complete an upload. It fails with NoSuchUpload if the upload has ended.
 func (s Store) Announce(ctx context.Context, u *Upload, limit time.Time) error {

@@ -15,6 +15,7 @@ var folderOrder = [][]string{
 	{"internal/remote"},
 	{"internal/filesys"},
 	{"internal/s3"},
+	{"internal/migrate"},
 	// Two subfolders count as folders of their own, and their parents cannot import them. Package focifs
 	// is the public API of internal/filesys, and package metrics serves both nodes and mounts.
 	{"internal/backup", "client/focifs", "internal/node/metrics"},

@@ -115,7 +115,9 @@ var layers = []layer{
 	{"internal/s3/sigv4", 5},
 	{"internal/s3/iam", 6},
 	{"internal/s3/s3xml", 7},
+	{"internal/s3/restoring", 17},
 	{"internal/s3", 18},
+	{"internal/migrate/versions", 19},
 	{"internal/backup/archive", 12},
 	{"internal/backup/repo", 18},
 	{"internal/backup", 19},
@@ -183,7 +185,6 @@ var sideways = map[string]string{
 	"internal/s3/bucketadmin -> internal/s3/*":                   "uploads and lifecycle rules are stored as the gateway's records",
 	"internal/s3/buckets -> internal/s3/bucketadmin":             "a new bucket gets the default erasure code as it does in the CLI",
 	"internal/s3/oldversions -> internal/s3/*":                   "earlier releases stored versions as records",
-	"internal/s3/migrate -> internal/s3/*":                       "the migration reads the records of earlier releases",
 	"internal/s3/upload -> internal/s3/objmeta":                  "an object names the upload that it was made of",
 	"internal/s3/lifecycle -> internal/s3/*":                     "rules expire objects, versions and uploads",
 	"internal/s3 -> internal/filesys/fsexport":                   "the gateway owns the pool of open exports",
@@ -217,7 +218,7 @@ var sideways = map[string]string{
 // gatewayLayers orders the packages of internal/s3 that serve requests, lowest first. They have the same
 // height, and each may import the packages of earlier rows.
 var gatewayLayers = [][]string{
-	{"account", "lifecycle", "migrate", "notification", "objmeta", "oldversions", "upload"},
+	{"account", "lifecycle", "notification", "objmeta", "oldversions", "upload"},
 	{"request", "catalog"},
 	{"access", "sse", "throttle", "traffic"},
 	{"lookup", "accesslog"},

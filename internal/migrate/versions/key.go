@@ -1,4 +1,4 @@
-package migrate
+package versions
 
 import (
 	"context"
@@ -17,8 +17,8 @@ import (
 
 const machineTimeout = time.Minute
 
-// Key migrates one key of a migrating bucket.
-func (m Migrator) Key(ctx context.Context, n foci.Name) error {
+// key migrates one key of a migrating bucket.
+func (m Migrator) key(ctx context.Context, n foci.Name) error {
 	err := m.migrateKey(ctx, n)
 	if foci.KindOf(err) == foci.TooLarge {
 		if err = m.fitCurrent(ctx, n); err == nil {

@@ -1,4 +1,4 @@
-package migrate
+package versions
 
 import (
 	"errors"
@@ -35,8 +35,8 @@ func TestMetadataWithoutRoomForAVersionHeader(t *testing.T) {
 	b.put(name("native"), "", opaque)
 	b.record("native", 1, "v", "a")
 	m := Migrator{b.s}
-	b.must(m.Begin(t.Context(), bucket))
-	b.must(m.Prefix(t.Context(), bucket, ""))
+	b.must(m.old().Begin(t.Context(), bucket))
+	b.must(m.Bucket(t.Context(), bucket))
 	b.checkMigrated(map[string][]string{"k": {"5:b", "4:a", "3:a", "2:a", "1:a"}, "native": {"null:", "1:a"}})
 
 	wantSaved := func(meta []byte, want string) {
@@ -77,8 +77,8 @@ func TestShortenedMetadataKeepsTags(t *testing.T) {
 		b.record(key, 1, "v", "a")
 	}
 	m := Migrator{b.s}
-	b.must(m.Begin(t.Context(), bucket))
-	b.must(m.Prefix(t.Context(), bucket, ""))
+	b.must(m.old().Begin(t.Context(), bucket))
+	b.must(m.Bucket(t.Context(), bucket))
 	for key, value := range values {
 		info, err := b.s.Stat(t.Context(), name(key))
 		b.must(err)

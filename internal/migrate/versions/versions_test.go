@@ -1,4 +1,4 @@
-package migrate
+package versions
 
 import (
 	"bytes"
@@ -9,6 +9,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/s3/upload"
 	"github.com/foci-store/foci/internal/testing/testcluster"
@@ -36,6 +38,7 @@ type oldBucket struct {
 	*testing.T
 	s     *client.Session
 	began int64
+	first *node.Node
 }
 
 func newOldBucket(t *testing.T) *oldBucket {
@@ -44,7 +47,7 @@ func newOldBucket(t *testing.T) *oldBucket {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &oldBucket{T: t, began: time.Now().Add(-time.Hour).UnixNano()}
+	b := &oldBucket{T: t, first: c.Nodes[0], began: time.Now().Add(-time.Hour).UnixNano()}
 	t.Cleanup(func() { b.must(c.Close()) })
 	conn, err := client.Dial(t.Context(), client.Config{Remotes: c.Addrs, Logger: testcluster.Logger()})
 	b.must(err)
@@ -166,9 +169,19 @@ func (b *oldBucket) checkMigrated(want map[string][]string) {
 func TestMigration(t *testing.T) {
 	t.Parallel()
 	b := newOldBucket(t)
-	want, m := b.fill(), Migrator{b.s}
-	b.must(m.Begin(t.Context(), bucket))
-	b.must(m.Prefix(t.Context(), bucket, ""))
+	want := b.fill()
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer cancel()
+	running.Go(func() {
+		Migrator{client.Hosted(b.first.Peer()).Session(client.SessionOptions{})}.Run(ctx, b.first.ID(), testcluster.Logger())
+	})
+	// The client sends no request meanwhile, like a gateway that waits for the migration.
+	testwait.True(t, time.Minute, "the client sees the end of the migration", func() bool {
+		state := b.s.Client().Bucket(bucket)
+		return state.Versioning == client.VersioningEnabled && !state.Migrating
+	})
 	b.checkMigrated(want)
 }
 
@@ -179,7 +192,7 @@ func TestMigrationIsInterrupted(t *testing.T) {
 	t.Parallel()
 	b := newOldBucket(t)
 	want, m := b.fill(), Migrator{b.s}
-	b.must(m.Begin(t.Context(), bucket))
+	b.must(m.old().Begin(t.Context(), bucket))
 	count := func() int {
 		page, err := b.s.ListPage(t.Context(), reserved.Bucket, client.ListOptions{Prefix: reserved.Versions})
 		b.must(err)
@@ -188,7 +201,7 @@ func TestMigrationIsInterrupted(t *testing.T) {
 	for left := count(); left > 4; left = count() {
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error)
-		go func() { ended <- m.Prefix(ctx, bucket, "") }()
+		go func() { ended <- m.Bucket(ctx, bucket) }()
 		testwait.Until(t, time.Minute, "an old record is removed", func() error {
 			if count() == left {
 				return errors.New("none is removed yet")
@@ -201,7 +214,7 @@ func TestMigrationIsInterrupted(t *testing.T) {
 	var eg errgroup.Group
 	for range 3 {
 		eg.Go(func() error {
-			return Migrator{b.s.Client().Session(client.SessionOptions{})}.Prefix(t.Context(), bucket, "")
+			return Migrator{b.s.Client().Session(client.SessionOptions{})}.Bucket(t.Context(), bucket)
 		})
 	}
 	b.must(eg.Wait())
@@ -214,13 +227,13 @@ func TestWritesDuringMigration(t *testing.T) {
 	t.Parallel()
 	b := newOldBucket(t)
 	want, m := b.fill(), Migrator{b.s}
-	b.must(m.Begin(t.Context(), bucket))
+	b.must(m.old().Begin(t.Context(), bucket))
 	added, err := b.s.Put(t.Context(), name("plain"), strings.NewReader("d"), 1, client.PutOptions{})
 	b.must(err)
 	b.must(m.convert(t.Context(), name("restored")))
 	_, err = b.s.DeleteVersion(t.Context(), name("restored"), client.VersionID(b.id(2).String()))
 	b.must(err)
-	b.must(m.Prefix(t.Context(), bucket, ""))
+	b.must(m.Bucket(t.Context(), bucket))
 	if got := b.versions("plain"); len(got) != 4 || !strings.HasSuffix(got[0], ":d") {
 		t.Errorf("the versions are %q, want the new one first", got)
 	}
@@ -237,14 +250,14 @@ func TestThePastIsRefusedDuringMigration(t *testing.T) {
 	b.record("k", 1, "v", "a")
 	b.current("k", 3, "b")
 	m, at := Migrator{b.s}, time.Unix(0, b.id(2).Time)
-	b.must(m.Begin(t.Context(), bucket))
+	b.must(m.old().Begin(t.Context(), bucket))
 	if _, err := b.s.Get(t.Context(), name("k"), client.GetOptions{At: at}); foci.KindOf(err) != foci.Busy {
 		t.Errorf("get: %v, want Busy", err)
 	}
 	if page, err := b.s.ListPage(t.Context(), bucket, client.ListOptions{At: at}); foci.KindOf(err) != foci.Busy {
 		t.Errorf("list: %v, %v, want Busy", page.Items, err)
 	}
-	b.must(m.Prefix(t.Context(), bucket, ""))
+	b.must(m.Bucket(t.Context(), bucket))
 	page, err := b.s.ListPage(t.Context(), bucket, client.ListOptions{At: at})
 	if err != nil || len(page.Items) != 1 || page.Items[0].VersionID != client.VersionID(b.id(1).String()) {
 		t.Errorf("after the migration: %+v, %v", page.Items, err)
@@ -256,7 +269,7 @@ func TestMigrationEndsAfterRemoval(t *testing.T) {
 	t.Parallel()
 	b := newOldBucket(t)
 	m := Migrator{b.s}
-	b.must(m.Begin(t.Context(), bucket))
+	b.must(m.old().Begin(t.Context(), bucket))
 	b.must(b.s.Client().RemoveBucket(t.Context(), bucket, client.BucketOptions{}))
 	b.must(m.finish(t.Context(), bucket))
 	if found, err := b.s.BucketExists(t.Context(), bucket); err != nil || found {

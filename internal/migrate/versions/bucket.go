@@ -1,4 +1,4 @@
-package migrate
+package versions
 
 import (
 	"context"
@@ -11,18 +11,19 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/s3/oldversions"
+	"github.com/foci-store/foci/internal/s3/restoring"
 )
 
 const (
 	parallelKeys = 8               // keys that are migrated at a time
-	checkEvery   = 5 * time.Second // how often Run looks for migrating buckets in the layout
-	searchEvery  = 12              // Run looks for unmigrated buckets at every twelfth check
-	why          = "migration of the versions of an earlier release"
+	checkEvery   = time.Second     // how often Run looks for migrating buckets in the layout
+	searchEvery  = time.Minute     // how often Run looks for unmigrated buckets
+	retryEvery   = 5 * time.Second // delay after an error
 )
 
 // Migrator migrates versions. Its session needs the rights of a node or an administrator.
@@ -31,39 +32,15 @@ type Migrator struct{ Session *client.Session }
 func (m Migrator) peer() *peer.Peer       { return peer.Of(m.Session.Client()) }
 func (m Migrator) old() oldversions.Store { return oldversions.Store{Session: m.Session} }
 
-// Begin starts the migration of a bucket, unless the layout already has the bucket's versioning state
-// or no earlier release has set one. It fails if a node is not upgraded or a backup is being restored.
-func (m Migrator) Begin(ctx context.Context, bucket string) error {
-	if m.Session.Client().Bucket(bucket).Versioning != client.VersioningOff {
-		return nil
-	}
-	b, err := m.Session.StatBucket(ctx, bucket)
-	if foci.KindOf(err) == foci.NotFound || err == nil && b.Versioning == client.VersioningOff {
-		return nil
-	}
-	if err == nil {
-		err = RefuseRestore(ctx, m.Session)
-	}
-	if err != nil {
-		return err
-	}
-	change := &layout.BucketChange{Name: bucket, Versioning: record.VersioningEnabled, IfOff: true, Legacy: true}
-	if b.Versioning == client.VersioningSuspended {
-		change.Versioning = record.VersioningSuspended
-	}
-	return m.peer().SetBucket(ctx, change, why)
-}
-
-// Prefix migrates the keys of a migrating bucket that begin with prefix. If prefix is empty, it
-// also ends the bucket's migration.
-func (m Migrator) Prefix(ctx context.Context, bucket, prefix string) error {
-	if err := RefuseRestore(ctx, m.Session); err != nil {
+// Bucket imports the versions of a migrating bucket, and ends its migration.
+func (m Migrator) Bucket(ctx context.Context, bucket string) error {
+	if err := restoring.Refuse(ctx, m.Session); err != nil {
 		return err
 	}
 	eg, keyCtx := errgroup.WithContext(ctx)
 	eg.SetLimit(parallelKeys)
-	err := m.unmigrated(keyCtx, bucket, prefix, func(key string) {
-		eg.Go(func() error { return m.Key(keyCtx, foci.Name{Bucket: bucket, Key: key}) })
+	err := m.unmigrated(keyCtx, bucket, func(key string) {
+		eg.Go(func() error { return m.key(keyCtx, foci.Name{Bucket: bucket, Key: key}) })
 	})
 	if failed := eg.Wait(); failed != nil {
 		err = failed // this error also ended the search
@@ -71,7 +48,7 @@ func (m Migrator) Prefix(ctx context.Context, bucket, prefix string) error {
 	switch {
 	case !m.Session.Client().Bucket(bucket).Migrating: // another process has finished the bucket
 		return nil
-	case err != nil || prefix != "":
+	case err != nil:
 		return err
 	}
 	return m.finish(ctx, bucket)
@@ -79,9 +56,9 @@ func (m Migrator) Prefix(ctx context.Context, bucket, prefix string) error {
 
 // unmigrated calls found for each key that has old records, and for each current object that has its
 // version ID only in its metadata.
-func (m Migrator) unmigrated(ctx context.Context, bucket, prefix string, found func(key string)) error {
+func (m Migrator) unmigrated(ctx context.Context, bucket string, found func(key string)) error {
 	last := ""
-	for e, err := range m.old().List(ctx, bucket, prefix, "") {
+	for e, err := range m.old().List(ctx, bucket, "", "") {
 		if err != nil {
 			return err
 		}
@@ -90,7 +67,7 @@ func (m Migrator) unmigrated(ctx context.Context, bucket, prefix string, found f
 			found(last)
 		}
 	}
-	for item, err := range m.Session.List(ctx, bucket, client.ListOptions{Prefix: prefix, Meta: true}) {
+	for item, err := range m.Session.List(ctx, bucket, client.ListOptions{Meta: true}) {
 		if err != nil {
 			return err
 		}
@@ -104,13 +81,13 @@ func (m Migrator) unmigrated(ctx context.Context, bucket, prefix string, found f
 // finish ends the migration of a bucket that has no old records left.
 func (m Migrator) finish(ctx context.Context, bucket string) error {
 	if left, err := m.old().Any(ctx, bucket); err != nil || left {
-		return errors.Join(err, &foci.Error{Kind: foci.Busy, Where: "bucket " + bucket, Msg: "old version records are left", Fix: "upgrade all S3 gateways"})
+		return errors.Join(err, &foci.Error{Kind: foci.Busy, Where: "bucket " + bucket, Msg: "old version records are left"})
 	}
 	if _, err := m.Session.Remove(ctx, reserved.Name(reserved.Versioning, bucket)); err != nil {
 		return err
 	}
 	done := false
-	if err := m.peer().SetBucket(ctx, &layout.BucketChange{Name: bucket, Migrating: &done}, why); foci.KindOf(err) != foci.NotFound {
+	if err := m.peer().SetBucket(ctx, &layout.BucketChange{Name: bucket, Migrating: &done}, oldversions.Why); foci.KindOf(err) != foci.NotFound {
 		return err
 	}
 	return nil // the bucket was removed
@@ -119,23 +96,24 @@ func (m Migrator) finish(ctx context.Context, bucket string) error {
 // Run migrates all buckets until ctx ends. Every node calls Run, but only the first node of the layout
 // that is up does the work.
 func (m Migrator) Run(ctx context.Context, self foci.NodeID, log *slog.Logger) {
-	tick := time.NewTicker(checkEvery)
-	defer tick.Stop()
-	logged := "" // the last error, so that a rolling upgrade does not repeat it
-	for round := 1; ; round++ {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	var searched time.Time
+	logged := "" // logged is the last error, which is not logged again.
+	for delay := checkEvery; wait.For(ctx, delay); {
+		delay = checkEvery
 		if !m.isFirst(self) {
 			continue
 		}
 		var err error
-		if round%searchEvery == 0 {
+		if time.Since(searched) >= searchEvery {
+			searched = time.Now()
 			err = m.beginAll(ctx)
 		}
-		if err = errors.Join(err, m.continueAll(ctx, log)); err != nil && ctx.Err() == nil && err.Error() != logged {
+		err = errors.Join(err, m.continueAll(ctx, log))
+		if err == nil || ctx.Err() != nil {
+			continue
+		}
+		delay = retryEvery
+		if err.Error() != logged {
 			logged = err.Error()
 			log.Warn("the versions of an earlier release are not migrated yet; will retry", "err", err)
 		}
@@ -163,7 +141,7 @@ func (m Migrator) beginAll(ctx context.Context) error {
 			return nil // an outage is reported elsewhere, and most clusters have nothing to migrate
 		}
 		if err == nil {
-			err = m.Begin(ctx, strings.TrimPrefix(item.Key, reserved.Versioning))
+			err = m.old().Begin(ctx, strings.TrimPrefix(item.Key, reserved.Versioning))
 		}
 		if err != nil {
 			return err
@@ -179,7 +157,7 @@ func (m Migrator) continueAll(ctx context.Context, log *slog.Logger) error {
 		if !b.Migrating {
 			continue
 		}
-		if err := m.Prefix(ctx, name, ""); err != nil {
+		if err := m.Bucket(ctx, name); err != nil {
 			errs = append(errs, err)
 			continue
 		}

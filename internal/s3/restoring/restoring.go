@@ -1,4 +1,4 @@
-package migrate
+package restoring
 
 import (
 	"context"
@@ -8,9 +8,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
-// RefuseRestore fails with Busy while a backup is being restored. A background task must call it before it changes
+// Refuse fails with Busy while a backup is being restored. A background task must call it before it changes
 // records, because a restore loads them in any order and counts them at the end.
-func RefuseRestore(ctx context.Context, s *client.Session) error {
+func Refuse(ctx context.Context, s *client.Session) error {
 	_, err := s.Stat(ctx, rights.Restoring)
 	switch {
 	case err == nil:
