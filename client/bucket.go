@@ -11,7 +11,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // Bucket describes a bucket and the groups that store its objects.
@@ -104,16 +103,13 @@ func (c *Client) CreateBucket(ctx context.Context, name string, o BucketOptions)
 	if err := foci.ValidateBucket(name); err != nil {
 		return err
 	}
-	if err := c.checkErasure(ctx, o.Erasure); err != nil {
+	if err := checkErasure(o.Erasure); err != nil {
 		return err
 	}
-	if err := c.checkMinSize(ctx, o.ErasureMinSize); err != nil {
+	if err := checkMinSize(o.ErasureMinSize); err != nil {
 		return err
 	}
-	if err := c.checkReplicas(ctx, o.Replicas); err != nil {
-		return err
-	}
-	if _, err := c.checkCompression(ctx, layout.Compression(o.Compression)); err != nil {
+	if err := layout.Compression(o.Compression).Check(); err != nil {
 		return err
 	}
 	_, known := c.layout.Load().Buckets[name]
@@ -305,9 +301,6 @@ func (s *Session) requireEmpty(ctx context.Context, name string, countTombstones
 
 // requireNoVersions fails if a bucket has noncurrent versions or delete markers.
 func (c *Client) requireNoVersions(ctx context.Context, name string) error {
-	if !c.layout.Load().Allows(feature.ObjectModel) {
-		return nil
-	}
 	for v, err := range c.Session(SessionOptions{}).ListVersions(ctx, name, ListVersionsOptions{Limit: 1}) {
 		if err != nil {
 			return err

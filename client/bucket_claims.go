@@ -8,16 +8,12 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 )
 
 // withoutDeliveries calls remove while no access log can arrive in an empty bucket. [reserved.RemovalClaims] describes the
 // protocol.
 func (c *Client) withoutDeliveries(ctx context.Context, bucket string, remove func(context.Context) error) error {
-	if !c.layout.Load().Allows(feature.Autonomy) {
-		return remove(ctx)
-	}
 	ctx, cancel := context.WithTimeout(ctx, reserved.ClaimTime)
 	defer cancel()
 	s := c.Session(SessionOptions{})

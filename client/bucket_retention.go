@@ -37,7 +37,7 @@ type HistoryPlan struct {
 // versions of a versioned bucket and object locks are not affected. A longer retention does not bring back
 // expired history.
 //
-// SetBucketHistory needs administrator rights and feature level 3. A longer retention, and the first retention
+// SetBucketHistory needs administrator rights. A longer retention, and the first retention
 // of a bucket, also need all of the bucket's nodes to be up. After OutcomeUnknown, repeat the call.
 func (c *Client) SetBucketHistory(ctx context.Context, name string, h HistoryChange) (*HistoryPlan, error) {
 	if err := validateUserBucket(name); err != nil {

@@ -14,7 +14,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -91,14 +90,6 @@ func TestFirstBucketHistoryRevivesNothing(t *testing.T) {
 	s = c.dialWith(client.Config{Credential: credential(t, "*=rw")}).Session(client.SessionOptions{})
 	wantKind(t, foci.Gone, failed(s.Void(ctx, paper, all[1])))
 	wantPapers(t, s, append(all, putPaper(t, s, 3)), 1)
-}
-
-func TestBucketHistoryNeedsLevel3(t *testing.T) {
-	t.Parallel()
-	s := newClusterAt(t, feature.Protection, nil).dial(client.SessionOptions{})
-	putPaper(t, s, 1)
-	wantKind(t, foci.KindOf(feature.Recovery.Refuse("")), failed(s.Client().SetBucketHistory(t.Context(), paper.Bucket, keepFor(time.Hour, true))))
-	wantLevel(t, s, feature.Protection)
 }
 
 // expireHistory lets all history of the bucket expire, and then keeps new history for an hour.

@@ -40,11 +40,10 @@ type BucketSettings struct {
 	// every later write to the bucket under this master key, unless the write names another key. Stored
 	// objects do not change. Customer must be false.
 	Encryption *Encryption
-	// Compression says which later writes are compressed. Stored objects do not change. Turning compression on for a file
-	// system fails with Busy while a release before 0.7.0 has the file system mounted for writing.
+	// Compression says which later writes are compressed. Stored objects do not change.
 	Compression Compression
-	// LowRedundancyAccepted says whether foci doctor accepts that the bucket depends on one node. The setting needs
-	// feature level 4, and ends when the bucket's groups change.
+	// LowRedundancyAccepted says whether foci doctor accepts that the bucket depends on one node. The setting
+	// ends when the bucket's groups change.
 	LowRedundancyAccepted *bool
 
 	Why string // Why is a reason of up to 200 bytes, which is recorded in the layout history.
@@ -56,9 +55,6 @@ const KeepLimit = -1
 // SetBucket changes the settings of an existing bucket or file system. It requires administrator
 // rights and a majority of the keepers. When SetBucket returns nil, no write at the quorum level can
 // complete under the earlier versioning state. If SetBucket fails with OutcomeUnknown, repeat the call.
-//
-// The first call in a cluster needs every node to be up and upgraded, and nodes cannot be downgraded to
-// release 0.3.0 afterwards.
 func (c *Client) SetBucket(ctx context.Context, name string, s BucketSettings) error {
 	change, err := s.change(name)
 	if err != nil {
@@ -67,7 +63,7 @@ func (c *Client) SetBucket(ctx context.Context, name string, s BucketSettings) e
 	if err := c.Session(SessionOptions{}).requireBucket(ctx, name); err != nil {
 		return err
 	}
-	if err := c.prepareCompression(ctx, change); err != nil || *change == (layout.BucketChange{Name: name}) {
+	if err := change.Compression.Check(); err != nil || *change == (layout.BucketChange{Name: name}) {
 		return err
 	}
 	if s.Versioning != VersioningOff && c.layout.Load().Buckets[name].Versioning == record.VersioningOff {

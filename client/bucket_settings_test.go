@@ -13,10 +13,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testmain"
-	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -69,22 +67,13 @@ func TestSetBucketConcurrently(t *testing.T) {
 	}
 }
 
-// The first change of a bucket's settings needs every node, and later changes need a majority.
-func TestFirstSetBucketNeedsAllNodes(t *testing.T) {
+func TestSetBucketNeedsOnlyAMajority(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := newClusterAt(t, feature.Base, nil)
+	c := newCluster(t, 3, 3)
 	s, ctx := c.dial(client.SessionOptions{}), t.Context()
 	registerBuckets(t, s, "photos")
-	c.stop(2)
-	if err := s.Client().SetBucket(ctx, "photos", enableVersioning); !errors.Is(err, foci.Unreachable) || !strings.Contains(err.Error(), "did not report their release") {
-		t.Fatalf("with a node down: %v", err)
-	}
-	c.start(2)
-	s = c.dial(client.SessionOptions{})
-	testwait.Until(t, time.Minute, "every node reports its release", func() error {
-		return s.Client().SetBucket(ctx, "photos", client.BucketSettings{Quota: &client.Quota{Bytes: 5, Objects: 7}})
-	})
+	checked(0, s.Client().SetBucket(ctx, "photos", client.BucketSettings{Quota: &client.Quota{Bytes: 5, Objects: 7}}))(t)
 	c.stop(2)
 	err := s.Client().SetBucket(ctx, "photos", client.BucketSettings{Versioning: client.VersioningSuspended, Quota: &client.Quota{Bytes: client.KeepLimit}})
 	if b := s.Client().Bucket("photos"); err != nil || b.Versioning != client.VersioningSuspended || *b.Quota != (client.Quota{Bytes: 5}) {

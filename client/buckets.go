@@ -171,7 +171,6 @@ func (s *Session) addRecords(ctx context.Context, page *bucketPage, kind, prefix
 }
 
 // reportedBuckets returns the names and markers that the default groups report, with a quorum in every token range.
-// Older nodes also report buckets without the prefix.
 func (s *Session) reportedBuckets(ctx context.Context, prefix, startAfter string) (bucketPage, error) {
 	replies, err := s.askBuckets(ctx, s.client.layout.Load(), prefix, startAfter)
 	page := bucketPage{reported: map[string]bool{}}

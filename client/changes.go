@@ -10,7 +10,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/membership"
 	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/core/feed"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -110,7 +109,7 @@ const (
 // feedPolls spaces the rounds of a feed that has caught up.
 var feedPolls = backoff.Policy{First: 50 * time.Millisecond, Max: 500 * time.Millisecond}
 
-// Changes starts or resumes a change feed for a bucket. It requires the right to read the bucket, and feature level 3.
+// Changes starts or resumes a change feed for a bucket. It requires the right to read the bucket.
 // It fails with Invalid if the cursor is damaged or belongs to another feed, and with NoQuorum if a new feed
 // cannot reach a quorum in every token range.
 func (s *Session) Changes(ctx context.Context, bucket string, o ChangeOptions) (*ChangeFeed, error) {
@@ -130,8 +129,6 @@ func (f *ChangeFeed) open(ctx context.Context, cursor ChangeCursor) error {
 		return foci.Errorf(foci.Invalid, "the prefix has %d bytes, and a key has at most %d", len(f.filter.Prefix), foci.MaxKeyLen)
 	case l == nil:
 		return membership.NoLayout()
-	case !l.Allows(feature.Recovery):
-		return feature.Recovery.Refuse("the change feed")
 	}
 	if f.cluster = l.Cluster; cursor != "" {
 		c, err := f.parseCursor(cursor)

@@ -15,7 +15,6 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -202,13 +201,5 @@ func TestChangesRespectRights(t *testing.T) {
 	wantKind(t, foci.Denied, failed(admin.Changes(t.Context(), "other", client.ChangeOptions{Locks: true})))
 	for _, bucket := range []string{"drop", "other", "foci.s3", "foci.lock.photos"} {
 		wantKind(t, foci.Denied, failed(s.Changes(t.Context(), bucket, client.ChangeOptions{})))
-	}
-}
-
-func TestChangesNeedLevel3(t *testing.T) {
-	t.Parallel()
-	s := newClusterAt(t, feature.Protection, nil).dial(client.SessionOptions{})
-	if _, err := s.Changes(t.Context(), "photos", client.ChangeOptions{}); err == nil || !strings.Contains(err.Error(), "foci upgrade finalize") {
-		t.Errorf("got %v, want the advice to finalize the upgrade", err)
 	}
 }

@@ -7,11 +7,10 @@ import (
 
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // Compression says which new writes to a bucket or a file system are compressed. Stored objects do not change with the
-// setting, and stay readable. Compression needs feature level 5, and releases before 0.7.0 cannot read compressed objects.
+// setting, and stay readable.
 type Compression string
 
 // The compression settings.
@@ -54,41 +53,10 @@ func (c *Client) SetDefaultCompression(ctx context.Context, setting Compression,
 	if stored == layout.NeverCompressed {
 		return stored.UnknownError()
 	}
-	if isNeeded, err := c.checkCompression(ctx, stored); err != nil || !isNeeded {
+	if err := stored.Check(); err != nil {
 		return err
 	}
 	return c.changeSetting(ctx, &status.ChangeRequest{DefaultCompression: stored, Why: why})
-}
-
-// checkCompression validates a requested setting, and reports whether the setting must be sent to a node. The client
-// checks the feature level itself, because an older node would ignore the setting. Below level 5, compression is always
-// off, so "off" is not sent.
-func (c *Client) checkCompression(ctx context.Context, setting layout.Compression) (isNeeded bool, err error) {
-	if err := setting.Check(); err != nil || setting == layout.NeverCompressed {
-		return false, err
-	}
-	l := c.layout.Load()
-	if !l.Allows(feature.Assurance) {
-		if l, _, err = c.fetchLayout(ctx); err != nil {
-			return false, err
-		}
-	}
-	return l.Allows(feature.Assurance), l.CheckCompression(setting)
-}
-
-// prepareCompression fails if change.Compression cannot be applied to the bucket. It clears that field if the setting
-// need not be sent to a node.
-func (c *Client) prepareCompression(ctx context.Context, change *layout.BucketChange) error {
-	isNeeded, err := c.checkCompression(ctx, change.Compression)
-	if err != nil || !isNeeded {
-		change.Compression = layout.NeverCompressed
-		return err
-	}
-	// After the first use of compression, the nodes refuse the mounts of older releases.
-	if b := c.layout.Load().Buckets[change.Name]; b.FileSystem && b.Compression == layout.NeverCompressed && change.Compression.IsOn() {
-		return c.Session(SessionOptions{FileSystem: FileSystemMetadata}).requireNoOldMounts(ctx, change.Name)
-	}
-	return nil
 }
 
 // compressionOf returns the public form of a stored setting. The result is empty if compression is off.

@@ -10,7 +10,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/paging"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -59,7 +58,7 @@ func (s *Session) requireEncryption(ctx context.Context, bucket string) error {
 	case e.Customer && e.Key != "":
 		return errTwoEncryptions
 	}
-	if l := s.client.layout.Load(); l.Allows(feature.Protection) && (e.Customer || l.CurrentKey(e.Key) != nil) {
+	if e.Customer || s.client.layout.Load().CurrentKey(e.Key) != nil {
 		return nil
 	}
 	if s.opts.Timeout > 0 {
@@ -93,9 +92,6 @@ var errAppendUnseen = &foci.Error{
 // encrypt an append to an encrypted object, but cannot tell which object a chunk will belong to.
 func (s *Session) forLargeAppend(ctx context.Context, n foci.Name) (*Session, error) {
 	l := s.client.layout.Load()
-	if !l.Allows(feature.Protection) {
-		return s, nil
-	}
 	info, err := s.stat(ctx, n, selection{})
 	switch {
 	case err == nil && info.Encryption.Customer, s.opts.Encryption.Customer:

@@ -9,7 +9,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/erasure"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
@@ -48,7 +47,7 @@ type DefaultErasure struct {
 //
 // To change only [GroupOptions.ErasureMinSize], pass the code that the bucket has. Existing objects then convert in the background.
 //
-// From feature level 6 on, a coded bucket converts to another code in place, and needs little free space. Its groups may grow or
+// A coded bucket converts to another code in place, and needs little free space. Its groups may grow or
 // shrink with the code, but replacing a group needs a conversion to replication first.
 //
 // The call is safe to repeat, and the opposite call reverses a running conversion.
@@ -84,10 +83,7 @@ func (c *Client) SetDefaultErasure(ctx context.Context, code string, groups []fo
 		done, err = c.peer.ChangeLayout(ctx, n, &status.ChangeRequest{DefaultErasure: q, Why: cmp.Or(o.Why, "a client in Go")}, o.DryRun)
 		return err
 	})
-	switch {
-	case err != nil && isEmptyChange(err):
-		return feature.Recovery.Refuse("erasure coding")
-	case err != nil || o.DryRun:
+	if err != nil || o.DryRun {
 		return err
 	}
 	c.peer.AwaitConnected(ctx, done.Epoch)
@@ -104,41 +100,18 @@ func defaultErasureOf(l *layout.Snapshot) *DefaultErasure {
 	return nil
 }
 
-// checkErasure validates the erasure code of a new bucket. The client must check the feature level itself, because an
-// older node would create a replicated bucket.
-func (c *Client) checkErasure(ctx context.Context, text string) error {
-	if _, err := layout.ParseErasure(text); err != nil || text == "" || text == ErasureOff {
-		return err
-	}
-	return c.requireRecovery(ctx, "erasure coding")
+// checkErasure validates the erasure code of a new bucket.
+func checkErasure(text string) error {
+	_, err := layout.ParseErasure(text)
+	return err
 }
 
-// checkMinSize validates a minimum size for erasure coding, unless the size is zero. An older node would ignore the size.
-func (c *Client) checkMinSize(ctx context.Context, size int64) error {
+// checkMinSize validates a minimum size for erasure coding, unless the size is zero.
+func checkMinSize(size int64) error {
 	if size == 0 {
 		return nil
 	}
-	if err := erasure.CheckMinSize(size); err != nil {
-		return err
-	}
-	return c.requireLevel(ctx, feature.Autonomy, layout.MinSizeAction)
-}
-
-// requireRecovery refuses an action unless the cluster has the level [feature.Recovery].
-func (c *Client) requireRecovery(ctx context.Context, action string) error {
-	return c.requireLevel(ctx, feature.Recovery, action)
-}
-
-// requireLevel refuses an action unless the cluster has the given feature level.
-func (c *Client) requireLevel(ctx context.Context, level feature.Level, action string) error {
-	if c.layout.Load().Allows(level) {
-		return nil
-	}
-	l, _, err := c.fetchLayout(ctx)
-	if err == nil && !l.Allows(level) {
-		return level.Refuse(action)
-	}
-	return err
+	return erasure.CheckMinSize(size)
 }
 
 // erasureOf describes the erasure coding of a bucket's layout entry.

@@ -5,12 +5,12 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
+	"io"
 	"path"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 )
@@ -49,7 +49,7 @@ func (c *Client) Export(name string) (Export, bool) {
 }
 
 // AddExport exports a file system, or one of its directories, as a read-only bucket that reads the files as the given
-// user and group. It requires administrator rights, a majority of the keepers and feature level 4.
+// user and group. It requires administrator rights and a majority of the keepers.
 //
 // It fails with Invalid if a bucket has the name, or if the name has tombstones of removed objects. The export inherits
 // no S3 settings. An interrupted call may leave an empty bucket, which [Client.RemoveBucket] removes.
@@ -64,9 +64,6 @@ func (c *Client) AddExport(ctx context.Context, name, fileSystem string, uid, gi
 		if e.FileSystemID, err = s.fileSystemID(ctx, fileSystem); err != nil {
 			return err
 		}
-	}
-	if !c.layout.Load().Allows(feature.Autonomy) { // An older node would create an ordinary bucket.
-		return feature.Autonomy.Refuse("exporting a file system")
 	}
 	q := &status.BucketRequest{Name: name, Export: &e}
 	if err := c.changeBucket(ctx, q, &BucketOptions{DryRun: true}); err != nil {
@@ -103,7 +100,7 @@ func (c *Client) createExport(ctx context.Context, q *status.BucketRequest, why 
 
 // fileSystemID reads the ID from a file system's superblock.
 func (s *Session) fileSystemID(ctx context.Context, bucket string) (string, error) {
-	data, err := s.readControlObject(ctx, foci.Name{Bucket: bucket, Key: fsformat.SuperKey})
+	data, err := s.readSuperblock(ctx, bucket)
 	if foci.KindOf(err) == foci.NotFound || err == nil && !s.client.Bucket(bucket).FileSystem {
 		return "", &foci.Error{Kind: foci.NotFound, Where: "file system " + bucket, Msg: "there is no such file system", Fix: "foci fs ls lists the file systems"}
 	}
@@ -142,4 +139,15 @@ func (c *Client) RemoveExport(ctx context.Context, name string, o BucketOptions)
 		return fmt.Errorf("export %s is removed, but its settings may remain, so run foci bucket rm %s: %w", name, name, err)
 	}
 	return c.awaitFileSystem(ctx, name)
+}
+
+// readSuperblock returns the encoded superblock of a file system.
+func (s *Session) readSuperblock(ctx context.Context, bucket string) ([]byte, error) {
+	const maxSize = 64 << 10
+	r, err := s.Get(ctx, foci.Name{Bucket: bucket, Key: fsformat.SuperKey}, GetOptions{})
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	return io.ReadAll(io.LimitReader(r, maxSize))
 }

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -48,15 +47,12 @@ func (s *Session) refuseWrites(bucket string) error {
 	return l.RefuseExport(bucket)
 }
 
-// checkNewFileSystem fails if a bucket has objects, or if a node does not support file systems. The
-// client must check the nodes itself, because an older node would create an ordinary bucket.
+// checkNewFileSystem fails if a bucket has objects.
 func (c *Client) checkNewFileSystem(ctx context.Context, name string) error {
-	if c.layout.Load().Buckets[name].Creating == nil { // A listing would wait for the creation.
-		if err := c.Session(SessionOptions{}).requireEmpty(ctx, name, false, "already exists", "use another name"); err != nil {
-			return err
-		}
+	if c.layout.Load().Buckets[name].Creating != nil { // A listing would wait for the creation.
+		return nil
 	}
-	return c.peer.CheckLevel(ctx, c.layout.Load(), feature.ObjectModel)
+	return c.Session(SessionOptions{}).requireEmpty(ctx, name, false, "already exists", "use another name")
 }
 
 // awaitFileSystem waits until no ordinary write to a new file system's bucket can reach a quorum.

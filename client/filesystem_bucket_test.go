@@ -12,7 +12,6 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -154,16 +153,11 @@ func TestFileSystemIsRemovedAndCreatedAgain(t *testing.T) {
 }
 
 func TestFileSystemCreationIsChecked(t *testing.T) {
-	testmain.Slow(t)
 	t.Parallel()
-	c, ctx := newClusterAt(t, feature.Base, nil), t.Context()
+	c, ctx := newCluster(t, 1, 1), t.Context()
 	cl := c.dial(client.SessionOptions{}).Client()
 	if err := cl.CreateBucket(ctx, "home", client.BucketOptions{FileSystem: true, Retention: &client.Retention{Versions: 1}}); !errors.Is(err, foci.Invalid) {
 		t.Errorf("with a retention: %v", err)
-	}
-	c.stop(2)
-	if err := cl.CreateBucket(ctx, "home", asFileSystem); !errors.Is(err, foci.Unreachable) || !strings.Contains(err.Error(), "did not report their release: n3") {
-		t.Errorf("with a node down: %v", err)
 	}
 	if cl.HasBucket("home") {
 		t.Error("the bucket was created")

@@ -5,7 +5,6 @@ import (
 
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/paxos"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
@@ -29,8 +28,7 @@ func (s *Session) writeForFileSystem(ctx context.Context, rec *record.Record, co
 	return run(&mutation{condition: condition, edit: paxos.Edit{Above: order.Above, Anchor: order.Anchor}})
 }
 
-// mayGuess reports whether a record may be sent under a guessed version. Nodes of 0.4.0 would not check the guess.
+// mayGuess reports whether a record may be sent under a guessed version.
 func (s *Session) mayGuess(rec *record.Record) bool {
-	l := s.client.layout.Load()
-	return rec.Size <= maxGuessedSize && l.Allows(feature.Recovery) && l.Buckets[rec.Name.Bucket].FileSystem
+	return rec.Size <= maxGuessedSize && s.client.layout.Load().Buckets[rec.Name.Bucket].FileSystem
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/backoff"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // GroupOptions are the options for starting or canceling a change of groups.
@@ -25,8 +24,8 @@ type GroupOptions struct {
 	AcceptLowerRedundancy bool
 	Why                   string // Why is a reason of up to 200 bytes, which is recorded in the layout history.
 	// ErasureMinSize, for [Client.SetErasure], is the size in bytes above which objects are stored as shards. Smaller
-	// objects have a full copy in every group. It ranges from 16 KiB to 256 KiB, and needs feature level
-	// 4. Zero keeps the bucket's size. A file system must use the default.
+	// objects have a full copy in every group. It ranges from 16 KiB to 256 KiB.
+	// Zero keeps the bucket's size. A file system must use the default.
 	ErasureMinSize int64
 	// AcceptMoreReplicas, for [Client.SetDefaultErasure], confirms that the default replicas of an automatic cluster rise.
 	AcceptMoreReplicas bool
@@ -85,21 +84,10 @@ func (c *Client) SetReplicas(ctx context.Context, bucket string, replicas int, o
 	if replicas == 0 {
 		return nil, foci.Errorf(foci.Invalid, "0 replicas, want 1 to %d", foci.MaxGroups)
 	}
-	if err := c.checkReplicas(ctx, replicas); err != nil {
-		return nil, err
-	}
 	if err := c.requireMovable(ctx, bucket); err != nil {
 		return nil, err
 	}
 	return c.requestGroups(ctx, &status.GroupsRequest{Bucket: bucket, Replicas: replicas}, o)
-}
-
-// checkReplicas refuses a number of replicas that an older node would ignore.
-func (c *Client) checkReplicas(ctx context.Context, replicas int) error {
-	if replicas == 0 {
-		return nil
-	}
-	return c.requireLevel(ctx, feature.Assurance, "choosing a number of replicas")
 }
 
 // requireMovable fails unless the name is empty, or belongs to an existing or removed bucket.
@@ -120,7 +108,7 @@ func (c *Client) CancelGroupChange(ctx context.Context, o GroupOptions) (*GroupP
 }
 
 func (c *Client) requestGroups(ctx context.Context, q *status.GroupsRequest, o GroupOptions) (*GroupPlan, error) {
-	if err := c.checkMinSize(ctx, o.ErasureMinSize); err != nil {
+	if err := checkMinSize(o.ErasureMinSize); err != nil {
 		return nil, err
 	}
 	q.AcceptLower, q.ErasureMinSize, q.MinEpoch = o.AcceptLowerRedundancy, o.ErasureMinSize, c.layout.Load().Epoch
@@ -130,10 +118,7 @@ func (c *Client) requestGroups(ctx context.Context, q *status.GroupsRequest, o G
 		done, err = c.peer.ChangeLayout(ctx, n, &status.ChangeRequest{Groups: q, Why: cmp.Or(o.Why, "a client in Go")}, o.DryRun)
 		return err
 	})
-	switch {
-	case err != nil && isEmptyChange(err):
-		return nil, feature.Recovery.Refuse("changing groups")
-	case err != nil:
+	if err != nil {
 		return nil, err
 	}
 	plan := new(GroupPlan)

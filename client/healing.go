@@ -10,7 +10,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // HealingPolicy holds the settings of automatic healing.
@@ -26,8 +25,7 @@ type HealingPolicy struct {
 
 // HealingStatus describes what automatic healing is doing, and why it waits.
 type HealingStatus struct {
-	// Available reports whether the cluster's feature level allows healing; see [Admin.FinalizeUpgrade].
-	Available bool `json:"available"`
+	Available bool `json:"-"` // Available is unused.
 	HealingPolicy
 	// Decider names the keepers' leader, which makes the decisions. It is empty if no leader has responded.
 	Decider string `json:"decider,omitempty"`
@@ -40,7 +38,7 @@ type HealingStatus struct {
 	// Actions lists healing's changes among the layout's last 50 changes, oldest first.
 	Actions []HealingAction `json:"actions"`
 	// Gaps has an entry for each group with a working disk that healing could not rebuild after a failure. It is empty while
-	// healing is off, and if the keeper runs a release before 0.7.0.
+	// healing is off.
 	Gaps []HealingGap `json:"gaps"`
 	// GapsPending reports that Gaps is unknown, because the keeper has only just started.
 	GapsPending bool `json:"gaps_pending,omitempty"`
@@ -117,10 +115,7 @@ type HealingAction struct {
 // Healing returns the state of automatic healing. It needs the right to read all buckets. If no keeper responds, the
 // result has no waits, and its Error field says why.
 func (a *Admin) Healing(ctx context.Context) (*HealingStatus, error) {
-	p, l := a.c.peer, a.c.layout.Load()
-	if !l.Allows(feature.Autonomy) {
-		return describeHealing(l, new(status.Healing)), nil
-	}
+	p := a.c.peer
 	r, from, err := p.AskHealing(ctx)
 	switch {
 	case foci.KindOf(err) == foci.Denied:
@@ -133,7 +128,7 @@ func (a *Admin) Healing(ctx context.Context) (*HealingStatus, error) {
 		r.Error = "the keepers have no leader, or the leader does not respond"
 	}
 	_ = p.AwaitLayout(ctx, r.Epoch, p.Now()+time.Second) // After an error, only the latest actions are missing.
-	l = a.c.layout.Load()
+	l := a.c.layout.Load()
 	s := describeHealing(l, r)
 	if r.IsLeader {
 		s.Decider = nameIn(l, from)
@@ -144,7 +139,7 @@ func (a *Admin) Healing(ctx context.Context) (*HealingStatus, error) {
 // describeHealing combines a layout with a keeper's report.
 func describeHealing(l *layout.Snapshot, r *status.Healing) *HealingStatus {
 	s := &HealingStatus{
-		Available: l.Allows(feature.Autonomy), HealingPolicy: HealingPolicy(l.HealingPolicy()), Error: withNodeNames(l, r.Error),
+		HealingPolicy: HealingPolicy(l.HealingPolicy()), Error: withNodeNames(l, r.Error),
 		Maintenance: []Maintenance{}, Backends: []HealingBackend{}, Waits: []HealingWait{}, Actions: []HealingAction{},
 		Gaps: []HealingGap{},
 	}
@@ -202,7 +197,7 @@ type HealingChange struct {
 }
 
 // SetHealing changes the settings of automatic healing, and returns the new settings. Healing also repeats any of its
-// moves that an administrator has canceled. The call needs administrator rights and feature level 4, and may be repeated
+// moves that an administrator has canceled. The call needs administrator rights, and may be repeated
 // after any error.
 func (a *Admin) SetHealing(ctx context.Context, c HealingChange) (HealingPolicy, error) {
 	q := &status.PolicyRequest{Enabled: c.Enabled, DiskDelay: c.DiskDelay, NodeDelay: c.NodeDelay, Margin: c.Margin}

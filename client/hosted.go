@@ -1,7 +1,6 @@
 package client
 
 import (
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
@@ -24,22 +23,4 @@ func HostedWith(h Host, o SessionOptions) *Client {
 	s := c.Session(o)
 	c.defaults, c.fixedTimeout = s.opts, s.fixedTimeout
 	return c
-}
-
-// Process returns the client's underlying mesh peer.
-//
-// Deprecated: The result has an internal type that other modules cannot use. To share the client's
-// connections, pass the client to [Hosted].
-func (c *Client) Process() any { return c.peer }
-
-// Of is like [Hosted] for the result of [Client.Process]. It fails with Invalid if process is not a mesh
-// peer.
-//
-// Deprecated: Use [Hosted].
-func Of(process any) (*Client, error) {
-	p, ok := process.(*peer.Peer)
-	if !ok {
-		return nil, foci.Errorf(foci.Invalid, "a %T is not a mesh peer", process)
-	}
-	return Hosted(p), nil
 }

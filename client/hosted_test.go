@@ -3,21 +3,13 @@ package client_test
 import (
 	"testing"
 
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 )
 
-// TestHostedClientLivesAsLongAsItsHost also covers the deprecated way to create such a client.
 func TestHostedClientLivesAsLongAsItsHost(t *testing.T) {
 	t.Parallel()
 	host := newCluster(t, 1, 1).dialWith(client.Config{})
-	of, process := client.Of, host.Process()
-	if _, err := of("text"); foci.KindOf(err) != foci.Invalid {
-		t.Errorf("Of a string: %v, want Invalid", err)
-	}
-	hosted := map[string]*client.Client{
-		"hosted": client.Hosted(host), "nested": client.Hosted(client.Hosted(host)), "deprecated": checked(of(process))(t),
-	}
+	hosted := map[string]*client.Client{"hosted": client.Hosted(host), "nested": client.Hosted(client.Hosted(host))}
 	for key, c := range hosted {
 		if err := c.Close(); err != nil {
 			t.Fatal(err)

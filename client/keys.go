@@ -10,7 +10,6 @@ import (
 	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/cluster/status"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // checkDefault validates the default encryption of a bucket.
@@ -29,9 +28,6 @@ func (e Encryption) checkDefault() error {
 func (c *Client) CheckEncryption(ctx context.Context, e Encryption) error {
 	l := c.layout.Load()
 	if err := e.checkDefault(); err != nil || e.IsZero() || l.CurrentKey(e.Key) != nil {
-		return err
-	}
-	if err := c.peer.CheckLevel(ctx, l, feature.Protection); err != nil {
 		return err
 	}
 	_, err := peer.AgreedKey(c.peer.KeyReports(ctx, l.Nodes), e.Key)

@@ -13,7 +13,6 @@ import (
 	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testports"
@@ -41,11 +40,11 @@ func TestConcurrentFirstUsesCreateOneDataKey(t *testing.T) {
 func TestFirstUseNeedsTheSameKeyOnEveryNode(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := newClusterAt(t, feature.Base, func(i int, cfg *node.Config) {
+	c := startCluster(t, testcluster.Config{Tables: testcluster.Nodes(3), Groups: 3, Change: func(i int, cfg *node.Config) {
 		if cfg.MasterKeys = cfg.MasterKeys.Join(keyring.Generate("differs")); i < 2 {
 			cfg.MasterKeys = cfg.MasterKeys.Join(keyring.Generate("partial"))
 		}
-	})
+	}})
 	s := c.dial(client.SessionOptions{})
 	registerBuckets(t, s, "photos")
 	refused := func(key string, kind foci.Kind, want string) {
@@ -64,9 +63,6 @@ func TestFirstUseNeedsTheSameKeyOnEveryNode(t *testing.T) {
 	}
 	c.stop(2)
 	refused(client.DefaultKey, foci.Unreachable, "n3")
-	if l := c.Nodes[0].Layout(); l.Level() != feature.Base {
-		t.Error("a refused request ended the downgrade path")
-	}
 }
 
 func TestNodeWithoutTheKeyIsNotAdded(t *testing.T) {

@@ -7,13 +7,11 @@ import (
 	"encoding/json"
 	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // LayoutStatus describes the cluster layout: which backends store which token ranges, and which
@@ -237,13 +235,13 @@ type LayoutChange struct {
 	// AcceptLower confirms a change of automatically placed disks for which [LayoutImpact.LowersRedundancy] is true.
 	// Without AcceptLower, such a change fails with PreconditionFailed.
 	AcceptLower bool
-	// Placement is [PlacementAutomatic] or [PlacementManual], and switches the cluster. It needs feature level 5, and can be
+	// Placement is [PlacementAutomatic] or [PlacementManual], and switches the cluster. It can be
 	// combined only with IfEpoch and Why.
 	Placement string
 
 	// IfEpoch, if not zero, makes the change fail with PreconditionFailed unless the layout still has
 	// this epoch. Use it to apply exactly the change that PlanLayout has shown. IfEpoch cannot be combined
-	// with Cancel, GiveUp or Refill. A node of a release without IfEpoch refuses the change.
+	// with Cancel, GiveUp or Refill.
 	IfEpoch foci.Epoch
 
 	Why string // Why is a reason of up to 200 bytes, which is recorded in the layout history.
@@ -271,8 +269,7 @@ type LayoutPlan struct {
 	Transfers []Transfer `json:"transfers"`
 	// Added lists the IDs of the new backends, in the order of the request. Each call draws new IDs.
 	Added []foci.BackendID `json:"added,omitempty"`
-	// Impact describes the resulting space and tolerance. Only [Client.PlanLayout] sets it, and only if the node's
-	// release computes it.
+	// Impact describes the resulting space and tolerance. Only [Client.PlanLayout] sets it.
 	Impact *LayoutImpact `json:"impact,omitempty"`
 }
 
@@ -337,31 +334,13 @@ func (c *Client) changeLayout(ctx context.Context, ch *LayoutChange, plan bool) 
 // explainChangeError adds the likely cause to the error of a layout change.
 func (c *Client) explainChangeError(ch *LayoutChange, err error) error {
 	l, kind := c.layout.Load(), foci.KindOf(err)
-	switch b := l.Backend(ch.Refill); {
-	case ch.IfEpoch != 0 && isEmptyChange(err):
-		return foci.Errorf(foci.Invalid, "the layout change is empty, or the node runs an older release that does not support conditional changes; upgrade all nodes, or use the foci node and foci backend commands")
-	case len(ch.LostNodes) > 0 && isEmptyChange(err):
-		return foci.Errorf(foci.Invalid, "a node runs an older release that cannot remove lost nodes; upgrade the remaining nodes first")
-	case (ch.Placement != "" || len(ch.Limits) > 0) && isEmptyChange(err):
-		return feature.Assurance.Refuse("automatic placement")
-	case ch.Merge && isEmptyChange(err):
-		return foci.Errorf(foci.Invalid, "the backend's node runs an older release that cannot merge on request; upgrade that node first")
-	case b != nil && (kind == foci.NoRoute || kind == foci.Unreachable) && !c.peer.Paths().IsUp(b.Node):
+	if b := l.Backend(ch.Refill); b != nil && (kind == foci.NoRoute || kind == foci.Unreachable) && !c.peer.Paths().IsUp(b.Node) {
 		return &foci.Error{
 			Kind: kind, Where: "backend " + b.ID.Short(), Msg: "a refill runs on the backend's node, and node " + nameIn(l, b.Node) + " does not respond",
 			Fix: "start the node; if its machine is lost, replace the node: see foci help node remove",
 		}
 	}
 	return err
-}
-
-// isEmptyChange reports whether a node refused a change as empty, in the wording of any release. An
-// older node sees a conditional change as empty.
-func isEmptyChange(err error) bool {
-	if foci.KindOf(err) != foci.Invalid {
-		return false
-	}
-	return strings.Contains(err.Error(), "the layout change is empty") || strings.Contains(err.Error(), "change: it is empty")
 }
 
 // requiredNode returns the node that must validate a change because only that node knows its

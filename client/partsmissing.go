@@ -9,7 +9,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/quorum"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -75,9 +74,6 @@ func (u *Upload) findPart(ctx context.Context, p *Part) error {
 // checkEncryption looks up the encryption of a part, and fails unless it is compatible with the object's
 // encryption.
 func (u *Upload) checkEncryption(ctx context.Context, p *Part, object Encryption) error {
-	if !u.s.client.layout.Load().Allows(feature.Protection) {
-		return checkPartEncryption(p.Number, Encryption{}, object)
-	}
 	has, err := u.s.chunkEncryption(ctx, u.name, &p.manifest)
 	switch {
 	case errors.Is(err, foci.Denied) && object == u.s.opts.Encryption: // A write-only client cannot look up the part, so the check is skipped.

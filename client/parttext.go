@@ -20,7 +20,7 @@ type partText struct {
 // The first byte of a partText is its format.
 const (
 	partFormat       = 1
-	sharedPartFormat = 2 // Older releases reject this format, so they cannot free shared chunks.
+	sharedPartFormat = 2 // sharedPartFormat marks a part whose chunks other objects may use.
 )
 
 func (p *partText) Append(b []byte) []byte {

@@ -12,7 +12,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/quota"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -49,7 +48,7 @@ type PrefixQuotaOptions struct {
 }
 
 // SetPrefixQuota creates or changes the quota of a prefix such as "acme-". The quota outlives the buckets. The call requires
-// administrator rights, a majority of the keepers and feature level 6. It fails with PreconditionFailed if IfAbsent is
+// administrator rights and a majority of the keepers. It fails with PreconditionFailed if IfAbsent is
 // set and the prefix has a quota, or if a new prefix overlaps another prefix and AcceptOverlap is not set.
 func (c *Client) SetPrefixQuota(ctx context.Context, prefix string, o PrefixQuotaOptions) error {
 	return c.changePrefixQuota(ctx, o.Why, &layout.PrefixQuotaChange{
@@ -63,9 +62,6 @@ func (c *Client) RemovePrefixQuota(ctx context.Context, prefix, why string) erro
 }
 
 func (c *Client) changePrefixQuota(ctx context.Context, why string, change *layout.PrefixQuotaChange) error {
-	if err := c.requireLevel(ctx, feature.Capacity, layout.PrefixQuotaAction); err != nil {
-		return err
-	}
 	return c.changeSetting(ctx, &status.ChangeRequest{PrefixQuota: change, Why: why})
 }
 

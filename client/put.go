@@ -135,7 +135,7 @@ func (s *Session) Remove(ctx context.Context, n foci.Name) (foci.Version, error)
 // It fails with Invalid if v may be an append from before versioning was enabled, because deleting
 // that ID would delete the whole [NullVersion].
 //
-// Void requires the rights to read and to write. Older releases do not support voids.
+// Void requires the rights to read and to write.
 func (s *Session) Void(ctx context.Context, n foci.Name, v foci.Version) (foci.Version, error) {
 	if err := n.Validate(); err != nil {
 		return foci.Version{}, err

@@ -65,7 +65,7 @@ func (c *Client) RecoverLayout(ctx context.Context, source foci.NodeID, dryRun b
 		return nil, err
 	}
 	if done.Recovery == nil {
-		return nil, foci.Errorf(foci.Protocol, "the node does not support keeper recovery: upgrade it")
+		return nil, foci.Errorf(foci.Protocol, "the node's response does not describe the recovery")
 	}
 	if !dryRun { // Without this wait, the client's next requests would use the old layout.
 		if err := c.peer.AwaitLayout(ctx, done.Epoch, c.peer.Now()+recoveryTimeout); err != nil {

@@ -21,7 +21,7 @@ const claimWindow = 8
 // content, or the completion fails with Gone.
 //
 // Release needs a node client, and a response from every group of the bucket. It may be repeated after
-// an error. At feature level 0 it frees nothing, and the nodes free the parts by age.
+// an error.
 func (s *Session) Release(ctx context.Context, n foci.Name, parts ...Part) error {
 	if err := n.Validate(); err != nil {
 		return err
@@ -42,9 +42,6 @@ func (s *Session) Release(ctx context.Context, n foci.Name, parts ...Part) error
 // release is [Session.Release] for manifests. In a bucket with object lock, only storage nodes may change the reference
 // records, and they update the records before they let a client free a chunk.
 func (s *Session) release(ctx context.Context, n foci.Name, head record.Head) error {
-	if !s.client.peer.CanShare() {
-		return nil
-	}
 	if !s.client.layout.Load().IsLocked(n.Bucket) {
 		return eachManifest(ctx, head, func(ctx context.Context, m *record.Manifest) error {
 			_, _, err := s.client.peer.Uploads(foci.Recovery).Reclaim(ctx, n, m, 0)
@@ -63,9 +60,6 @@ func (s *Session) release(ctx context.Context, n foci.Name, head record.Head) er
 // client. It fails with Gone if the chunks were freed.
 func (u *Upload) hold(ctx context.Context, head record.Head) error {
 	peer, bucket := u.s.client.peer, u.name.Bucket
-	if !peer.CanShare() {
-		return claims.ErrSharingOff
-	}
 	u.mu.Lock()
 	u.held = append(u.held, head...)
 	u.mu.Unlock()

@@ -58,11 +58,7 @@ func (s *Session) Share(ctx context.Context, n foci.Name, o ShareOptions) (Share
 	slices.SortStableFunc(signers, func(a, b *signer) int { return cmp.Compare(a.rank(), b.rank()) })
 	for _, p := range signers {
 		if p.reply, p.err = c.peer.SignLink(ctx, p.id, q); p.usable() {
-			link := ShareLink{URL: p.reply.URL, Expires: p.reply.Expires, Node: p.name, Warnings: p.reply.Warnings}
-			if old := signerNames(nodes, (*signer).outdated); old != "" && p.reply.Public {
-				link.Warnings = append(link.Warnings, "the link does not work on a gateway of an earlier release; upgrade "+old)
-			}
-			return link, nil
+			return ShareLink{URL: p.reply.URL, Expires: p.reply.Expires, Node: p.name, Warnings: p.reply.Warnings}, nil
 		}
 		if p.refused() {
 			return ShareLink{}, c.layout.Load().NameNodesIn(p.err)
@@ -117,9 +113,6 @@ func (p *signer) rank() int {
 	return 1
 }
 
-// outdated reports whether the node runs a release without share links.
-func (p *signer) outdated() bool { return peer.Answered(p.err) && foci.KindOf(p.err) == foci.Protocol }
-
 // refused reports whether the node has rejected the request itself, so that a retry is pointless.
 func (p *signer) refused() bool {
 	kind := foci.KindOf(p.err)
@@ -129,7 +122,7 @@ func (p *signer) refused() bool {
 // failed reports whether the member might serve S3, but its request ended with an error.
 func (p *signer) failed() bool {
 	isNodeClient := p.guest && peer.Answered(p.err) && foci.KindOf(p.err) == foci.NotReady
-	return p.err != nil && !p.outdated() && !isNodeClient
+	return p.err != nil && !isNodeClient
 }
 
 // probeGrace is how long probeSigners waits for other nodes after one node has offered to sign.
@@ -174,12 +167,6 @@ func (c *Client) probeSigners(ctx context.Context, q wire.SignLink) []*signer {
 func noSigner(nodes []*signer) error {
 	if i := slices.IndexFunc(nodes, (*signer).refused); i >= 0 {
 		return nodes[i].err
-	}
-	if old := signerNames(nodes, (*signer).outdated); old != "" {
-		return &foci.Error{
-			Kind: foci.Invalid, Msg: "no node can sign a link: an earlier release runs on " + old + ", and no other directly reachable node serves S3",
-			Fix: "upgrade a node that serves S3",
-		}
 	}
 	if i := slices.IndexFunc(nodes, (*signer).failed); i >= 0 {
 		return &foci.Error{

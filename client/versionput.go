@@ -44,7 +44,7 @@ type PutVersionOptions struct {
 // bytes from r. The version becomes current if no version has a higher ID, and otherwise takes its place among the
 // noncurrent versions. Versions may arrive in any order, but the oldest first needs the fewest requests.
 //
-// PutVersion needs administrator rights and feature level 3.
+// PutVersion needs administrator rights.
 //
 // PutVersion deletes nothing and is idempotent. If the object has the version, PutVersion reports false and may leave r unread.
 // The exception is a version with an older Written, which gets the new content.
@@ -64,7 +64,7 @@ func (s *Session) PutVersion(ctx context.Context, n foci.Name, r io.Reader, size
 	o.Written = cmp.Or(o.Written, o.ID)
 	s = s.encrypting(cmp.Or(o.Encryption, s.opts.Encryption))
 	_, err = s.inOrder(ctx, "put a version of", n, func(s *Session) (_ ObjectVersion, err error) {
-		if err := cmp.Or(o.check(size, time.Now().UnixNano()), s.client.requireRecovery(ctx, "storing a version under a given ID")); err != nil {
+		if err := o.check(size, time.Now().UnixNano()); err != nil {
 			return ObjectVersion{}, err
 		}
 		stored, err = s.putVersion(ctx, &change{op: record.OpPut, name: n, content: r, size: size}, &o)

@@ -13,9 +13,9 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -105,17 +105,13 @@ func TestDelayedDeletionKeepsAnInsertedVersion(t *testing.T) {
 	wantContent(t, s, n.Key, client.GetOptions{}, []byte("content"))
 }
 
-func TestPutVersionNeedsLevel3AndTheAdminRight(t *testing.T) {
+func TestPutVersionNeedsTheAdminRight(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := newClusterAt(t, feature.Protection, func(_ int, nc *node.Config) { nc.Auth = auth.WithKey(auth.Key{1}) })
+	c := startCluster(t, testcluster.Config{Tables: testcluster.Nodes(3), Groups: 3, Change: func(_ int, nc *node.Config) { nc.Auth = auth.WithKey(auth.Key{1}) }})
 	admin := c.dialWith(client.Config{Credential: credential(t, "admin,*=rw")}).Session(client.SessionOptions{})
 	writer := c.dialWith(client.Config{Credential: credential(t, "*=rw")}).Session(client.SessionOptions{})
 	keepVersions(t, admin, client.VersioningEnabled)
-	if _, err := putVersion(t, admin, "a", nil, client.PutVersionOptions{ID: pastID(2)}); err == nil || !strings.Contains(err.Error(), "feature level 3") {
-		t.Fatalf("below level 3: got %v", err)
-	}
-	checked(0, admin.Client().Admin().FinalizeUpgrade(t.Context(), client.FinalizeOptions{}))(t)
 	checked(putVersion(t, admin, "a", nil, client.PutVersionOptions{ID: pastID(2)}))(t)
 	for _, o := range []client.PutVersionOptions{{ID: pastID(3)}, {ID: pastID(1)}, {ID: pastID(3), DeleteMarker: true}, {ID: pastID(1), DeleteMarker: true}} {
 		if _, err := putVersion(t, writer, "a", nil, o); !errors.Is(err, foci.Denied) || !strings.Contains(err.Error(), "admin") {

@@ -48,7 +48,7 @@
 //
 // POSIX ACLs are the extended attributes "system.posix_acl_access" and "system.posix_acl_default", in the
 // encoding of Linux. They are not enforced either, but new files inherit a default ACL, and a file's mode and
-// ACL change together. Storing an ACL fails with EOPNOTSUPP if the file system still needs foci fs upgrade.
+// ACL change together. Storing an ACL fails with EOPNOTSUPP while the file system has format 1.
 //
 // Writing to a file, truncating it or changing its owner removes its setuid bit and its capabilities. The setgid
 // bit is removed too if the group may execute the file. Call [FS.Chmod] afterwards to set those bits.

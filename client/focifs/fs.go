@@ -62,9 +62,6 @@ type CreateOptions struct {
 	// Encryption names the master key that encrypts the content and the file names at rest. The default is
 	// no encryption.
 	Encryption client.Encryption
-	// Format is 1 or 2. Snapshots and ACLs need format 2, and programs of release 0.4.0 can open only format 1.
-	// The default is 2, unless a release before 0.5.0 created the cluster.
-	Format int
 }
 
 // Create makes an empty file system in a new bucket. It requires administrator rights. If it is
@@ -73,7 +70,7 @@ func Create(ctx context.Context, c *client.Client, name string, o CreateOptions)
 	owner := o.Owner.orProcess()
 	return volume.Create(ctx, c, name, volume.CreateOptions{
 		Groups: o.Groups, Replicas: o.Replicas, Quota: o.Quota, Encryption: o.Encryption, TTL: o.LeaseTTL, Grace: o.TrashGrace,
-		Mode: unixPerm(o.Mode), UID: owner.UID, GID: owner.GID, Format: o.Format, Erasure: o.Erasure, AcceptLowerRedundancy: o.AcceptLowerRedundancy,
+		Mode: unixPerm(o.Mode), UID: owner.UID, GID: owner.GID, Erasure: o.Erasure, AcceptLowerRedundancy: o.AcceptLowerRedundancy,
 	})
 }
 

@@ -46,12 +46,19 @@ func newFixture(t testing.TB, o focifs.CreateOptions) *fixture {
 
 func newFixtureWith(t testing.TB, nodes int, o focifs.CreateOptions, change func(int, *node.Config), credential string) *fixture {
 	t.Helper()
+	x := startFixture(t, nodes, change, credential)
+	must(t, focifs.Create(t.Context(), x.admin, bucket, o))
+	return x
+}
+
+// startFixture starts a cluster without a file system.
+func startFixture(t testing.TB, nodes int, change func(int, *node.Config), credential string) *fixture {
+	t.Helper()
 	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(nodes), Groups: nodes, Change: change})
 	must(t, err)
 	t.Cleanup(func() { must(t, c.Close()) })
 	x := &fixture{Cluster: c, t: t}
 	x.admin = x.dial(credential)
-	must(t, focifs.Create(t.Context(), x.admin, bucket, o))
 	return x
 }
 

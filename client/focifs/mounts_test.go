@@ -16,9 +16,11 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client/focifs"
+	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/testing/authtest"
+	"github.com/foci-store/foci/internal/testing/oldfs"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -171,7 +173,8 @@ func TestMaxStale(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
 	for _, format := range []int{1, 2} {
-		x := newFixture(t, focifs.CreateOptions{Format: format})
+		x := startFixture(t, usualNodes, nil, "")
+		must(t, oldfs.Create(t.Context(), x.admin, bucket, format, volume.CreateOptions{Mode: 0o777}))
 		writer := x.open(focifs.Options{SyncClose: true})
 		must(t, writer.WriteFile("file", []byte("old"), 0o644))
 		stale, current := x.open(focifs.Options{ReadOnly: true, MaxStale: time.Hour}), x.open(focifs.Options{ReadOnly: true})

@@ -62,7 +62,7 @@ func (f *File) open(perm fs.FileMode) (created bool, err error) {
 			return true, err
 		}
 	}
-	want := current // Mounts of release 0.4.0 do not respect the leases on names.
+	want := current // The leases on names need format 2.
 	if f.fs.volume.Superblock().Format2 {
 		want = currentNames
 	}

@@ -6,8 +6,8 @@ import "github.com/foci-store/foci/internal/core/mount"
 // time in UTC. The snapshot includes the completed writes of all mounts, which pause briefly. If a mount does
 // not respond, the call waits until that mount returns or is recovered, which takes at most 30 lease TTLs.
 //
-// The error matches [io/fs.ErrExist] if the name is in use, and [errors.ErrUnsupported] if the file system needs
-// foci fs upgrade. If the view's context ends during the call, the snapshot may still be taken.
+// The error matches [io/fs.ErrExist] if the name is in use, and [errors.ErrUnsupported] while the file system has
+// format 1, which the nodes upgrade by themselves. If the view's context ends during the call, the snapshot may still be taken.
 func (f *FS) CreateSnapshot(name string) (string, error) {
 	if err := f.ctx.Err(); err != nil {
 		return "", err
