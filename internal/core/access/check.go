@@ -11,14 +11,11 @@ import (
 type Requester struct {
 	Principal rights.Principal
 	Rights    rights.Rights
-	Protocol  uint16 // Protocol is the channel's protocol version. In protocol 1 a request carries only its object's ID.
+	Protocol  uint16 // Protocol is unused.
 }
 
 // Check returns nil if the requester has the right that a request needs. Otherwise it returns a
 // Denied error whose text does not depend on the stored data.
-//
-// If [Blind] is true for a request, Check allows the request without knowing its bucket. The caller
-// must then treat an object of a reserved bucket as absent.
 func Check(a *Requester, m codec.Message) error {
 	if a.Rights.Everything() {
 		return nil
@@ -37,8 +34,6 @@ func Check(a *Requester, m codec.Message) error {
 			return a.unnamed("the object name in the request does not match its object ID")
 		}
 		return a.deny(&n, bucket)
-	case a.Protocol == 1 && !a.Rights.Scoped():
-		return nil
 	}
 	return a.unnamed("the request does not include the object name, which is needed to check access rights")
 }
@@ -53,10 +48,8 @@ func MayRead(a *Requester, s *wire.Scope, id foci.ID) bool {
 	if a.Rights.Everything() {
 		return true
 	}
-	if bucket, ok := s.Within(id); ok {
-		return a.Rights.Allows(rights.Read, bucket)
-	}
-	return !a.Rights.Scoped() // the request is blind: see Blind
+	bucket, ok := s.Within(id)
+	return ok && a.Rights.Allows(rights.Read, bucket)
 }
 
 // deny returns nil if the requester has one of the needed rights, and a Denied error otherwise.
@@ -82,7 +75,7 @@ func (a *Requester) deny(n *wire.Need, bucket string) error {
 
 // unnamed returns the error for a request whose bucket cannot be determined.
 func (a *Requester) unnamed(why string) error {
-	return &foci.Error{Kind: foci.Denied, Msg: a.name() + " (current rights: " + a.rightsText() + "): " + why, Fix: "upgrade the client to protocol 2"}
+	return &foci.Error{Kind: foci.Denied, Msg: a.name() + " (current rights: " + a.rightsText() + "): " + why}
 }
 
 func (a *Requester) name() string {

@@ -11,13 +11,13 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-func requester(t *testing.T, text string, protocol uint16) *Requester {
+func requester(t *testing.T, text string) *Requester {
 	t.Helper()
 	r, err := rights.Parse(text)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &Requester{Principal: rights.Client("web"), Rights: r, Protocol: protocol}
+	return &Requester{Principal: rights.Client("web"), Rights: r}
 }
 
 // kinds of requests, each about one object of a bucket.
@@ -71,7 +71,7 @@ func TestRightsOfRequests(t *testing.T) {
 			may := ""
 			for _, r := range requests {
 				m := r.about(foci.Name{Bucket: bucket, Key: "key"})
-				err := Check(requester(t, text, 2), m)
+				err := Check(requester(t, text), m)
 				if err == nil {
 					may += r.letter
 				} else if foci.KindOf(err) != foci.Denied {
@@ -92,7 +92,7 @@ func TestRightsOfRequests(t *testing.T) {
 // TestOneBucketIsNotAnother holds to the bucket that the right is on.
 func TestOneBucketIsNotAnother(t *testing.T) {
 	m := &wire.List{Bucket: "music"}
-	if err := Check(requester(t, "photos=rw", 2), m); foci.KindOf(err) != foci.Denied || err == nil {
+	if err := Check(requester(t, "photos=rw"), m); foci.KindOf(err) != foci.Denied || err == nil {
 		t.Errorf("a right on photos lists music: %v", err)
 	}
 }
@@ -100,10 +100,10 @@ func TestOneBucketIsNotAnother(t *testing.T) {
 // TestReservedBucketsAreForAdmins holds against a right on all buckets.
 func TestReservedBucketsAreForAdmins(t *testing.T) {
 	m := &wire.List{Bucket: rights.Reserved + "policy"}
-	if err := Check(requester(t, "*=rw", 2), m); foci.KindOf(err) != foci.Denied || err == nil {
+	if err := Check(requester(t, "*=rw"), m); foci.KindOf(err) != foci.Denied || err == nil {
 		t.Errorf("*=rw lists a reserved bucket: %v", err)
 	}
-	if err := Check(requester(t, "admin", 2), m); err != nil {
+	if err := Check(requester(t, "admin"), m); err != nil {
 		t.Error(err)
 	}
 }
@@ -118,30 +118,18 @@ func TestForgedScope(t *testing.T) {
 		&wire.Have{ID: foci.ObjectID(other), Scope: wire.ObjectScope(mine)},
 		&wire.Hint{ID: foci.ObjectID(other), Scope: wire.ObjectScope(mine)},
 	} {
-		if err := Check(requester(t, "photos=rw", 2), m); foci.KindOf(err) != foci.Denied || err == nil {
+		if err := Check(requester(t, "photos=rw"), m); foci.KindOf(err) != foci.Denied || err == nil {
 			t.Errorf("%T: %v", m, err)
 		}
 	}
 }
 
-// TestUnnamedObjects: only a client of protocol 1 may leave the name out, and
-// only one with rights on all buckets.
+// Only a requester with all rights may leave out the name of an object.
 func TestUnnamedObjects(t *testing.T) {
-	for _, c := range []struct {
-		text     string
-		protocol uint16
-		ok       bool
-	}{
-		{"*=rw", 1, true},
-		{"*=rw", 2, false},
-		{"*=rw,admin", 2, true},
-		{"*=r", 1, false},
-		{"photos=rw", 1, false},
-		{"admin", 1, false},
-	} {
-		m := &wire.Query{ID: foci.ID{1}}
-		if err := Check(requester(t, c.text, c.protocol), m); (err == nil) != c.ok {
-			t.Errorf("%q by protocol %d: %v", c.text, c.protocol, err)
+	for text, want := range map[string]bool{"*=rw": false, "photos=rw": false, "*=rw,admin": true} {
+		a, m := requester(t, text), &wire.Query{ID: foci.ID{1}}
+		if err := Check(a, m); (err == nil) != want || MayRead(a, &m.Scope, m.ID) != want {
+			t.Errorf("%q: %v", text, err)
 		}
 	}
 }
@@ -165,7 +153,7 @@ func TestOtherQuestions(t *testing.T) {
 		{"*=rw", &wire.QueryReply{}, false}, // stands for a message without a rule
 		{"admin", &wire.QueryReply{}, true},
 	} {
-		if err := Check(requester(t, c.text, 2), c.m); (err == nil) != c.ok {
+		if err := Check(requester(t, c.text), c.m); (err == nil) != c.ok {
 			t.Errorf("%q, %T: %v", c.text, c.m, err)
 		}
 	}
@@ -183,7 +171,7 @@ func TestDenials(t *testing.T) {
 		{"*=rw", &wire.List{Bucket: "foci.policy"}, "client/web lacks the admin right to list bucket foci.policy (current rights: *=rw); use the credential of an administrator"},
 		{"", &wire.Ask{What: "mesh"}, "client/web lacks the right to read all buckets, needed to see other clients' activity (current rights: none); use a credential with the right *=r"},
 	} {
-		if err := Check(requester(t, c.text, 2), c.m); err == nil || plain(err) != c.want {
+		if err := Check(requester(t, c.text), c.m); err == nil || plain(err) != c.want {
 			t.Errorf("%q, %T:\n%v, want\n%s", c.text, c.m, err, c.want)
 		}
 	}
@@ -204,7 +192,7 @@ func BenchmarkCheck(b *testing.B) {
 	}
 	m := &wire.Query{ID: foci.ObjectID(n), Scope: wire.ObjectScope(n)}
 	for b.Loop() {
-		if err := Check(&Requester{Principal: rights.Client("web"), Rights: r, Protocol: 2}, m); err != nil {
+		if err := Check(&Requester{Principal: rights.Client("web"), Rights: r}, m); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -216,23 +204,22 @@ func TestMayRead(t *testing.T) {
 	n := foci.Name{Bucket: "photos", Key: "key"}
 	reserved := foci.Name{Bucket: "foci.policy", Key: "key"}
 	for _, c := range []struct {
-		rights   string
-		protocol uint16
-		name     foci.Name
-		scope    wire.Scope
-		want     bool
+		rights string
+		name   foci.Name
+		scope  wire.Scope
+		want   bool
 	}{
-		{"*=r", 2, n, wire.ObjectScope(n), true},
-		{"*=w", 2, n, wire.ObjectScope(n), false},
-		{"photos=w,music=rw", 2, n, wire.ObjectScope(n), false},
-		{"photos=rw", 2, n, wire.ObjectScope(n), true},
-		{"*=w,photos=r", 2, n, wire.ObjectScope(n), true},
-		{"admin", 2, reserved, wire.ObjectScope(reserved), true},
-		{"*=rw", 1, n, wire.Scope{}, true},
-		{"*=rw,admin", 2, n, wire.Scope{}, true},
-		{"*=w", 1, n, wire.Scope{}, false},
+		{"*=r", n, wire.ObjectScope(n), true},
+		{"*=w", n, wire.ObjectScope(n), false},
+		{"photos=w,music=rw", n, wire.ObjectScope(n), false},
+		{"photos=rw", n, wire.ObjectScope(n), true},
+		{"*=w,photos=r", n, wire.ObjectScope(n), true},
+		{"admin", reserved, wire.ObjectScope(reserved), true},
+		{"*=rw", n, wire.Scope{}, false},
+		{"*=rw,admin", n, wire.Scope{}, true},
+		{"*=w", n, wire.Scope{}, false},
 	} {
-		if got := MayRead(requester(t, c.rights, c.protocol), &c.scope, foci.ObjectID(c.name)); got != c.want {
+		if got := MayRead(requester(t, c.rights), &c.scope, foci.ObjectID(c.name)); got != c.want {
 			t.Errorf("%q may read %v: %v, want %v", c.rights, c.name, got, c.want)
 		}
 	}

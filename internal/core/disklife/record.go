@@ -46,7 +46,7 @@ type Record struct {
 	Recoveries uint64 `json:"recoveries,omitempty"`
 	// Offered is the last disk generation that the node offered and the layout accepted.
 	Offered foci.Birth `json:"offered,omitzero"`
-	// Complete names the last directory that a refill or a move has completed. It needs feature level 5.
+	// Complete names the last directory that a refill or a move has completed.
 	Complete diskgen.Complete `json:"complete,omitzero"`
 	// SparedAt comes from the last layout in which an extra backend owned or received ranges.
 	SparedAt foci.Epoch `json:"spared_at,omitempty"`
@@ -73,7 +73,7 @@ func (r Record) Listed(l Listing) Record {
 	return r
 }
 
-// Served returns the record of a backend whose open directory has the given generation. It needs feature level 5.
+// Served returns the record of a backend whose open directory has the given generation.
 func (r Record) Served(l Listing, birth foci.Birth) Record {
 	isComplete := !birth.IsZero() && birth == l.Birth && !l.succession(r).IsRefilling
 	if isComplete && r.Complete.Birth != birth {

@@ -95,7 +95,7 @@ func (f *Fetch) fold(same []occurrence) (e entry) {
 		agreed = agreed && m.ReplicaState.Same(&e.ReplicaState)
 		shown = shown || f.walk.shows(&m.ReplicaState)
 		// Among equal replica states, prefer the entry with metadata, which only one replica sends.
-		// Next, prefer an entry with a tag, which older builds omit.
+		// Next, prefer an entry with a tag.
 		if e.ReplicaState.Newest.Less(m.ReplicaState.Newest) || e.ReplicaState.Newest == m.ReplicaState.Newest && (m.Described || !e.Described && e.Tag.Content == wire.Untagged) {
 			e.Listed = m.Listed
 		}

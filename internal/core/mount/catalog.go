@@ -95,7 +95,7 @@ func (c *Call) awaitCatalog() {
 	c.require(c.jobErrno == 0, c.jobErrno)
 }
 
-// Upgrade gives a file system of format 1 its catalog. Mounts that know only format 1 must be unable to write.
+// Upgrade gives a file system of format 1 its catalog.
 // Call Upgrade during a freeze, so that all mounts use format 2 when they resume.
 func (c *Call) Upgrade() error {
 	return c.editCatalog(func(catalog *fsformat.Catalog) Errno {

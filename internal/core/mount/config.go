@@ -38,9 +38,6 @@ type Config struct {
 	// Patient makes the session recover a silent mount only after SilenceLimit instead of one TTL. It is for the
 	// sessions of snapshots, backups, mirrors and checks.
 	Patient bool
-	// Fenced reports that the store refuses the mounts that know only format 1. A patient session does not wait for
-	// such a mount, because the mount cannot return.
-	Fenced bool
 	// LocalPages reports that the store keeps copies of inode pages on the mount's host, and serves [GetLocal].
 	LocalPages bool
 

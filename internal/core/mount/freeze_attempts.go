@@ -34,8 +34,7 @@ const (
 
 // FreezeOptions are the settings of [Call.Freeze].
 type FreezeOptions struct {
-	// MaxPause limits each attempt. Only the last attempt may take more than two seconds, which is necessary for a
-	// slow mount of 0.5.0 or earlier.
+	// MaxPause limits each attempt. Only the last attempt may take more than two seconds.
 	MaxPause time.Duration
 	// Patience limits the wait for a mount that is slow or has no space, during which the other mounts keep working.
 	Patience time.Duration
@@ -152,7 +151,7 @@ func (f *freezer) announce(t *task, freeze fsformat.Freeze) pollResult {
 		return pollTimedOut
 	}
 	_, result := f.poll(t, f.options.Patience, func(s *fsformat.Session) bool {
-		return s.Frozen == notice.ID() || s.Frozen == freeze.ID() || !s.KnowsNotices()
+		return s.Frozen == notice.ID() || s.Frozen == freeze.ID()
 	})
 	return result
 }

@@ -91,16 +91,6 @@ func TestDeadCommandDelaysASnapshotByOneTTL(t *testing.T) {
 	check(t, "the snapshot", w.command().try(3*w.super.TTL, creating(SnapshotRequest{}, new(SnapshotResult))), nil)
 }
 
-func TestFencedMountDelaysAFreezeByOneTTL(t *testing.T) {
-	t.Parallel()
-	for beat, want := range map[uint64]error{1: nil, fsformat.FirstBeat: ErrWait} {
-		w := newWorld(t)
-		w.put(fsformat.SessionID(9).Key(), (&fsformat.Session{Beat: beat, First: 1, Path: "/mnt"}).Encode())
-		upgrade := w.mountWith(Config{Path: "(upgrade)", Patient: true, Fenced: true})
-		check(t, fmt.Sprint("the freeze with heartbeat ", beat), upgrade.try(5*w.super.TTL, (*Call).Freeze), want)
-	}
-}
-
 // The trash lists a file whose page the silent mount has leased.
 func TestPatientJanitorSkipsASilentMount(t *testing.T) {
 	t.Parallel()
@@ -173,23 +163,4 @@ func TestSnapshotOfAMountThatIsAlwaysBehind(t *testing.T) {
 	w.wantSettled(1)
 	check(t, "the pause is brief", s.Paused <= briefPause, true)
 	w.mountWith(Config{Snapshot: s.Generation}).expect("f", want, nil)
-}
-
-// A mount of 0.5.0 counts its heartbeats from FirstBeat, and ignores notices.
-func TestSlowMountOfAnEarlierRelease(t *testing.T) {
-	t.Parallel()
-	for maxPause, want := range map[time.Duration]error{3 * time.Second: EAGAIN, time.Minute: nil} {
-		old, s := upgradedMount(t), new(SnapshotResult)
-		w := old.w
-		old.session.record.Beat = fsformat.FirstBeat
-		old.hold = func(r Request) bool {
-			freeze, _ := fsformat.DecodeFreeze(w.objects[fsformat.FreezeKey].data)
-			return r.Key == fsformat.FreezeKey && freeze.IsNotice() || strings.HasPrefix(r.Key, fsformat.BlockPrefix) && w.now < 30*time.Second
-		}
-		old.create("f", longText)
-		check(t, "the snapshot", w.command().do(creating(SnapshotRequest{MaxPause: maxPause}, s)), want)
-		if s.Paused < 6*time.Second || s.Paused > 3*firstPause+maxPause+briefPause {
-			t.Errorf("the pause was %v with a limit of %v", s.Paused, maxPause)
-		}
-	}
 }

@@ -12,7 +12,7 @@ import (
 // A scan reads every session, so the cost would be quadratic if every mount scanned. In each round, a mount therefore
 // reads the session of the next older mount twice, and skips its scan if that mount has sent a heartbeat in between.
 //
-//  1. The oldest live mount scans in every round, however many mounts have died. Mounts of older releases always scan.
+//  1. The oldest live mount scans in every round, however many mounts have died.
 //  2. A round takes three intervals, and the two reads enclose the last interval. The oldest survivor thus scans within
 //     four intervals of a crash, and its next scan recovers all dead sessions.
 //  3. Any number of mounts may scan at once, so a mount needs no complete list of the older mounts.

@@ -29,7 +29,7 @@ type session struct {
 func (s *session) open(t *task) {
 	s.id = s.takeID(t)
 	s.record = fsformat.Session{
-		Beat: fsformat.FirstCompressionBeat, First: 1, Started: s.wall, PID: s.cfg.PID, Host: s.cfg.Host, Path: s.cfg.Path,
+		First: 1, Started: s.wall, PID: s.cfg.PID, Host: s.cfg.Host, Path: s.cfg.Path,
 	}
 	s.write(t)
 	s.spawn(s.heartbeat)

@@ -22,12 +22,7 @@ func (rc *recoverer) isExpired(p *peer, asked time.Duration, patient bool) bool 
 	}
 	// The heartbeat's timestamp shows the silence from before this session began. A wrong wall clock can shorten the
 	// wait only to the TTL.
-	return !patient || !rc.peers.isSpared(p) || max(quiet, rc.peers.beatAge(p)) >= rc.cfg.SilenceLimit
-}
-
-// isSpared reports whether a patient session waits for a silent session.
-func (pt *peerTable) isSpared(p *peer) bool {
-	return p.record.IsMount() && (p.record.KnowsFormat2() || !pt.cfg.Fenced)
+	return !patient || !p.record.IsMount() || max(quiet, rc.peers.beatAge(p)) >= rc.cfg.SilenceLimit
 }
 
 // beatAge returns the age of a session's last heartbeat by the wall clocks of both mounts.
@@ -45,5 +40,5 @@ func (pt *peerTable) isSilent(p *peer) bool {
 func (c *Call) waitsForSilentMount() bool {
 	m := c.m
 	holder := m.peers.byID[c.waitHolder]
-	return m.cfg.Patient && holder != nil && m.peers.isSpared(holder) && m.peers.isSilent(holder)
+	return m.cfg.Patient && holder != nil && holder.record.IsMount() && m.peers.isSilent(holder)
 }

@@ -157,7 +157,7 @@ func (c *Call) awaitTreeLeases() {
 // changed the name before the call began. Otherwise it returns 0. It may end the attempt to renew the tree lease.
 func (c *Call) certainName(dir Ino, name string) Ino {
 	m := c.m
-	if !m.catalog.format2() || !m.session.leasesValid() || !dir.IsDir() { // Mounts of release 0.4.0 respect neither lease.
+	if !m.catalog.format2() || !m.session.leasesValid() || !dir.IsDir() { // Format 1 has no tree lease.
 		return 0
 	}
 	hash := m.cfg.Super.NameHash(name)

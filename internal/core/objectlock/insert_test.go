@@ -74,14 +74,9 @@ func TestInsertionFindsTheFloorOfOneReplica(t *testing.T) {
 	}
 }
 
-func TestLockRecordHasNoMetadataBelowLevel3(t *testing.T) {
-	w := newWorld(1)
-	w.setting.Enabled, w.unmarked = true, true
-	var id foci.Version
-	w.put("a", record.Lock{}, func(v foci.Version, _ error) { id = v })
-	w.settle()
-	log := w.replicas[0].log(foci.ObjectID(RecordName(objectName, id))).From(foci.Version{})
-	if len(log) == 0 || slices.ContainsFunc(log, func(r record.Record) bool { return len(record.ContentMeta(r.Op, r.Meta)) > 0 }) {
-		t.Errorf("the lock record's log is %v", log)
+// Releases before 0.5.0 have stored lock records without metadata.
+func TestOldLockRecordHasNoSubject(t *testing.T) {
+	if key, id, ok := Subject(nil); ok {
+		t.Errorf("the subject is version %v of %q", id, key)
 	}
 }

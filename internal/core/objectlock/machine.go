@@ -116,11 +116,7 @@ func (m *Machine) fetch(now time.Duration, id foci.ID, v foci.Version, wanted fu
 
 // write stores the changed record s. See [casrecord.Operation.Write].
 func (m *Machine) write(now time.Duration, s *snapshot, next, again step) quorum.Out {
-	var meta []byte
-	if !m.Config.Unmarked { // The cluster has feature level 3, and thus a change feed.
-		meta = subjectMeta(m.name.Key, s.version)
-	}
-	return m.Write(now, s.stored, meta, s.Append(nil), next, again)
+	return m.Write(now, s.stored, subjectMeta(m.name.Key, s.version), s.Append(nil), next, again)
 }
 
 // lockedError returns a refusal with the cause [foci.ErrLocked].

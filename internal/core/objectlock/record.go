@@ -39,7 +39,7 @@ func subjectMeta(key string, id foci.Version) []byte {
 }
 
 // Subject returns the key and the version ID that a lock record protects, given the record's content metadata
-// (see [record.ContentMeta]). It reports false for a record that was written below feature level 3, which has no metadata.
+// (see [record.ContentMeta]). It reports false for a record without metadata, as releases before 0.5.0 stored it.
 func Subject(meta []byte) (key string, id foci.Version, ok bool) {
 	fixed := len(subjectMeta("", id))
 	if len(meta) <= fixed || len(meta) > fixed+foci.MaxKeyLen || meta[0] != subjectFormat {

@@ -30,7 +30,6 @@ type world struct {
 	replicas  [3]replica
 	setting   record.BucketLock
 	stepping  bool
-	unmarked  bool             // unmarked reports that the feature level is below 3.
 	watermark record.Watermark // watermark is only reported. No replica refuses a record because of it.
 	loss      float64          // loss is the probability that a request or a response is lost.
 	stored    func()           // stored, if not nil, runs after a replica has stored a record.
@@ -89,7 +88,7 @@ func (w *world) config() quorum.Config {
 	w.rand.Shuffle(len(groups), func(i, k int) { groups[i], groups[k] = groups[k], groups[i] })
 	return quorum.Config{
 		Plan: quorum.Plan{Epoch: 1, Groups: groups, Versioning: record.VersioningEnabled, Locked: w.setting.Enabled, Stepping: w.stepping}, Level: foci.Quorum,
-		Hedge: 5 * time.Millisecond, Deadline: w.now + 5*time.Second, Unmarked: w.unmarked,
+		Hedge: 5 * time.Millisecond, Deadline: w.now + 5*time.Second,
 		Clock: func() int64 { return w.time().UnixNano() }, Nonce: func() uint64 { return w.rand.Uint64()>>1 | 1 },
 	}
 }

@@ -14,8 +14,8 @@ import (
 //  1. It asks a replica that is in doubt to confirm the content. The confirmation resolves the doubt for all
 //     later readers.
 //  2. If the doubt remains, the read also queries the groups outside its quorum, because enough of them may be
-//     sure of the content. A confirmation can fail, a confirmation in place ends the doubt of only one
-//     replica, and nodes of release 0.5.0 may skip the confirmation.
+//     sure of the content. A confirmation can fail, and a confirmation in place ends the doubt of only one
+//     replica.
 
 // doubt is the state of a read that has met content in doubt.
 type doubt struct {

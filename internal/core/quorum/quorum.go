@@ -120,7 +120,7 @@ type Config struct {
 	LeastAwaited uint64
 
 	Level foci.Level // Level says how many responses and acknowledgements are required.
-	// Unmarked omits the mark of [record.Op.Nonce], so that releases up to 0.4.0 compute the same ETag.
+	// Unmarked is unused.
 	Unmarked bool
 
 	// CopiesStubs makes a repair copy a stub if the source holds only a shard. Only storage nodes may set it.

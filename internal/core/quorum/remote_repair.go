@@ -16,8 +16,8 @@ type remoteRepair struct {
 	outbid bool
 }
 
-// skipHolderEvery is the number of restarts after which a read tries a quorum without the holder. Nodes of release 0.5.0
-// never resolve the unfinished write of a holder whose promise is far ahead of the clocks.
+// skipHolderEvery is the number of restarts after which a read tries a quorum without the holder. The holder's
+// unfinished write may stay unresolved, for example while its promise is far ahead of the clocks.
 const skipHolderEvery = 4
 
 // startRemoteRepair delegates read repair to a replica when the caller cannot write back itself.

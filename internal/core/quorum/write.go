@@ -239,10 +239,7 @@ func (w *Write) choose() {
 	}
 	w.cfg.AddSalt(&w.rec)
 	seen := w.query.seen()
-	nonce := w.cfg.Nonce()
-	if !w.cfg.Unmarked {
-		nonce = w.rec.Op.Nonce(nonce)
-	}
+	nonce := w.rec.Op.Nonce(w.cfg.Nonce())
 	v, err := version.Next(seen, w.cfg.Clock(), w.query.clocks(), nonce)
 	if err != nil {
 		w.finish(err)

@@ -46,7 +46,7 @@ type State struct {
 	End     Place         // End is the end of the log when the pass began.
 	Total   int64         // Total is the size of the log up to End, in bytes.
 	Done    int64         // Done is the number of those bytes that have been read.
-	Rows    Cursor        // Rows is unused. It is part of the encoding, and releases up to 0.5.0 resume their comparison there.
+	Rows    Cursor        // Rows is unused, but is part of the stored encoding.
 	Records uint64        // Records counts the records verified in this pass.
 	Bad     uint64        // Bad counts the corrupt records found in this pass.
 }

@@ -48,11 +48,8 @@ func admitUnversioned(s *wire.Store, state *record.ReplicaState, bucket record.V
 	r := &s.Record
 	above := state.BaseOp.IsVersioned() && state.Base.Less(r.Version)
 	unseen := bucket != record.VersioningOff && !(s.Repair && s.Held) && !mutant.On(mutant.UnversionedAccepted)
-	switch {
-	case s.Inherited || !above && !unseen:
+	if s.Inherited || !above && !unseen {
 		return nil
-	case s.OldSender && !s.Repair:
-		return ErrOldClient
 	}
 	return foci.Errorf(foci.Outbid, "version %v would replace a version of the object without keeping it", r.Version)
 }

@@ -25,7 +25,7 @@ import (
 )
 
 // Prefixes lists the key prefixes of the reserved records that have witnesses. Replicas and gateways must agree on the
-// list, so an addition needs a new feature level.
+// list, so an addition needs a new protocol version.
 var Prefixes = []string{
 	reserved.Marker, reserved.ACL, reserved.CORS, reserved.Encryption, reserved.Lifecycle, reserved.Limits, reserved.Logging,
 	reserved.Ownership, reserved.Policy, reserved.PublicAccessBlock, reserved.Versioning, reserved.Website,

@@ -41,6 +41,14 @@ func (g *Geometry) valid() bool {
 		g.MapStripes >= 1 && g.PageInodes >= 1 && g.PageInodes <= MaxPageInodes && g.PageEntries >= 1 && g.MaxExtents >= 1
 }
 
+// Format returns the format of the file system.
+func (s *Superblock) Format() int {
+	if s.Format2 {
+		return Format2
+	}
+	return Format1
+}
+
 // Encode returns the content of the superblock's object.
 func (s *Superblock) Encode() []byte {
 	w := newObject(typeSuper, 0)
@@ -121,8 +129,8 @@ type Session struct {
 	PID        uint32
 	Host, Path string
 
-	// Format2 reports that the session may write slots in one round trip. Mounts that know only format 1 cannot
-	// seal such a journal safely, so the mark also prevents them from decoding the object.
+	// Format2 reports that the session may write slots in one round trip. A recovery must then
+	// order its seal above those slots.
 	Format2 bool
 }
 

@@ -3,7 +3,7 @@ package fsformat
 import "strings"
 
 // A notice is a value of the freeze object that announces a freeze, so that slow mounts can store their changes while
-// the other mounts keep working. A notice is thawed, so a mount of an earlier release only stops deleting garbage.
+// the other mounts keep working. A notice is thawed.
 
 // noticeBit marks the [Freeze.Seq] of a notice. The other bits are the number of the announced freeze.
 const noticeBit = 1 << 31
@@ -16,13 +16,6 @@ func (f Freeze) IsNotice() bool { return f.Thawed && f.Seq&noticeBit != 0 }
 
 // AnnouncedID returns the ID of the freeze that a notice announces. For any other value, it returns [Freeze.ID].
 func (f Freeze) AnnouncedID() uint64 { return f.ID() &^ noticeBit }
-
-// FirstNoticeBeat is the value from which a mount that responds to notices counts its heartbeats. Mounts of 0.5.0 count
-// from [FirstBeat], and would reject a session with an additional field.
-const FirstNoticeBeat = 2 * FirstBeat
-
-// KnowsNotices reports whether the session's mount responds to notices.
-func (s *Session) KnowsNotices() bool { return s.Beat >= FirstNoticeBeat }
 
 // IsMount reports whether the session serves programs, whose changes and locks a recovery would discard. The other
 // sessions belong to commands and nodes, and have their purpose as the path, such as "(foci backup)".

@@ -2,7 +2,6 @@ package fsformat
 
 import "testing"
 
-// Mounts of earlier releases must take a notice for a thawed freeze, and a new session for a session of format 2.
 func TestNoticeIsAThawedFreeze(t *testing.T) {
 	freeze := Freeze{Owner: MaxSession, Seq: 7}
 	notice, err := DecodeFreeze(freeze.Notice().Encode())
@@ -12,10 +11,6 @@ func TestNoticeIsAThawedFreeze(t *testing.T) {
 	freeze.Thawed = true
 	if freeze.IsNotice() || freeze.AnnouncedID() != freeze.ID() {
 		t.Errorf("%+v counts as a notice", freeze)
-	}
-	old, current := Session{Beat: FirstBeat + 1<<32}, Session{Beat: FirstNoticeBeat}
-	if old.KnowsNotices() || !current.KnowsNotices() || !current.KnowsFormat2() {
-		t.Error("the heartbeats do not tell the releases apart")
 	}
 }
 
