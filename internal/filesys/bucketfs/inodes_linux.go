@@ -16,7 +16,7 @@ import (
 type identity struct {
 	key     string       // key ends in a slash for a directory, and is empty for the root.
 	written foci.Version // written is when the content last changed. It is zero for a directory.
-	size    int64        // size reveals a delayed append by an earlier release, which leaves written unchanged.
+	size    int64        // size reveals an append that an earlier release has stored, which leaves written unchanged.
 }
 
 // entry describes a file or a directory. It never changes.

@@ -10,12 +10,10 @@ const (
 	// WarmCommand is the ioctl that makes a mount cache [WarmStep] bytes of an open file. Its argument is a [Warming]
 	// in the host's byte order. The number is _IOWR('F', 0xC1, Warming).
 	WarmCommand = 0xC000_46C1 | warmingSize<<16
-	// ShortWarmCommand is the form of [WarmCommand] that 0.6.0 sends and serves. Its argument ends after Capacity.
-	ShortWarmCommand = 0xC000_46C1 | shortWarmingSize<<16
 	// WarmStep is the length of the range, and the alignment of its offset.
 	WarmStep = MaxEntry
 
-	warmingSize, shortWarmingSize = 9 * 8, 7 * 8
+	warmingSize = 9 * 8
 	// diskBlock is the unit in which the cache expects a disk to allocate space.
 	diskBlock = 4096
 )
@@ -57,11 +55,11 @@ func (w *Warming) AddShare(n int, key Key, entry *Warming) {
 // ServeWarm handles an ioctl of a mount whose cache may be nil. It calls warm for a valid request.
 func (c *Cache) ServeWarm(command uint32, in, out []byte, warm func(*Warming) error) error {
 	switch {
-	case command != WarmCommand && command != ShortWarmCommand:
+	case command != WarmCommand:
 		return syscall.ENOTTY
 	case c == nil:
 		return syscall.ENODEV
-	case len(in) < shortWarmingSize || len(out) < shortWarmingSize:
+	case len(in) < warmingSize || len(out) < warmingSize:
 		return syscall.EINVAL
 	}
 	w := Warming{Offset: int64(binary.NativeEndian.Uint64(in))}

@@ -1,4 +1,4 @@
-// Package fsadmin reports the state of a file system, manages its snapshots, and upgrades and removes file
+// Package fsadmin reports the state of a file system, manages its snapshots, and removes file
 // systems. Reports and removals access the stored objects directly, so they also work for a file system that
 // cannot be mounted.
 //

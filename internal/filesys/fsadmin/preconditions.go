@@ -22,30 +22,16 @@ func requireAdmin(ctx context.Context, c *client.Client, verb string) error {
 	return err
 }
 
-// obstacle describes the mounts that prevent a command.
-type obstacle struct {
-	matches      func(Mount) bool
-	problem, fix string
-}
-
-var (
-	anyMount = obstacle{func(m Mount) bool { return m.live }, "is in use", "unmount it on every host"}
-	oldMount = obstacle{
-		func(m Mount) bool { return m.live && m.Format1Only },
-		"is in use by a release before 0.5.0", "upgrade foci on that host and mount the file system again",
-	}
-)
-
-// requireSilence waits for one TTL, and fails as soon as a matching mount renews its lease. It does not compare
+// requireSilence waits for one TTL, and fails as soon as a mount renews its lease. It does not compare
 // the clocks of different hosts.
-func (o obstacle) requireSilence(ctx context.Context, c *client.Client, s *Summary) error {
-	if !slices.ContainsFunc(s.Mounts, o.matches) {
+func requireSilence(ctx context.Context, c *client.Client, s *Summary) error {
+	if !slices.ContainsFunc(s.Mounts, func(m Mount) bool { return m.live }) {
 		return nil
 	}
 	interval := min(s.ttl()/10, time.Second)
 	for began := time.Now(); ; {
 		expired := time.Since(began) > s.ttl()
-		if err := o.requireNoRenewal(ctx, c, s); err != nil || expired {
+		if err := requireNoRenewal(ctx, c, s); err != nil || expired {
 			return err
 		}
 		if !wait.For(ctx, interval) {
@@ -54,15 +40,15 @@ func (o obstacle) requireSilence(ctx context.Context, c *client.Client, s *Summa
 	}
 }
 
-// requireNoRenewal fails if a matching mount has started or renewed its lease since s was read.
-func (o obstacle) requireNoRenewal(ctx context.Context, c *client.Client, s *Summary) error {
+// requireNoRenewal fails if a mount has started or renewed its lease since s was read.
+func requireNoRenewal(ctx context.Context, c *client.Client, s *Summary) error {
 	now, err := mounts(ctx, c, s.Name, s.ttl())
 	for _, m := range now {
-		if o.matches(m) && !slices.ContainsFunc(s.Mounts, func(old Mount) bool { return old.version == m.version }) {
+		if m.live && !slices.ContainsFunc(s.Mounts, func(old Mount) bool { return old.version == m.version }) {
 			return &foci.Error{
 				Kind: foci.Busy, Where: "file system " + s.Name,
-				Msg: fmt.Sprintf("%s at %q on host %q, by process %d", o.problem, foci.Clip(m.Path), foci.Clip(m.Host), m.PID),
-				Fix: o.fix + "; foci fs stat " + s.Name + " lists the mounts",
+				Msg: fmt.Sprintf("is in use at %q on host %q, by process %d", foci.Clip(m.Path), foci.Clip(m.Host), m.PID),
+				Fix: "unmount it on every host; foci fs stat " + s.Name + " lists the mounts",
 			}
 		}
 	}

@@ -49,7 +49,7 @@ func Remove(ctx context.Context, c *client.Client, bucket string, o RemoveOption
 	if err := peer.Of(c).Layout().CheckUnexported(bucket); err != nil {
 		return s, err
 	}
-	if err := anyMount.requireSilence(ctx, c, &s); err != nil {
+	if err := requireSilence(ctx, c, &s); err != nil {
 		return s, err
 	}
 	if o.Confirm != nil {
@@ -77,7 +77,7 @@ func Remove(ctx context.Context, c *client.Client, bucket string, o RemoveOption
 // removeSuperblock prevents new mounts. If a mount has started meanwhile, it puts the superblock back.
 func removeSuperblock(ctx context.Context, c *client.Client, s *Summary) error {
 	n := foci.Name{Bucket: s.Name, Key: fsformat.SuperKey}
-	if err := anyMount.requireNoRenewal(ctx, c, s); err != nil {
+	if err := requireNoRenewal(ctx, c, s); err != nil {
 		return err
 	}
 	data, _, err := fscopy.Get(ctx, session(c), n)
@@ -86,7 +86,7 @@ func removeSuperblock(ctx context.Context, c *client.Client, s *Summary) error {
 	}
 	var o client.PutOptions
 	if info, err := session(c).Stat(ctx, n); err == nil {
-		o.Meta = client.Meta(volume.KeepOrigin(c, &info))
+		o.Meta = client.Meta(volume.KeepOrigin(&info))
 	}
 	if err := peer.Of(c).Layout().CheckUnexported(s.Name); err != nil { // An export may have been added during the confirmation.
 		return err
@@ -94,7 +94,7 @@ func removeSuperblock(ctx context.Context, c *client.Client, s *Summary) error {
 	if _, err := session(c).Remove(ctx, n); err != nil {
 		return err
 	}
-	refusal := anyMount.requireNoRenewal(ctx, c, s)
+	refusal := requireNoRenewal(ctx, c, s)
 	if refusal == nil || s.State != Ready {
 		return refusal
 	}

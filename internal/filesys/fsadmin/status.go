@@ -42,7 +42,7 @@ type Summary struct {
 	Created time.Time     `json:"created,omitzero"`
 	TTL     time.Duration `json:"lease_ttl_ns"`
 	Grace   time.Duration `json:"trash_grace_ns"`
-	// Upgrading reports that an upgrade to format 2 is running or was interrupted.
+	// Upgrading reports that the nodes have yet to upgrade the file system to format 2.
 	Upgrading bool `json:"upgrading,omitempty"`
 	// Mirrored reports that the file system is the read-only destination of a mirror.
 	Mirrored bool `json:"mirrored,omitempty"`
@@ -69,10 +69,6 @@ type Mount struct {
 	Renewed time.Time `json:"renewed"`
 	// Active reports that the mount has renewed its lease within the TTL, by the local clock.
 	Active bool `json:"active"`
-	// Format1Only reports that the mount runs a release before 0.5.0, which prevents an upgrade.
-	Format1Only bool `json:"format_1_only,omitempty"`
-	// PredatesCompression reports that the mount runs a release before 0.7.0, which prevents turning compression on.
-	PredatesCompression bool `json:"predates_compression,omitempty"`
 
 	version foci.Version
 	live    bool // live reports that no other mount has begun to recover the session.
@@ -130,13 +126,13 @@ func Summarize(ctx context.Context, c *client.Client, bucket string) (Summary, e
 	switch super, err := volume.Superblock(ctx, c, bucket); {
 	case err == nil:
 		s.State, s.Created, s.TTL, s.Grace = Ready, time.Unix(0, super.Created), super.TTL, super.Grace
-		s.Format, s.Upgrading = super.Format(), !super.Format2 && volume.IsFenced(c, bucket)
+		s.Format, s.Upgrading = super.Format(), !super.Format2
 	case foci.KindOf(err) == foci.Corrupt:
 		s.State = Damaged
 	case !errors.Is(err, volume.ErrNotFormatted):
 		return s, err
 	}
-	s.Mirrored = volume.IsFenced(c, bucket) && errors.Is(volume.RefuseReplica(ctx, c, bucket), volume.ErrReplica)
+	s.Mirrored = volume.IsMarked(c, bucket) && errors.Is(volume.RefuseReplica(ctx, c, bucket), volume.ErrReplica)
 	u, err := session(c).Usage(ctx, bucket)
 	if err != nil {
 		return s, err
@@ -160,8 +156,7 @@ func mounts(ctx context.Context, c *client.Client, bucket string, ttl time.Durat
 			renewed, live := time.Unix(0, o.Version.Time), s.State == fsformat.Live
 			all = append(all, Mount{
 				Session: uint32(id), Host: s.Host, Path: s.Path, PID: s.PID, Started: time.Unix(0, s.Started),
-				Renewed: renewed, Active: live && time.Since(renewed) < ttl, Format1Only: !s.KnowsFormat2(), version: o.Version, live: live,
-				PredatesCompression: !s.KnowsCompression(),
+				Renewed: renewed, Active: live && time.Since(renewed) < ttl, version: o.Version, live: live,
 			})
 		}
 		return nil

@@ -52,7 +52,7 @@ type cloner struct {
 }
 
 // Clone creates a file system with the files of the source, but without its snapshots and its schedule. The source must
-// have format 2. The root directory is copied too, so Clone does not use the mode, the owner and the format in o. Without
+// have format 2. The root directory is copied too, so Clone does not use the mode and the owner in o. Without
 // o.Encryption, encrypted objects keep their master keys. Clone requires administrator rights.
 //
 // The caller must own the bucket's name, and must not run two calls for one bucket at a time. An interrupted call can be
@@ -109,7 +109,7 @@ func (k *cloner) run(ctx context.Context) error {
 	super.Created, super.TTL, super.Grace = time.Now().UnixNano(), cmp.Or(k.options.TTL, volume.DefaultTTL), cmp.Or(k.options.Grace, volume.DefaultGrace)
 	data := super.Encode()
 	_, err = k.client.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata}).
-		Put(ctx, k.name(fsformat.SuperKey), bytes.NewReader(data), int64(len(data)), client.PutOptions{IfAbsent: true, Meta: volume.NewOrigin(k.client)})
+		Put(ctx, k.name(fsformat.SuperKey), bytes.NewReader(data), int64(len(data)), client.PutOptions{IfAbsent: true, Meta: volume.NewOrigin()})
 	return err
 }
 
@@ -163,7 +163,7 @@ func (k *cloner) prepareBucket(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	return volume.Fence(ctx, c, k.bucket, why)
+	return volume.Mark(ctx, c, k.bucket, why)
 }
 
 // removeLeftovers removes every object but the given blocks, and reports which of those blocks the bucket has. A block

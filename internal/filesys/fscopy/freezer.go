@@ -98,7 +98,7 @@ func (f *freezer) freeze(ctx context.Context) error {
 		e.Fix = "run foci fs stat " + f.bucket + " to list the mounts, and delete files through the mount that logs the error, or add space"
 	case errors.Is(err, mount.EAGAIN):
 		e.Msg = "cannot pause the mounts, because a mount did not store its changes in time"
-		e.Fix = "run foci fs stat " + f.bucket + " to list the mounts; upgrade the mounts that have a slow network, or lower their --max-dirty"
+		e.Fix = "run foci fs stat " + f.bucket + " to list the mounts; lower the --max-dirty of the mounts that have a slow network"
 	default:
 		return err
 	}

@@ -20,7 +20,7 @@ func TestCopyWaitsForASilentMount(t *testing.T) {
 	must(t, volume.Create(ctx, c, "silent", volume.CreateOptions{TTL: 2 * time.Second}))
 	s := c.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata})
 	name := foci.Name{Bucket: "silent", Key: fsformat.SessionID(1).Key()}
-	silent := (&fsformat.Session{Beat: fsformat.FirstBeat, First: 1, Host: "laptop", Path: "/mnt/home"}).Encode()
+	silent := (&fsformat.Session{Beat: 1, First: 1, Host: "laptop", Path: "/mnt/home"}).Encode()
 	_, err := s.Put(ctx, name, bytes.NewReader(silent), int64(len(silent)), client.PutOptions{})
 	must(t, err)
 

@@ -38,7 +38,7 @@ func (r *Replica) apply(ctx context.Context, c *commit, report func(string)) err
 		return r.put(ctx, r.meta, key, list.Data, client.PutOptions{})
 	})
 	if err == nil {
-		o := client.PutOptions{IfAbsent: true, Meta: volume.NewOrigin(r.client)}
+		o := client.PutOptions{IfAbsent: true, Meta: volume.NewOrigin()}
 		err = unless(foci.PreconditionFailed, r.put(ctx, r.meta, fsformat.SuperKey, c.Super, o))
 	}
 	if err == nil {

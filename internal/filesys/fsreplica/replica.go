@@ -188,7 +188,7 @@ func (r *Replica) Prepare(ctx context.Context, from *client.Client, bucket strin
 		err = volume.FormatError(bucket)
 	}
 	source := Open(from, bucket)
-	if err = cmp.Or(err, volume.CheckFormat2(r.client)); err == nil {
+	if err == nil {
 		err = cmp.Or(volume.RefuseReplica(ctx, from, bucket), source.create(ctx, originKey, []byte(rand.Text())))
 	}
 	if err != nil {
@@ -216,7 +216,7 @@ func (r *Replica) Prepare(ctx context.Context, from *client.Client, bucket strin
 		err = r.client.CreateBucket(ctx, r.bucket, client.BucketOptions{FileSystem: true, Why: why})
 	}
 	if err == nil {
-		err = volume.Fence(ctx, r.client, r.bucket, why)
+		err = volume.Mark(ctx, r.client, r.bucket, why)
 	}
 	if err != nil {
 		return err

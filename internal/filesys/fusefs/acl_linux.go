@@ -126,7 +126,7 @@ func (r *request) setACL(name string, value []byte, flags uint32) error {
 		return c.SetACL(r.ino, name, value, drop)
 	})
 	if errors.Is(err, mount.EOPNOTSUPP) && !format2 && !fs.upgradeHinted.Swap(true) {
-		fs.logger.Warn("refused to set an ACL, because the file system has format 1; run foci fs upgrade to enable ACLs")
+		fs.logger.Warn("refused to set an ACL, because the file system has format 1; ACLs work once the nodes have upgraded it")
 	}
 	if err == nil && name == fsformat.AccessACL {
 		// The notification makes the kernel discard the old mode, also in responses that are on their way. Only then

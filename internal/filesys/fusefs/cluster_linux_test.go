@@ -20,6 +20,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/filesys/fusefs"
 	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/testing/oldfs"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -93,7 +94,7 @@ func newClusterWithFormat(t testing.TB, format int) *cluster {
 	c, err := client.Dial(ctx, client.Config{Remotes: nodes.Addrs, Logger: testcluster.Logger()})
 	must(t, err)
 	t.Cleanup(func() { must(t, c.Close()) })
-	must(t, volume.Create(ctx, c, bucket, volume.CreateOptions{Format: format, Mode: 0o777, TTL: time.Minute}))
+	must(t, oldfs.Create(ctx, c, bucket, format, volume.CreateOptions{Mode: 0o777, TTL: time.Minute}))
 	return &cluster{nodes, t, c}
 }
 

@@ -61,7 +61,7 @@ type fileSystem struct {
 	seed    uint64 // seed is the result of generationSeed.
 
 	capabilities  uint64      // capabilities holds the FUSE capabilities that the kernel offers.
-	upgradeHinted atomic.Bool // upgradeHinted reports that the mount has logged how to enable ACLs.
+	upgradeHinted atomic.Bool // upgradeHinted reports that the mount has logged why it refuses ACLs.
 }
 
 // Mount mounts v at dir with the type fuse.foci, and returns when the mount serves requests. To end the

@@ -14,6 +14,7 @@ import (
 
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/migrate/filesystems"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -213,6 +214,20 @@ func TestUpgradeAddsSnapshotsDirectory(t *testing.T) {
 	}
 	wantListing(t, m.path(".snapshots"))
 	wantListing(t, reader.path(".snapshots"))
+}
+
+func TestUpgradeKeepsAnEntryNamedSnapshots(t *testing.T) {
+	t.Parallel()
+	c := newClusterWithFormat(t, 1)
+	m := c.mount()
+	must(t, os.Mkdir(m.path(".snapshots"), 0o755))
+	must(t, os.WriteFile(m.path(".snapshots/file"), []byte("mine"), 0o644))
+	_, err := filesystems.Upgrade(t.Context(), c.client, bucket)
+	must(t, err)
+	for _, m := range []*mounted{m, c.mount()} {
+		wantListing(t, m.dir, ".snapshots")
+		wantContent(t, m.path(".snapshots/file"), "mine")
+	}
 }
 
 func TestSubdirectoryMount(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/filesys/fscopy"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/testing/oldfs"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
@@ -51,7 +52,7 @@ func newFixture(t *testing.T, grace time.Duration) *fixture {
 func newFixtureOf(t *testing.T, format int, grace time.Duration) *fixture {
 	f := &fixture{T: t, client: startNode(t, testcluster.Config{}), inos: map[string]fsformat.Ino{}}
 	f.session = f.client.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata})
-	f.must(volume.Create(t.Context(), f.client, bucket, volume.CreateOptions{TTL: testTTL, Grace: grace, Mode: 0o777, Format: format}))
+	f.must(oldfs.Create(t.Context(), f.client, bucket, format, volume.CreateOptions{TTL: testTTL, Grace: grace, Mode: 0o777}))
 	var err error
 	f.super, err = volume.Superblock(t.Context(), f.client, bucket)
 	f.must(err)

@@ -62,7 +62,7 @@ func TestReplica(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := &replicaRig{T: t, Replica: fsreplica.Open(to, name), from: from, to: to, bucket: name}
-			o := volume.CreateOptions{Mode: 0o777, Format: fsformat.Format2}
+			o := volume.CreateOptions{Mode: 0o777}
 			if name == "encrypted" {
 				o.Encryption.Key = testcluster.NamedKey
 			}

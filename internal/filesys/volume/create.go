@@ -47,19 +47,16 @@ type CreateOptions struct {
 	Grace time.Duration
 	// Mode has the permission bits of the root directory, and UID and GID are its owner.
 	Mode, UID, GID uint32
-	// Format is 1 or 2. The default is 2, unless a release before 0.5.0 created the cluster.
+	// Format must be 0 or 2.
 	Format int
 }
 
 // Create makes a bucket and formats it as an empty file system. It requires administrator rights. An
 // interrupted call can be repeated. If the file system is complete, Create fails with [ErrExists].
-func Create(ctx context.Context, c *client.Client, bucket string, o CreateOptions) (err error) {
-	if o.Format, err = chooseFormat(c, bucket, o.Format); err != nil {
-		return err
-	}
+func Create(ctx context.Context, c *client.Client, bucket string, o CreateOptions) error {
 	super := fsformat.Superblock{
 		Created: time.Now().UnixNano(), TTL: cmp.Or(o.TTL, DefaultTTL), Grace: cmp.Or(o.Grace, DefaultGrace),
-		Geometry: fsformat.DefaultGeometry, Format2: o.Format == fsformat.Format2,
+		Geometry: fsformat.DefaultGeometry, Format2: true,
 	}
 	_, _ = rand.Read(super.ID[:]) // never fails
 	if err := cmp.Or(foci.ValidateBucket(bucket), o.validate()); err != nil {
@@ -99,17 +96,15 @@ func format(ctx context.Context, c *client.Client, bucket string, objects []moun
 			return err
 		}
 	}
-	if o.Format == fsformat.Format2 {
-		if err := Fence(ctx, c, bucket, settings.Why); err != nil {
-			return err
-		}
+	if err := Mark(ctx, c, bucket, settings.Why); err != nil {
+		return err
 	}
 	for _, object := range objects {
 		// The conditions keep a concurrent Create from overwriting a file system that is already in use.
 		known := versions[object.Key]
 		options := client.PutOptions{IfAbsent: known.IsZero(), IfVersion: known}
 		if object.Key == fsformat.SuperKey {
-			options.Meta = NewOrigin(c)
+			options.Meta = NewOrigin()
 		}
 		_, err := s.Put(ctx, foci.Name{Bucket: bucket, Key: object.Key}, bytes.NewReader(object.Data), int64(len(object.Data)), options)
 		if err != nil {
@@ -128,6 +123,8 @@ func (o *CreateOptions) validate() error {
 		return foci.Errorf(foci.Invalid, "quota of %d bytes and %d objects: a limit cannot be negative", o.Quota.Bytes, o.Quota.Objects)
 	case o.TTL != 0 && o.TTL < MinTTL:
 		return foci.Errorf(foci.Invalid, "lease TTL %v: want at least %v, or 0 for the default of %v", o.TTL, MinTTL, DefaultTTL)
+	case o.Format != 0 && o.Format != fsformat.Format2:
+		return foci.Errorf(foci.Invalid, "file system format %d: want 2", o.Format)
 	case o.Grace < 0:
 		return foci.Errorf(foci.Invalid, "trash grace period %v: want more than 0, or 0 for the default of %v", o.Grace, DefaultGrace)
 	}

@@ -75,7 +75,7 @@ func TestOriginTellsARestoreFromNewVersions(t *testing.T) {
 	super := reader.Superblock()
 	data := super.Encode()
 	_, err = s.Put(ctx, foci.Name{Bucket: "home", Key: fsformat.SuperKey}, bytes.NewReader(data), int64(len(data)),
-		client.PutOptions{Meta: volume.NewOrigin(c)})
+		client.PutOptions{Meta: volume.NewOrigin()})
 	must(t, err)
 	if err := check(); !errors.Is(err, mount.ESTALE) {
 		t.Errorf("after a new origin: %v", err)

@@ -12,7 +12,6 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/version"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -115,14 +114,6 @@ func TestGuessFallsBack(t *testing.T) {
 	f.do(mount.Swap, "sealed", "seal", version.Order{Above: f.beat(), Anchor: "session"}, mount.OK)
 	f.do(mount.Swap, "sealed", "changes", guess, mount.Conflict)
 	f.wantContent("sealed", "seal")
-}
-
-// TestNoGuessBeforeFinalize checks that a client does not guess while nodes of 0.4.0 may be running.
-func TestNoGuessBeforeFinalize(t *testing.T) {
-	t.Parallel()
-	f := newOrderFixture(t, testcluster.Config{Groups: 1, Level: new(feature.Protection)})
-	f.do(mount.Swap, "slot", "changes", version.Order{Guess: f.beat().Time}, mount.OK)
-	f.wantPhases("prepare", "store")
 }
 
 // TestSealAfterClockCorrection checks that a journal can be sealed when its session object is far in the future.

@@ -5,9 +5,7 @@ import (
 	"crypto/rand"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/mount"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 const (
@@ -37,17 +35,9 @@ func machineOrigin(super *client.Info) mount.Origin {
 }
 
 // NewOrigin returns [client.PutOptions.Meta] for the superblock of a new, cloned, mirrored or restored file system.
-func NewOrigin(c *client.Client) func() ([]byte, error) {
-	return client.Meta(storable(c, []byte(randomPrefix+rand.Text())))
+func NewOrigin() func() ([]byte, error) {
+	return client.Meta([]byte(randomPrefix + rand.Text()))
 }
 
 // KeepOrigin returns the metadata with which a new version of a superblock keeps its origin.
-func KeepOrigin(c *client.Client, super *client.Info) []byte { return storable(c, originOf(super)) }
-
-// storable returns nil unless the cluster's feature level allows origins.
-func storable(c *client.Client, origin []byte) []byte {
-	if !peer.Of(c).Layout().Allows(feature.Autonomy) {
-		return nil
-	}
-	return origin
-}
+func KeepOrigin(super *client.Info) []byte { return originOf(super) }

@@ -6,8 +6,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/filesys/fsadmin"
 	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/migrate/filesystems"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
@@ -35,7 +35,7 @@ func TestOriginOutlastsVersions(t *testing.T) {
 	if restored == created.Origin() {
 		t.Errorf("a restore kept the origin %q", restored)
 	}
-	_, err = fsadmin.Upgrade(ctx, c, "home", fsadmin.UpgradeOptions{})
+	_, err = filesystems.Upgrade(ctx, c, "home")
 	must(t, err)
 	storeAgain()
 	if got := current().Origin(); got != restored {

@@ -79,7 +79,8 @@ func (v *Volume) RemoveSnapshots(ctx context.Context, names ...string) error {
 func FormatError(bucket string) error {
 	return &foci.Error{
 		Kind: foci.Invalid, Where: "file system " + bucket, Msg: "has format 1, which does not support snapshots",
-		Fix: "run foci fs upgrade " + bucket, Err: foci.Cause(errors.Join(mount.EOPNOTSUPP, errors.ErrUnsupported)),
+		Fix: "wait until the nodes have upgraded the file system, which needs free space; their logs give the cause of a delay",
+		Err: foci.Cause(errors.Join(mount.EOPNOTSUPP, errors.ErrUnsupported)),
 	}
 }
 
@@ -108,7 +109,7 @@ func (v *Volume) snapshotError(name string, err error) error {
 		e.Fix = "remove snapshots, delete files through that mount, or add space"
 	case mount.EAGAIN:
 		e.Kind, e.Msg, cause = foci.Busy, "no snapshot was taken, because a mount did not store its changes in time", errors.Join(cause, ErrMountStalled)
-		e.Fix = "try again with a longer --max-pause, or upgrade the mounts that have a slow network or lower their --max-dirty; foci fs stat " + bucket + " lists the mounts"
+		e.Fix = "try again with a longer --max-pause, or lower the --max-dirty of the mounts that have a slow network; foci fs stat " + bucket + " lists the mounts"
 	case mount.EIO:
 		e.Kind, e.Msg, e.Fix = foci.Corrupt, "the list of snapshots, a session or a journal is damaged", "run foci fs check "+bucket
 	case context.DeadlineExceeded:

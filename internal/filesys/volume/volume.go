@@ -180,7 +180,7 @@ func start(s *store, super fsformat.Superblock, snapshot fsformat.Generation, o 
 		MaxStale: o.MaxStale, ReadOnly: o.ReadOnly, Snapshot: snapshot, Nonce: rand.Uint64(),
 		Host: host, Path: o.Path, PID: uint32(os.Getpid()),
 		AttrTimeout: max(cmp.Or(o.AttrTimeout, DefaultAttrTimeout), 0), MaxDirty: o.MaxDirty, SyncClose: o.SyncClose,
-		Limited: o.Limited, Patient: o.Patient, Fenced: IsFenced(s.metadata.Client(), s.bucket), CacheBytes: pageCache,
+		Limited: o.Limited, Patient: o.Patient, CacheBytes: pageCache,
 	})
 }
 

@@ -18,6 +18,7 @@ var folderOrder = [][]string{
 	// Two subfolders count as folders of their own, and their parents cannot import them. Package focifs
 	// is the public API of internal/filesys, and package metrics serves both nodes and mounts.
 	{"internal/backup", "client/focifs", "internal/node/metrics"},
+	{"internal/migrate/filesystems"},
 	{"internal/jobs"},
 	{"internal/operate"},
 	{"internal/console"},

@@ -116,6 +116,7 @@ var layers = []layer{
 	{"internal/s3/iam", 6},
 	{"internal/s3/s3xml", 7},
 	{"internal/s3", 18},
+	{"internal/migrate/filesystems", 19},
 	{"internal/backup/archive", 12},
 	{"internal/backup/repo", 18},
 	{"internal/backup", 19},
