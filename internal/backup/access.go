@@ -46,13 +46,3 @@ func (r *restoring) accessWarnings(ctx context.Context) (warnings []string) {
 	}
 	return warnings
 }
-
-// mayHaveRestrictedUsers returns the value of [archive.Description.RestrictedUsers]. A user who cannot be read counts as restricted.
-func mayHaveRestrictedUsers(ctx context.Context, s *client.Session) bool {
-	for user, err := range (account.Users{Session: s}).All(ctx) {
-		if err != nil || user.HasRestrictions() {
-			return true
-		}
-	}
-	return false
-}

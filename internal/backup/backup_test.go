@@ -17,7 +17,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -41,13 +40,7 @@ func start(t *testing.T, n, groups int) (*testcluster.Cluster, *client.Client) {
 
 func startWith(t *testing.T, n, groups int, change func(int, *node.Config)) (*testcluster.Cluster, *client.Client) {
 	t.Helper()
-	return startAt(t, nil, n, groups, change)
-}
-
-// startAt is like startWith for a feature level. A nil level stands for the newest level.
-func startAt(t *testing.T, level *feature.Level, n, groups int, change func(int, *node.Config)) (*testcluster.Cluster, *client.Client) {
-	t.Helper()
-	return startCluster(t, testcluster.Config{Tables: testcluster.Nodes(n), Groups: groups, Level: level, Change: func(i int, cfg *node.Config) {
+	return startCluster(t, testcluster.Config{Tables: testcluster.Nodes(n), Groups: groups, Change: func(i int, cfg *node.Config) {
 		cfg.HistoryAge = time.Hour // The tests compare histories, which must not expire on a slow machine.
 		if change != nil {
 			change(i, cfg)

@@ -15,7 +15,6 @@ import (
 	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/filesys/fscopy"
 	"github.com/foci-store/foci/internal/filesys/volume"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/remote/job"
 )
@@ -36,13 +35,10 @@ func (c *cluster) describe(ctx context.Context, m *archive.Description, selected
 			return err
 		}
 	}
-	if l.Allows(feature.Autonomy) {
-		m.RestrictedUsers = len(selected) == 0 && mayHaveRestrictedUsers(ctx, s)
-	}
 	m.Cluster, m.Epoch, m.Ended = l.Cluster, l.Epoch, time.Now().UTC()
-	m.ObjectModel, m.Protection, m.DataKeys = l.Allows(feature.ObjectModel), l.Allows(feature.Protection), l.DataKeys
+	m.ObjectModel, m.DataKeys = true, l.DataKeys
 	m.Groups, m.Settings = map[string][]foci.Group{}, map[string]archive.BucketSettings{}
-	m.Exports, m.Compression = map[string]archive.Export{}, m.Compression || c.savedCompressed.Load()
+	m.Exports = map[string]archive.Export{}
 	for name, b := range l.Buckets {
 		if b.FileSystem && m.FileSystem(name) == nil { // A restore would create an ordinary bucket for the settings.
 			continue
@@ -67,12 +63,6 @@ func (c *cluster) describe(ctx context.Context, m *archive.Description, selected
 			}
 		} else if b.FixedReplicas && !b.Removed {
 			s.Replicas = len(l.TargetOf(name).Groups)
-		}
-		if needsCompression(&b) {
-			m.Compression = true
-			if !b.Removed { // A saved setting would make a restore recreate the removed bucket.
-				s.Compression = string(b.Compression)
-			}
 		}
 		if s != (archive.BucketSettings{}) {
 			m.Settings[name] = s
@@ -128,8 +118,9 @@ func (r *restoring) placement(bucket string) client.BucketOptions {
 	if code == "" {
 		return client.BucketOptions{Replicas: r.m.Settings[bucket].Replicas}
 	}
+	minSize := r.m.Settings[bucket].ErasureMinSize
 	if l.IsAutomatic() { // The cluster creates the groups, or refuses the code if it has too few disks.
-		return client.BucketOptions{Erasure: code, ErasureMinSize: r.minSize(bucket), AcceptLowerRedundancy: true}
+		return client.BucketOptions{Erasure: code, ErasureMinSize: minSize, AcceptLowerRedundancy: true}
 	}
 	all := slices.Sorted(l.Ring.Groups())
 	choices := [][]foci.Group{old, l.GroupsOf(""), all[:min(len(all), len(old))]}
@@ -137,22 +128,12 @@ func (r *restoring) placement(bucket string) client.BucketOptions {
 		choices = slices.Insert(choices, 0, d.Groups)
 	}
 	for _, groups := range choices {
-		if len(groups) == len(old) && !slices.ContainsFunc(groups, func(g foci.Group) bool { return !slices.Contains(all, g) }) && l.Allows(feature.Recovery) {
-			return client.BucketOptions{Erasure: code, ErasureMinSize: r.minSize(bucket), Groups: groups, AcceptLowerRedundancy: true}
+		if len(groups) == len(old) && !slices.ContainsFunc(groups, func(g foci.Group) bool { return !slices.Contains(all, g) }) {
+			return client.BucketOptions{Erasure: code, ErasureMinSize: minSize, Groups: groups, AcceptLowerRedundancy: true}
 		}
 	}
-	r.warn("bucket %s is restored without its erasure code %s, which needs %d groups and feature level 3", bucket, code, len(old))
+	r.warn("bucket %s is restored without its erasure code %s, which needs %d groups", bucket, code, len(old))
 	return client.BucketOptions{}
-}
-
-// minSize returns the minimum size of a bucket's erasure code, or zero if the cluster's feature level is too low for it.
-func (r *restoring) minSize(bucket string) int64 {
-	size := r.m.Settings[bucket].ErasureMinSize
-	if size != 0 && !r.peer.Layout().Allows(feature.Autonomy) {
-		r.warn("bucket %s is restored with the default minimum size for erasure coding, because another size needs feature level 4", bucket)
-		return 0
-	}
-	return size
 }
 
 // createPlaced creates the named bucket, unless the operator or an earlier run has created it. The argument from names
@@ -188,28 +169,14 @@ func (r *restoring) refusesPlacement(name string, o *client.BucketOptions, err e
 // restoreReason is recorded in the history of the layout.
 const restoreReason = "foci restore"
 
-// applySettings prepares the new cluster for the backup's records, and gives each bucket its
-// versioning state, default encryption, compression and quota. A quota does not hinder the restore, because replicas never
-// refuse a repair.
+// applySettings gives each bucket its versioning state, default encryption, compression and quota. A quota does not
+// hinder the restore, because replicas never refuse a repair.
 func (r *restoring) applySettings(ctx context.Context) error {
-	if r.m.ObjectModel && !r.peer.Layout().Allows(feature.ObjectModel) {
-		if err := r.peer.SetBucket(ctx, &layout.BucketChange{}, restoreReason); err != nil { // The empty change raises the level.
-			return err
-		}
-	}
-	if r.m.Protection {
-		if err := r.requireKey(ctx, ""); err != nil {
-			return err
-		}
-	}
 	for _, name := range slices.Sorted(maps.Keys(r.m.Settings)) {
 		if err := r.createPlaced(ctx, name, name); err != nil {
 			return err
 		}
 		if err := r.restoreCompression(ctx, name, name); err != nil {
-			return err
-		}
-		if err := r.markCompressed(ctx, name); err != nil {
 			return err
 		}
 		s, has := r.m.Settings[name], r.peer.Layout().Buckets[name]
@@ -260,7 +227,7 @@ func refuseMigration(l *layout.Snapshot) error {
 
 // checkNoMigration fails if a version has been migrated since the backup began.
 func checkNoMigration(ctx context.Context, s *client.Session, l *layout.Snapshot, began time.Time) error {
-	if err := refuseMigration(l); err != nil || !l.Allows(feature.ObjectModel) {
+	if err := refuseMigration(l); err != nil {
 		return err
 	}
 	for item, err := range s.List(ctx, reserved.Bucket, client.ListOptions{Prefix: reserved.Versions, Removed: true}) {

@@ -25,9 +25,7 @@ func (s *saver) write(ctx context.Context, r *record.Record) error {
 		if err != nil {
 			return err
 		}
-		if err := s.out.prepare(r, head); err != nil {
-			return err
-		}
+		s.out.prepare(r)
 		for i := range head {
 			if err := s.chunks(ctx, r.Name, &head[i]); err != nil {
 				return err

@@ -3,7 +3,6 @@ package backup
 import (
 	"context"
 	"errors"
-	"sync/atomic"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -35,8 +34,6 @@ type cluster struct {
 	losses        losses
 	omissions     []archive.Omission // omissions lists the data that a new backup lacks.
 	extendTimeout bool               // progress restarts the timeout of a record with a large payload
-	// savedCompressed reports that a new backup has a compressed record. The record's bucket may be gone when the backup ends.
-	savedCompressed atomic.Bool
 }
 
 func newCluster(c *client.Client, o *Options) *cluster {

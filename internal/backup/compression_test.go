@@ -4,21 +4,16 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/backup/archive"
-	"github.com/foci-store/foci/internal/backup/repo"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -104,7 +99,7 @@ func TestBackupOfCompressedBuckets(t *testing.T) {
 		_, to := start(t, 1, 1)
 		must(t, to.SetDefaultCompression(ctx, client.CompressionAll, ""))
 		check[Report](t)(RestoreFrom(ctx, to, from, Options{}))
-		wantCompression(t, to, map[string]layout.Compression{"books": "on", "former": "off", "vault": "all", "plain": ""})
+		wantCompression(t, to, map[string]layout.Compression{"books": "on", "former": "", "vault": "all", "plain": ""})
 		for _, bucket := range []string{"books", "former", "plain"} {
 			same(t, bucket, c, to)
 		}
@@ -148,43 +143,6 @@ func restoreAcrossSettings(t *testing.T, c *client.Client, from Source, kind str
 	wantCompression(t, c, map[string]layout.Compression{plain: "", on: "on", vault: "all"})
 }
 
-// Release 0.6.0 reads single backups up to format 6, and the manifests of a repository up to format 2.
-func TestCompressionNeedsNewReleaseAndLevel(t *testing.T) {
-	t.Parallel()
-	_, c := start(t, 1, 1)
-	ctx, s := t.Context(), c.Session(client.SessionOptions{})
-	single, shared := "", t.TempDir()
-	must(t, c.CreateBucket(ctx, "books", client.BucketOptions{}))
-	for _, setting := range []client.Compression{client.CompressionOff, client.CompressionOn} {
-		must(t, c.SetBucket(ctx, "books", client.BucketSettings{Compression: setting}))
-		put(t, s, key("%s", setting), compressible(20_000, "text"))
-		single = t.TempDir()
-		check[Report](t)(Save(ctx, c, single, Options{}))
-		saveTo(t, c, repo.Directory(shared), Plan{})
-		inSingle, inRepository := manifestFormat(t, filepath.Join(single, archive.ManifestName)), newestFormat(t, shared)
-		if want := setting == client.CompressionOn; inSingle > 6 != want || inRepository > 2 != want {
-			t.Errorf("with compression %s, the formats are %d and %d", setting, inSingle, inRepository)
-		}
-	}
-	put(t, s, film("plain"), []byte("plain"))
-	if saveTo(t, c, repo.Directory(shared), Plan{Buckets: []string{"films"}}); newestFormat(t, shared) > 2 {
-		t.Error("release 0.6.0 would refuse the backup of a plain bucket")
-	}
-
-	_, old := startAt(t, new(feature.Autonomy), 1, 1, nil)
-	from := check[Source](t)(OpenDirectory(single, Options{}))
-	if _, err := RestoreFrom(ctx, old, from, Options{}); err == nil || !strings.Contains(err.Error(), "feature level 5") {
-		t.Fatalf("a restore at level 4 returned %v", err)
-	}
-	if _, err := old.Session(client.SessionOptions{}).Stat(ctx, marker); foci.KindOf(err) != foci.NotFound || old.HasBucket("books") {
-		t.Errorf("the refused restore has changed the cluster: %v", err)
-	}
-	r := restorePart(t, old, from, Request{Selection: books}, 2, 0)
-	if len(r.Warnings) != 1 || !maps.Equal(contentOf(t, old, "books"), contentOf(t, c, "books")) {
-		t.Errorf("the bucket has other content at level 4, or the warnings %q", r.Warnings)
-	}
-}
-
 func TestBackupOfCompressedCodedBucketAndFileSystem(t *testing.T) {
 	t.Parallel()
 	keepersNow := func(_ int, cfg *node.Config) { cfg.KeepersNow = true }
@@ -218,32 +176,5 @@ func TestBackupOfCompressedCodedBucketAndFileSystem(t *testing.T) {
 	requireClean(t, to)
 	if got, err := mountHome(t, to).ReadFile("file"); err != nil || !bytes.Equal(got, file) {
 		t.Errorf("the restored file has %d bytes, %v", len(got), err)
-	}
-}
-
-// The layout forgets the compression of a removed bucket, but a backup can keep the bucket's records from an earlier run.
-func TestKeptCompressedRecordsNeedNewRelease(t *testing.T) {
-	t.Parallel()
-	for _, e := range []client.Encryption{{}, {Key: client.DefaultKey}} {
-		_, c := start(t, 1, 1)
-		ctx, s := t.Context(), c.Session(client.SessionOptions{Encryption: e})
-		single, shared := t.TempDir(), t.TempDir()
-		must(t, c.CreateBucket(ctx, "books", client.BucketOptions{Compression: client.CompressionAll}))
-		put(t, s, key("text"), compressible(20_000, "text"))
-		check[Report](t)(Save(ctx, c, single, Options{}))
-		check[foci.Version](t)(s.Remove(ctx, key("text")))
-		saveTo(t, c, repo.Directory(shared), Plan{}) // The object's history has the compressed record.
-		must(t, c.RemoveBucket(ctx, "books", client.BucketOptions{}))
-
-		manifest := filepath.Join(single, archive.ManifestName)
-		must(t, os.Remove(manifest))
-		check[Report](t)(Save(ctx, c, single, Options{}))
-		if format := manifestFormat(t, manifest); format <= 6 {
-			t.Errorf("with the key %q, the resumed backup has format %d", e.Key, format)
-		}
-		saveTo(t, c, repo.Directory(shared), Plan{})
-		if format := newestFormat(t, shared); format <= 2 {
-			t.Errorf("with the key %q, the incremental backup has format %d", e.Key, format)
-		}
 	}
 }

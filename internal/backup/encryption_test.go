@@ -2,7 +2,6 @@ package backup
 
 import (
 	"bytes"
-	"encoding/json"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,7 +9,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/backup/archive"
 	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -75,11 +73,6 @@ func TestEncryptedObjectsStayEncrypted(t *testing.T) {
 	}
 	_, err = Verify(ctx, dir, Options{})
 	must(t, err)
-	var m archive.Manifest
-	text, _ := os.ReadFile(filepath.Join(dir, archive.ManifestName))
-	if must(t, json.Unmarshal(text, &m)); m.Format != 4 {
-		t.Errorf("the manifest has format %d, which older releases accept", m.Format)
-	}
 
 	// The new cluster has its own keys, and the old keys as older generations.
 	cluster, to := startWithKeys(t, keyring.Generate(keyring.Default, testcluster.NamedKey).Join(testcluster.MasterKeys))

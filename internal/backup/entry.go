@@ -55,10 +55,7 @@ func (w *entryWriter) remember(p repo.Piece) {
 	w.known[p.Tag] = p
 }
 
-func (w *entryWriter) prepare(r *record.Record, _ record.Head) error {
-	w.name = r.Name
-	return nil
-}
+func (w *entryWriter) prepare(r *record.Record) { w.name = r.Name }
 
 func (w *entryWriter) markIncomplete() { w.incomplete = true }
 
@@ -76,7 +73,6 @@ func (w *entryWriter) add(ctx context.Context, r *record.Record) (err error) {
 	if r.Op == record.OpChunk {
 		tag = repo.KeyOf(r.ID)
 	}
-	b.noteCompressed(r)
 	p, ok := w.known[tag]
 	if !ok {
 		key := ""

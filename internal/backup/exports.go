@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,19 +11,10 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/archive"
 	"github.com/foci-store/foci/internal/filesys/volume"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // An export's S3 settings are ordinary records. A restore stores those records first, and then turns the empty bucket into
 // the export, so that no file is visible without the policy that restricts it.
-
-// checkExportLevel fails if the backup has exports, and the cluster cannot have any.
-func (r *restoring) checkExportLevel() error {
-	if len(r.m.Exports) > 0 {
-		return r.peer.Require(feature.Autonomy, "restoring the export of a file system")
-	}
-	return nil
-}
 
 // restoreExports defines the exports of the restored file systems. It removes the settings of the other exports, which
 // would look like empty buckets.
@@ -84,7 +74,7 @@ func (p *partial) restoreExport(ctx context.Context) error {
 			Fix: "restore the file system first, or define a new export with foci fs export add",
 		}
 	}
-	if err := cmp.Or(err, p.checkExportLevel()); err != nil {
+	if err != nil {
 		return err
 	}
 	if p.hasExport(p.ToBucket, e) {

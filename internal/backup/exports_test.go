@@ -42,9 +42,6 @@ func TestExportsAreRestored(t *testing.T) {
 	dir := t.TempDir()
 	store := repo.Directory(dir)
 	saveTo(t, c, store, Plan{Buckets: []string{"videos"}})
-	if format := newestFormat(t, dir); format < 2 { // Release 0.5.0 would restore the export as an empty bucket.
-		t.Errorf("the repository's manifest has format %d", format)
-	}
 	_, other := start(t, 1, 1)
 	r := check[Report](t)(RestoreFrom(ctx, other, open(t, store, ""), Options{}))
 	if exists := check[bool](t)(other.Session(client.SessionOptions{}).BucketExists(ctx, "videos")); exists || !strings.Contains(strings.Join(r.Warnings, "\n"), "export videos is not restored") {

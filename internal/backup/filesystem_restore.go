@@ -28,15 +28,13 @@ func (r *restoring) createFileSystems(ctx context.Context) error {
 	return nil
 }
 
-// createFileSystem creates the bucket with the given name for a file system of the backup.
+// createFileSystem creates the bucket with the given name for a file system of the backup. The bucket stays without
+// the mark of [volume.Mark], so that the nodes check whether the restored file system needs an upgrade.
 func (r *restoring) createFileSystem(ctx context.Context, s *archive.FileSystem, name string) error {
 	return r.retry(ctx, func() string { return "bucket " + name }, func(int) error {
 		ctx, cancel := context.WithTimeout(ctx, r.patience)
 		defer cancel()
-		if err := r.createFileSystemBucket(ctx, s.Bucket, name); err != nil || !s.Format2 {
-			return err
-		}
-		return volume.Fence(ctx, r.client, name, restoreReason)
+		return r.createFileSystemBucket(ctx, s.Bucket, name)
 	})
 }
 
@@ -199,7 +197,7 @@ func (r *restoring) writeSuperblocks(ctx context.Context) error {
 			}
 			continue
 		}
-		err := r.put(ctx, foci.Name{Bucket: s.Bucket, Key: fsformat.SuperKey}, s.Superblock, client.PutOptions{IfAbsent: true, Meta: volume.NewOrigin(r.client)})
+		err := r.put(ctx, foci.Name{Bucket: s.Bucket, Key: fsformat.SuperKey}, s.Superblock, client.PutOptions{IfAbsent: true, Meta: volume.NewOrigin()})
 		if err != nil {
 			return err
 		}

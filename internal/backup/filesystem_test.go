@@ -28,6 +28,7 @@ import (
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/oldfs"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -55,7 +56,7 @@ func startHome(t *testing.T, nodes int) (*testcluster.Cluster, *client.Client, *
 func startHomeOf(t *testing.T, nodes, format int) (*testcluster.Cluster, *client.Client, *focifs.FS) {
 	t.Helper()
 	cluster, c := start(t, nodes, nodes)
-	must(t, volume.Create(t.Context(), c, home, volume.CreateOptions{Format: format, TTL: 2 * time.Second, Grace: time.Millisecond, Mode: 0o777, Quota: &client.Quota{Bytes: homeQuota}}))
+	must(t, oldfs.Create(t.Context(), c, home, format, volume.CreateOptions{TTL: 2 * time.Second, Grace: time.Millisecond, Mode: 0o777, Quota: &client.Quota{Bytes: homeQuota}}))
 	return cluster, c, mountHome(t, c)
 }
 

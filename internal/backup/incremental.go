@@ -17,7 +17,6 @@ import (
 	"github.com/foci-store/foci/internal/backup/repo"
 	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
@@ -125,7 +124,6 @@ func (b *updating) begin(ctx context.Context, store repo.Store, p Plan) (err err
 	if err != nil {
 		return err
 	}
-	b.draft.Redundant = l.Allows(feature.Autonomy)
 	b.draft.Update(func(m *repo.Manifest) {
 		if b.parts = len(m.Parts); m.Parent == "" && len(b.buckets) == 0 {
 			b.Progress.Total.Store(size)
@@ -239,10 +237,8 @@ func (b *updating) saveAll(ctx context.Context) error {
 			return err
 		}
 	}
-	b.draft.Update(func(now *repo.Manifest) {
-		b.listOmissions(&now.Description)
-		now.SetOmissions(b.omissions)
-	})
+	b.omitLosses()
+	b.draft.Update(func(now *repo.Manifest) { now.SetOmissions(b.omissions) })
 	return nil
 }
 
@@ -303,7 +299,6 @@ func (e *partEditor) flush(ctx context.Context) error {
 		e.backup.draft.Update(func(m *repo.Manifest) {
 			*e.find(m) = p
 			// A checkpoint needs the mark too, because the next backup may continue from the checkpoint.
-			m.Compression = m.Compression || e.backup.savedCompressed.Load()
 		})
 	}
 	return err

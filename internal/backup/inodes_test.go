@@ -5,6 +5,9 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/filesys/fsadmin"
+	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/migrate/filesystems"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -22,7 +25,7 @@ func TestInodeCountSurvivesUpgradeAndRestore(t *testing.T) {
 	must(t, m.Link("dir/kept", "second name"))
 	must(t, m.WriteFile("removed", nil, 0o644))
 	expect(c, "in format 1", 0)
-	_, err := fsadmin.Upgrade(t.Context(), c, home, fsadmin.UpgradeOptions{})
+	_, err := filesystems.Upgrade(t.Context(), c, home)
 	must(t, err)
 	expect(c, "after the upgrade", 4)
 
@@ -32,4 +35,20 @@ func TestInodeCountSurvivesUpgradeAndRestore(t *testing.T) {
 	must(t, err)
 	restored, _ := restoreHome(t, dir)
 	expect(restored, "after the restore", 3)
+}
+
+func TestRestoredFormat1IsUpgraded(t *testing.T) {
+	t.Parallel()
+	_, from, m := startHomeOf(t, 1, fsformat.Format1)
+	writeBlocks(t, m)
+	dir := t.TempDir()
+	check[Report](t)(Save(t.Context(), from, dir, Options{}))
+	to, restored := restoreHome(t, dir)
+	if volume.IsMarked(to, home) {
+		t.Error("the mark keeps the nodes from upgrading the restored file system")
+	}
+	if upgraded, err := filesystems.Upgrade(t.Context(), to, home); err != nil || !upgraded {
+		t.Fatalf("upgraded: %t, %v", upgraded, err)
+	}
+	checkBlocks(t, restored, 0)
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -98,7 +97,7 @@ func (r *reader) compare(ctx context.Context, at wire.Target, all []log) error {
 func (r *reader) outlines(ctx context.Context, at wire.Target, from foci.Version, ids []foci.ID) (*wire.Pulled, error) {
 	q := wire.Pull{Target: at, From: from, IDs: ids, Part: wire.PullOutline}
 	m, _, err := ask[wire.Pulled](ctx, r, &q)
-	if foci.KindOf(err) != foci.Corrupt || !r.peer.Layout().Allows(feature.Autonomy) {
+	if foci.KindOf(err) != foci.Corrupt {
 		return m, err
 	}
 	q.IDs, q.Placeholders, q.For = ids[:1], true, at.Group // Placeholders requires For, which has no effect on an outline.

@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -15,7 +14,6 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/archive"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/s3/catalog"
@@ -160,10 +158,6 @@ func (p *partial) restoreBound(ctx context.Context, prefix string, content setti
 	marker, found, err := p.readSetting(ctx, reserved.Marker)
 	if !found || string(content.meta) != marker.written.String() { // An earlier bucket has left the setting behind.
 		return err
-	}
-	if !p.peer.Allows(feature.Autonomy) {
-		p.warn("bucket %s does not get its setting %s, which needs feature level %d", p.ToBucket, strings.TrimSuffix(prefix, "/"), feature.Autonomy)
-		return nil
 	}
 	buckets, d := catalog.New(p.session, time.Now), catalog.Bound(catalog.Document{Prefix: prefix})
 	version, err := buckets.Version(ctx, p.ToBucket, d)

@@ -25,9 +25,6 @@ func (p *partial) restoreFileSystem(ctx context.Context) error {
 			Fix: "restore it under another name with only --bucket and --as, mount it, and copy the files that you need",
 		}
 	}
-	if err := volume.CheckFormat2(p.client); err != nil && saved.Format2 {
-		return err
-	}
 	progress, origin := foci.Name{Bucket: marker.Bucket, Key: "fs/" + p.ToBucket}, p.m.Backup.String()+" "+p.Bucket
 	if err := p.requireVacant(ctx, progress, origin); err != nil {
 		return err
@@ -50,7 +47,7 @@ func (p *partial) restoreFileSystem(ctx context.Context) error {
 	if err := p.skipSessions(ctx); err != nil {
 		return err
 	}
-	o := client.PutOptions{Meta: volume.NewOrigin(p.client)}
+	o := client.PutOptions{Meta: volume.NewOrigin()}
 	if err := p.put(ctx, foci.Name{Bucket: p.ToBucket, Key: fsformat.SuperKey}, saved.Superblock, o); err != nil {
 		return err
 	}

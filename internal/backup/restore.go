@@ -13,7 +13,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/archive"
-	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -164,15 +163,6 @@ func newRestoring(c *client.Client, from Source, o Options) *restoring {
 
 // begin loads the progress of an earlier run. If there is none, the cluster must be empty.
 func (r *restoring) begin(ctx context.Context, s *client.Session) (err error) {
-	if err := volume.CheckFormat2(r.client); err != nil && r.m.HasFormat2() {
-		return fmt.Errorf("the backup cannot be restored: %w", err)
-	}
-	if err := r.checkExportLevel(); err != nil {
-		return err
-	}
-	if err := r.checkCompressionLevel(); err != nil {
-		return err
-	}
 	if r.done, err = readProgress(ctx, s); err != nil {
 		return err
 	}
@@ -266,7 +256,7 @@ func (r *restoring) load(ctx context.Context, unit int) error {
 	var gatewayKeys []byte
 	users := replacedUsers{}
 	store := func(rec *record.Record) error {
-		// A bucket may have been emptied and become a file system during the backup. An earlier release saves running jobs.
+		// A bucket may have been emptied and become a file system during the backup. An old backup may hold running jobs.
 		if r.m.FileSystem(rec.Name.Bucket) != nil || rec.Name.Bucket == job.Bucket {
 			r.done.skipCount()
 			return nil

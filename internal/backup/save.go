@@ -14,7 +14,6 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/archive"
 	"github.com/foci-store/foci/internal/core/ring"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -73,15 +72,14 @@ func Save(ctx context.Context, c *client.Client, dir string, o Options) (Report,
 	if err := b.saveLocks(ctx, &m); err != nil {
 		return Report{}, orCanceled(ctx, err)
 	}
-	b.listOmissions(&m.Description)
+	b.omitLosses()
+	m.Omissions = b.omissions
 	if err := m.Write(o.fs, dir); err != nil {
 		return Report{}, err
 	}
 	archive.RemoveMarks(o.fs, dir)
-	if b.peer.Layout().Allows(feature.Autonomy) {
-		if err := m.WriteCopy(o.fs, dir); err != nil {
-			b.warn("the backup has no second copy of its manifest: %v", err)
-		}
+	if err := m.WriteCopy(o.fs, dir); err != nil {
+		b.warn("the backup has no second copy of its manifest: %v", err)
 	}
 	r := report(&m)
 	r.Kept, r.Incomplete = b.kept, len(b.omissions) > 0
@@ -114,7 +112,7 @@ func (b *saving) resume(ctx context.Context) error {
 	b.began = time.Now()
 	l := b.peer.Layout()
 	for _, name := range names {
-		h, f, err := archive.Verify(b.fs, b.dir, name, nil, func(int64) error { return context.Cause(ctx) }, b.noteCompressed)
+		h, f, err := archive.Verify(b.fs, b.dir, name, nil, func(int64) error { return context.Cause(ctx) })
 		switch {
 		case ctx.Err() != nil:
 			return orCanceled(ctx, ctx.Err())
@@ -267,12 +265,7 @@ func (s *fileSaver) nextFile(first uint64) error {
 	return s.begin(first)
 }
 
-func (s *fileSaver) prepare(r *record.Record, head record.Head) error {
-	if s.file.NeedsNewFile(r, head) {
-		return s.nextFile(r.ID.Prefix())
-	}
-	return nil
-}
+func (*fileSaver) prepare(*record.Record) {}
 
 func (s *fileSaver) markIncomplete() { s.file.MarkIncomplete() }
 
@@ -281,7 +274,6 @@ func (s *fileSaver) hasChunk(_ string, upload foci.UploadID, index int) bool {
 }
 
 func (s *fileSaver) add(ctx context.Context, r *record.Record) error {
-	s.backup.noteCompressed(r)
 	s.backup.Progress.Bytes.Add(int64(r.Length))
 	if name := s.sealWith(r.Name.Bucket, r.Encryption.Key()); name != "" && r.HoldsContent() {
 		return s.file.AddSealed(r, name, s.newKey(ctx))

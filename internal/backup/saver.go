@@ -14,8 +14,8 @@ import (
 
 // sink receives the records that a [saver] reads: one object after the other, each in version order.
 type sink interface {
-	// prepare is called before the chunks that a record lists in head.
-	prepare(r *record.Record, head record.Head) error
+	// prepare is called before the chunks that a record lists.
+	prepare(r *record.Record)
 	// hasChunk reports whether the current object can refer to a chunk without reading it.
 	hasChunk(bucket string, upload foci.UploadID, index int) bool
 	// add stores a record or a chunk. A chunk may be added although its head never follows.

@@ -15,9 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/filesys/fsadmin"
 	"github.com/foci-store/foci/internal/filesys/fscopy"
 	"github.com/foci-store/foci/internal/filesys/volume"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
-	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -96,22 +94,13 @@ func TestRestoreOfFormat2(t *testing.T) {
 		t.Fatalf("report %+v, %v", r, err)
 	}
 
-	nodes, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1, Level: new(feature.Protection)})
-	must(t, err)
-	t.Cleanup(func() { must(t, nodes.Close()) })
-	to, err := client.Dial(ctx, client.Config{Remotes: nodes.Addrs, Logger: testcluster.Logger()})
-	must(t, err)
-	t.Cleanup(func() { must(t, to.Close()) })
-	if _, err := Restore(ctx, to, dir, Options{}); err == nil || !strings.Contains(err.Error(), "foci upgrade finalize") || to.HasBucket(home) {
-		t.Fatalf("a restore at level 2: %v", err)
-	}
-	must(t, to.Admin().FinalizeUpgrade(ctx, client.FinalizeOptions{}))
+	_, to := start(t, 1, 1)
 	_, err = Restore(ctx, to, dir, Options{})
 	must(t, err)
 	v := openHome(t, to)
 	catalog, err := v.Catalog(ctx)
-	if err != nil || catalog.Generation < 3 || catalog.Schedule.Daily != 7 || len(catalog.Snapshots) != 0 || !v.Superblock().Format2 || !volume.IsFenced(to, home) {
-		t.Errorf("catalog %+v, %v; superblock %+v; fenced: %t", catalog, err, v.Superblock(), volume.IsFenced(to, home))
+	if err != nil || catalog.Generation < 3 || catalog.Schedule.Daily != 7 || len(catalog.Snapshots) != 0 || !v.Superblock().Format2 {
+		t.Errorf("catalog %+v, %v; superblock %+v", catalog, err, v.Superblock())
 	}
 	requireClean(t, to)
 	checkBlocks(t, mountHome(t, to), 1)

@@ -126,7 +126,7 @@ func verifyFile(ctx context.Context, m *archive.Manifest, want *archive.File, di
 	h, got, err := archive.Verify(o.fs, dir, want.Name, unwrap, func(n int64) error {
 		o.Progress.Bytes.Add(n)
 		return context.Cause(ctx)
-	}, nil)
+	})
 	return h.Backup == m.Backup && got == *want, err
 }
 

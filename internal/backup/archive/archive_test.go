@@ -117,7 +117,7 @@ func TestFileIsWhatWasWritten(t *testing.T) {
 	if got := r.File(); got != f {
 		t.Errorf("read %+v, written %+v", got, f)
 	}
-	if _, got, err := Verify(fs, "/", f.Name, nil, nothing, nil); err != nil || got != f {
+	if _, got, err := Verify(fs, "/", f.Name, nil, nothing); err != nil || got != f {
 		t.Errorf("verified %+v: %v", got, err)
 	}
 }
@@ -132,7 +132,7 @@ func TestDamageIsNoticed(t *testing.T) {
 		if err := vfs.WriteFile(fs, "/"+f.Name, b); err != nil {
 			t.Fatal(err)
 		}
-		if _, got, err := Verify(fs, "/", f.Name, nil, nothing, nil); err == nil || foci.KindOf(err) != foci.Corrupt && foci.KindOf(err) != foci.Invalid {
+		if _, got, err := Verify(fs, "/", f.Name, nil, nothing); err == nil || foci.KindOf(err) != foci.Corrupt && foci.KindOf(err) != foci.Invalid {
 			t.Fatalf("%s: %+v, %v", what, got, err)
 		}
 	}
@@ -149,7 +149,7 @@ func TestDamageIsNoticed(t *testing.T) {
 	if err := vfs.WriteFile(fs, "/"+fileName(0, 5), whole); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := Verify(fs, "/", fileName(0, 5), nil, nothing, nil); foci.KindOf(err) != foci.Corrupt {
+	if _, _, err := Verify(fs, "/", fileName(0, 5), nil, nothing); foci.KindOf(err) != foci.Corrupt {
 		t.Errorf("a renamed file: %v", err)
 	}
 }

@@ -107,11 +107,6 @@ func (m *Description) FileSystem(bucket string) *FileSystem {
 	return nil
 }
 
-// HasFormat2 reports whether a file system in the backup has format 2.
-func (m *Description) HasFormat2() bool {
-	return slices.ContainsFunc(m.FileSystems, func(s FileSystem) bool { return s.Format2 })
-}
-
 // FileSystemFiles returns the files of all file systems, in the order of the manifest.
 func (m *Manifest) FileSystemFiles() (all []FileSystemFile) {
 	for i := range m.FileSystems {

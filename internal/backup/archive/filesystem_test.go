@@ -86,7 +86,7 @@ func TestManifestWithFileSystems(t *testing.T) {
 	if err := m.Write(fs, "/"); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := ReadManifest(fs, "/"); err != nil || got.Format != fileSystemFormat || !slices.Equal(got.FileSystemFiles(), []FileSystemFile{f}) {
+	if got, err := ReadManifest(fs, "/"); err != nil || got.Format != manifestFormat || !slices.Equal(got.FileSystemFiles(), []FileSystemFile{f}) {
 		t.Errorf("manifest %+v, %v", got, err)
 	}
 	for _, name := range []string{"../" + f.Name, "fs-../x-000001.foci", FileSystemFileName("other", 1), m.Files[0].Name} {

@@ -52,6 +52,9 @@ func (p *Point) UnmarshalText(t []byte) error {
 }
 
 // Description describes the cluster and the buckets of a backup.
+//
+// A manifest's checksum is verified by encoding the manifest again. Never remove, rename or reorder a field of a type in
+// the manifest, because old backups would then count as damaged.
 type Description struct {
 	Backup  ID                      `json:"backup"`
 	Cluster string                  `json:"cluster"`
@@ -66,10 +69,10 @@ type Description struct {
 	FileSystems []FileSystem `json:"file_systems,omitempty"`
 	// Exports holds the definitions of the exports by name. Groups and Settings do not include them.
 	Exports map[string]Export `json:"exports,omitempty"`
-	// PrefixQuotas holds the quotas of prefixes, unless the backup has only some buckets. Older releases ignore it.
+	// PrefixQuotas holds the quotas of prefixes, unless the backup has only some buckets.
 	PrefixQuotas map[string]PrefixQuota `json:"prefix_quotas,omitempty"`
 
-	// Protection reports that the cluster uses encryption or object lock.
+	// Protection is set only in old backups, whose checksums cover it.
 	Protection bool `json:"protection,omitempty"`
 	// DataKeys holds the cluster's wrapped data keys, which wrap the keys of the files; see [WrappedKey].
 	DataKeys []keyring.DataKey `json:"data_keys,omitempty"`
@@ -77,15 +80,12 @@ type Description struct {
 	// Jobs holds the definitions of the mirrors and notification rules, all paused.
 	Jobs []byte `json:"jobs,omitempty"`
 
-	// Omissions lists the data that the backup lacks. It is recorded from feature level 4 on.
+	// Omissions lists the data that the backup lacks. Some old backups lack the list.
 	Omissions []Omission `json:"omissions,omitempty"`
 
-	// RestrictedUsers reports that a user is disabled or has a policy. Release 0.5.0 would drop those restrictions from a user
-	// that the new cluster has declared, so such a backup has a format that 0.5.0 refuses.
+	// RestrictedUsers and Compression are set only in old backups, whose checksums cover them.
 	RestrictedUsers bool `json:"restricted_users,omitempty"`
-
-	// Compression reports that the files may hold compressed records, or that Settings has a setting for compression.
-	Compression bool `json:"compression,omitempty"`
+	Compression     bool `json:"compression,omitempty"`
 }
 
 // Manifest lists the files of a whole backup.
@@ -116,43 +116,8 @@ type BucketSettings struct {
 	Compression string `json:"compression,omitempty"`
 }
 
-// objectModelFormat is the format of a manifest that has ObjectModel set. Release 0.3.0 refuses it.
-const objectModelFormat = 2
-
-// fileSystemFormat is the format of a manifest that lists file systems. Earlier releases refuse it.
-const fileSystemFormat = 3
-
-// protectionFormat is the format of a manifest that has Protection set. Earlier releases refuse it.
-const protectionFormat = 4
-
-// catalogFormat is the format of a manifest that lists a file system of format 2, an erasure code or jobs.
-// Earlier releases refuse it.
-const catalogFormat = 5
-
-// assuranceFormat is the format of a manifest that lists a number of replicas or has Compression set. Releases before 0.7.0
-// refuse it.
-const assuranceFormat = omissionFormat + 1
-
-// HasReplicas reports whether any bucket has a fixed number of replicas.
-func (d *Description) HasReplicas() bool {
-	for _, s := range d.Settings {
-		if s.Replicas != 0 {
-			return true
-		}
-	}
-	return false
-}
-
-// hasMinSizes reports whether any bucket has a minimum size for erasure coding. Earlier releases would mistake that
-// field for damage.
-func (m *Manifest) hasMinSizes() bool {
-	for _, s := range m.Settings {
-		if s.ErasureMinSize != 0 {
-			return true
-		}
-	}
-	return false
-}
+// manifestFormat is the format of new manifests. Each lower format has a subset of its fields.
+const manifestFormat = 7
 
 // Bytes is the size of all files.
 func (m *Manifest) Bytes() (n int64) {
@@ -184,30 +149,7 @@ func (m *Manifest) encode() ([]byte, error) {
 
 // Write fills in the format and totals and writes the manifest, which completes the backup.
 func (m *Manifest) Write(fsys vfs.FS, dir string) error {
-	m.Format, m.Total = format, Counts{}
-	if m.ObjectModel {
-		m.Format = objectModelFormat
-	}
-	if len(m.FileSystems) > 0 {
-		m.Format = fileSystemFormat
-	}
-	if m.Protection {
-		m.Format = protectionFormat
-	}
-	if m.HasFormat2() || m.Jobs != nil {
-		m.Format = catalogFormat
-	}
-	for _, s := range m.Settings {
-		if s.Erasure != "" {
-			m.Format = catalogFormat
-		}
-	}
-	if len(m.Omissions) > 0 || m.hasMinSizes() || len(m.Exports) > 0 || m.RestrictedUsers {
-		m.Format = omissionFormat
-	}
-	if m.HasReplicas() || m.Compression {
-		m.Format = assuranceFormat
-	}
+	m.Format, m.Total = manifestFormat, Counts{}
 	slices.SortFunc(m.Files, func(a, b File) int { return strings.Compare(a.Name, b.Name) })
 	for i := range m.Files {
 		m.Total.Add(&m.Files[i].Counts)
@@ -285,7 +227,7 @@ func parseManifest(b []byte) (*Manifest, error) {
 	if err := json.Unmarshal(b, m); err != nil {
 		return nil, damaged("%w", err)
 	}
-	if m.Format > assuranceFormat {
+	if m.Format > manifestFormat {
 		return nil, foci.Errorf(foci.Invalid, "the manifest was written by a later version of foci: use that version")
 	}
 	again, err := m.encode()

@@ -5,7 +5,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// ManifestCopyName is the name of the manifest's second copy, which a backup has from feature level 4 on.
+// ManifestCopyName is the name of the manifest's second copy. Some old backups lack the copy.
 const ManifestCopyName = ManifestName + ".copy"
 
 // WriteCopy writes the second copy of a manifest. Call it after [Manifest.Write].

@@ -1,9 +1,5 @@
 package archive
 
-// omissionFormat is the format of a manifest that lists omissions, exports, minimum sizes for erasure coding or restricted users.
-// Earlier releases refuse it.
-const omissionFormat = 6
-
 // Omission describes data of the cluster that a backup lacks.
 type Omission struct {
 	// FileSystem is the bucket of a file system that is missing or incomplete. It is empty for other data.

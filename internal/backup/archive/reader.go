@@ -200,21 +200,16 @@ func Open(fs vfs.FS, dir, name string) (*Reader, io.Closer, error) {
 
 // Verify reads and verifies a whole file. Before each record, it calls progress with the number of
 // bytes read since the previous call, and stops if progress returns an error.
-// If unwrap is not nil, Verify also decrypts the encrypted records. If visit is not nil, Verify calls visit with
-// each record. Without unwrap, an encrypted record has only the fields of its outline.
-func Verify(fs vfs.FS, dir, name string, unwrap UnwrapFunc, progress func(bytes int64) error, visit func(*record.Record)) (Header, File, error) {
+// If unwrap is not nil, Verify also decrypts the encrypted records.
+func Verify(fs vfs.FS, dir, name string, unwrap UnwrapFunc, progress func(bytes int64) error) (Header, File, error) {
 	r, f, err := Open(fs, dir, name)
 	if err != nil {
 		return Header{}, File{}, err
 	}
 	r.Unwrap = unwrap
 	for at := int64(0); err == nil; at = r.size {
-		var rec *record.Record
 		if err = progress(r.size - at); err == nil {
-			rec, err = r.Next(true)
-		}
-		if err == nil && visit != nil {
-			visit(rec)
+			_, err = r.Next(true)
 		}
 	}
 	if !errors.Is(err, io.EOF) {

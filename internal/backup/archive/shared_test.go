@@ -22,7 +22,7 @@ func TestNeighborsMayShareChunks(t *testing.T) {
 	slices.SortFunc(heads, func(a, b record.Record) int { return bytes.Compare(a.ID[:], b.ID[:]) })
 	fs := vfs.NewCrashable()
 	want := write(t, fs, append(chunks, heads...))
-	if _, got, err := Verify(fs, "/", want.Name, nil, nothing, nil); err != nil || got != want || got.Live != 3 || got.Chunks != 2 {
+	if _, got, err := Verify(fs, "/", want.Name, nil, nothing); err != nil || got != want || got.Live != 3 || got.Chunks != 2 {
 		t.Errorf("got %+v, %v, want %+v", got, err, want)
 	}
 }

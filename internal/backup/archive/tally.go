@@ -2,7 +2,6 @@ package archive
 
 import (
 	"bytes"
-	"slices"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/codec"
@@ -138,11 +137,6 @@ func (t *tally) chunk(r *record.Record) error {
 // held returns the number of chunks counted for an upload.
 func (t *tally) held(id foci.UploadID) int {
 	return int(max(t.current[id].chunks, t.unassigned[id].chunks))
-}
-
-// borrows reports whether a record begins a new object and lists an upload of the preceding object.
-func (t *tally) borrows(r *record.Record, head record.Head) bool {
-	return r.ID != t.object && slices.ContainsFunc(head, func(m record.Manifest) bool { return t.current[m.Upload].chunks > 0 })
 }
 
 func (t *tally) has(m *record.Manifest) bool {

@@ -90,13 +90,6 @@ func (w *Writer) Add(r *record.Record) error {
 // object.
 func (w *Writer) Chunks(id foci.UploadID) int { return w.tally.held(id) }
 
-// NeedsNewFile reports whether a new file should begin with r, whose list of chunks is head. That is so if r
-// begins an object that shares chunks with the preceding object, because release 0.3.1 reports such a file
-// as damaged. Objects with the same ID prefix cannot be separated.
-func (w *Writer) NeedsNewFile(r *record.Record, head record.Head) bool {
-	return w.tally.borrows(r, head) && r.ID.Prefix() != w.tally.object.Prefix()
-}
-
 // MarkIncomplete notes that the file lacks a record of its range. Only the manifest lists such omissions, so [Clean] removes
 // the file if the backup is interrupted.
 func (w *Writer) MarkIncomplete() { w.incomplete = true }

@@ -28,10 +28,6 @@ const maxAttempts = 100
 
 // Draft is a backup that is being written.
 type Draft struct {
-	// Redundant adds a CRC to each layer and a copy to the manifest. It needs feature level 4, and must be set before
-	// the first call of a method.
-	Redundant bool
-
 	store   Store
 	id      string
 	marks   marks        // marks holds the files that were known to be damaged when the backup began.
@@ -112,7 +108,6 @@ func adopt(ctx context.Context, s Store, roots []root, m *Manifest, suits func(*
 		}
 		if encoded != nil && !parent.Tentative && m.SameSeries(parent) && suits(parent) {
 			m.Parent, m.Parts, m.DataKeys, m.Tentative = parent.ID, parent.Parts, parent.DataKeys, true
-			m.Compression = parent.Compression // The catalog does not say which of the shared records are compressed.
 			maps.Copy(m.Volumes, parent.Volumes)
 			return r, encoded, nil
 		}
@@ -160,7 +155,7 @@ func (d *Draft) write(ctx context.Context, complete bool) (err error) {
 	if err != nil {
 		return err
 	}
-	if complete && d.Redundant {
+	if complete {
 		if err := d.store.Put(ctx, rootPath(d.id, copySuffix), b); err != nil {
 			return err
 		}

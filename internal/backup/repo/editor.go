@@ -39,9 +39,7 @@ func (d *Draft) Edit(ctx context.Context, p Part) (*Editor, error) {
 	p.Layers = slices.Clone(p.Layers)
 	c, err := loadWith(d.store, p, func(file Layer) (layer, error) {
 		l, err := readLayer(ctx, d.store, &p, file)
-		if d.Redundant { // A layer from an older backup gets its CRC here.
-			p.Layers[slices.Index(p.Layers, file)].CRC32C = l.crc
-		}
+		p.Layers[slices.Index(p.Layers, file)].CRC32C = l.crc // A layer from an older backup gets its CRC here.
 		return l, err
 	})
 	if err != nil {
@@ -164,10 +162,7 @@ func (e *Editor) Flush(ctx context.Context) (Part, error) {
 	}
 	b := top.encode()
 	name, err := e.draft.put(ctx, &e.part, ".cat", b)
-	file := Layer{Name: name, Size: int64(len(b)), SHA256: checksum(b)}
-	if e.draft.Redundant {
-		file.CRC32C = crc32.Checksum(b, castagnoli)
-	}
+	file := Layer{Name: name, Size: int64(len(b)), SHA256: checksum(b), CRC32C: crc32.Checksum(b, castagnoli)}
 	e.part.Layers = append(e.part.Layers[:level:level], file)
 	e.packs, e.changes, e.unsaved = top.packs, nil, 0
 	e.count()

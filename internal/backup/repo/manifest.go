@@ -16,12 +16,8 @@ import (
 )
 
 const (
-	format = 1
-	// restrictedFormat is the format of a manifest with restricted users or exports, which release 0.5.0 would restore wrongly.
-	restrictedFormat = 2
-	// assuranceFormat is the format of a manifest with a number of replicas or with compression. Release 0.6.0 would
-	// ignore the number of replicas, and would report compressed records as damaged.
-	assuranceFormat = 3
+	// format is the format of new manifests. Each lower format has a subset of its fields.
+	format = 3
 
 	maxManifest = 256 << 20
 
@@ -55,7 +51,7 @@ type Manifest struct {
 	Tentative bool `json:"tentative,omitempty"`
 	// Incomplete marks a backup that has finished without some items, such as a mirrored or damaged file system.
 	Incomplete bool `json:"incomplete,omitempty"`
-	// Schedule identifies the schedule that has made the backup, or is empty. It needs feature level 4.
+	// Schedule identifies the schedule that has made the backup, or is empty.
 	Schedule string `json:"schedule,omitempty"`
 	// Abandoned marks a scheduled backup's draft that will never be committed.
 	Abandoned bool `json:"abandoned,omitempty"`
@@ -87,7 +83,7 @@ type Layer struct {
 	Name   string `json:"name"`
 	Size   int64  `json:"size"`
 	SHA256 string `json:"sha256"`
-	// CRC32C locates a flipped bit in the file, or is zero. It is recorded from feature level 4 on.
+	// CRC32C locates a flipped bit in the file. It is zero in some old backups.
 	CRC32C uint32 `json:"crc32c,omitempty"`
 }
 
@@ -150,12 +146,6 @@ func (m *Manifest) encode() ([]byte, error) {
 		return nil, err
 	}
 	e := envelope{format, b, checksum(b)}
-	if m.RestrictedUsers || len(m.Exports) > 0 {
-		e.Format = restrictedFormat
-	}
-	if m.HasReplicas() || m.Compression {
-		e.Format = assuranceFormat
-	}
 	if b, err = json.Marshal(e); len(b) >= maxManifest {
 		return nil, foci.Errorf(foci.TooLarge, "the manifest has %d bytes, which is too large", len(b))
 	}
@@ -167,7 +157,7 @@ func parseManifest(b []byte) (*Manifest, error) {
 	switch err := json.Unmarshal(b, &e); {
 	case err != nil:
 		return nil, corrupt("%w", err)
-	case e.Format > assuranceFormat:
+	case e.Format > format:
 		return nil, &foci.Error{Kind: foci.Invalid, Msg: "the repository has a backup from a later version of foci", Fix: "use that version"}
 	case checksum(e.Manifest) != e.SHA256:
 		return nil, corrupt("the manifest's checksum does not match its content")

@@ -35,17 +35,12 @@ func recordOf(key string, generation int) *record.Record {
 
 // save backs up a world as package backup does, with a checkpoint before the commit.
 func save(ctx context.Context, s Store, w world) (*Manifest, error) {
-	return saveWith(ctx, s, w, false)
-}
-
-func saveWith(ctx context.Context, s Store, w world, redundant bool) (*Manifest, error) {
 	m := Manifest{Nodes: []foci.NodeID{{1}}, Parts: NewParts("", 1)}
 	m.Began = time.Now()
 	d, err := Begin(ctx, s, m, func(*Manifest) bool { return true })
 	if err != nil {
 		return nil, err
 	}
-	d.Redundant = redundant
 	e, err := d.Edit(ctx, d.m.Parts[0])
 	if err != nil {
 		return nil, err

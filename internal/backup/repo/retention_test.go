@@ -167,7 +167,7 @@ func TestSharesFindEveryDamagedFile(t *testing.T) {
 	w := world{}.change(rng, 20, 40)
 	for range 6 {
 		w = w.change(rng, 20, 3)
-		_, err := saveWith(ctx, s, w, true)
+		_, err := save(ctx, s, w)
 		must(t, err)
 	}
 	packs := s.dataFiles(".pack")

@@ -95,7 +95,7 @@ func TestFlippedBitInCatalogOrManifestCostsNothing(t *testing.T) {
 	_, err := save(ctx, s, want)
 	must(t, err)
 	want["a"] = 2
-	m, err := saveWith(ctx, s, want, true)
+	m, err := save(ctx, s, want)
 	must(t, err)
 	p := m.Parts[0]
 	intactCatalog, err := Load(ctx, s, p)
