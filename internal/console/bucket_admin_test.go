@@ -14,7 +14,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/filesys/volume"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/s3/bucketadmin"
 	"github.com/foci-store/foci/internal/testing/testcluster"
@@ -28,9 +27,9 @@ type bucketTest struct{ admin, other, reader *fixture }
 
 func TestBucketAdmin(t *testing.T) {
 	t.Parallel()
-	c := newClusterWith(t, testcluster.Config{Tables: testcluster.Nodes(1), Groups: 1, Level: new(feature.Base)})
+	c := newClusterWith(t, testcluster.Config{Tables: testcluster.Nodes(1), Groups: 1})
 	b := bucketTest{c.console(t, "*=rw,admin"), c.console(t, "*=rw,admin"), c.console(t, "*=r")}
-	t.Run("create", b.create) // The first subtest also checks the warning about downgrades.
+	t.Run("create", b.create)
 	t.Run("invalid settings", b.invalidSettings)
 	t.Run("concurrent changes", b.concurrentChanges)
 	t.Run("confirmations", b.confirmations)
@@ -119,7 +118,7 @@ func (b bucketTest) create(t *testing.T) {
 	}
 	form = bucketValues(form, "lock", "on", "mode", "compliance", "period", "2", "unit", "y", "encryption", "default", "versions", "3")
 	asked := b.admin.post(t, path, form)
-	asked.want(t, http.StatusOK, "permanently", "for 2 years", "lose that key", "3 earlier versions", "downgraded")
+	asked.want(t, http.StatusOK, "permanently", "for 2 years", "lose that key", "3 earlier versions")
 	b.admin.get(t, bucketCapture(t, asked, `href="([^"]*)" data-cancel`)).want(t, http.StatusOK, `value="vault"`, `value="compliance" selected`)
 	b.admin.confirm(t, path, form).want(t, http.StatusOK, `id="confirm"`)
 	if b.admin.client.HasBucket("vault") {

@@ -9,8 +9,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/filesys/volume"
-	"github.com/foci-store/foci/internal/protocol/feature"
-	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
 func TestBucketCompression(t *testing.T) {
@@ -76,12 +74,4 @@ func (b bucketTest) compressionDefault(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.admin.await(t, "/filesystems", "<dt>Compression</dt><dd>on</dd>")
-}
-
-func TestCompressionNeedsAFinalizedUpgrade(t *testing.T) {
-	t.Parallel()
-	admin := newClusterWith(t, testcluster.Config{Tables: testcluster.Nodes(1), Groups: 1, Level: new(feature.Base)}).console(t, "*=rw,admin")
-	path := bucketTest{other: admin}.add(t, "logs", client.BucketSettings{})
-	form := bucketValues(untouchedForm(t, admin.get(t, path)), "compress", "on")
-	admin.post(t, path, form).want(t, http.StatusOK, `id="compress-error"`, "needs feature level")
 }

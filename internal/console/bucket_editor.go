@@ -10,7 +10,6 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // detailTimeout limits each read of optional data for the settings page.
@@ -122,13 +121,6 @@ func (e *bucketEditor) confirmChange(w http.ResponseWriter, r *http.Request, b *
 		usage = e.usage(r.Context(), b)
 	}
 	c.Items = append(c.Items, consequences(b, change, usage)...)
-	l := peer.Of(e.client).Layout()
-	switch protects := change.ObjectLock != nil || change.Encryption != nil && !change.Encryption.IsZero(); {
-	case protects && !l.Allows(feature.Protection):
-		c.Items = append(c.Items, "This is the cluster's first use of encryption or object lock. Afterwards, no node can be downgraded to a release without them.")
-	case *change != client.BucketSettings{} && !l.Allows(feature.ObjectModel):
-		c.Items = append(c.Items, "This is the cluster's first use of versioning or quotas. Afterwards, no node can be downgraded to a release without them.")
-	}
 	if lock := change.ObjectLock; lock != nil && (b.ObjectLock == nil || lock.Mode == client.Compliance) {
 		c.Type = b.Name
 	}

@@ -102,10 +102,7 @@ func (f *keyForm) spec(now time.Time) (account.KeySpec, error) {
 // offeredPolicies returns the policies by which the viewer may narrow a key. Only administrators may learn which
 // policies are stored, so other people get the built-in policies.
 func (h *keyHandlers) offeredPolicies(ctx context.Context) (names []string, err error) {
-	switch {
-	case !account.RecordsEndedAccess(h.policies.Session): // The cluster's feature level has no policies.
-		return nil, nil
-	case !h.viewer.isAdmin():
+	if !h.viewer.isAdmin() {
 		return iam.BuiltInNames(), nil
 	}
 	all, err := h.policies.All(ctx)

@@ -247,9 +247,6 @@ func (h *providerHandlers) unblock(w http.ResponseWriter, r *http.Request) error
 		Title: "Unblock " + subject + "?", Button: "Unblock", Cancel: providerURL(r.FormValue("name")),
 		Text: "The person can log in again. Earlier sessions and keys stay invalid.",
 	}
-	if !account.RecordsEndedAccess(h.users.Session) {
-		c.Text += " The cluster's upgrade is not finalized, so all sessions and logins from this provider end."
-	}
 	if ok, err := h.ui.confirmed(w, r, c); !ok {
 		return err
 	}

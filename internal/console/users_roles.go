@@ -173,24 +173,16 @@ func (h *roleHandlers) add(w http.ResponseWriter, r *http.Request) error {
 
 func (h *roleHandlers) save(w http.ResponseWriter, r *http.Request) error {
 	f := readRoleForm(r)
-	var raised bool
 	err := h.roles.Update(r.Context(), f.Name, func(role *account.Role) error {
 		if roleState(role) != f.Version {
 			return errChanged("the role", remedyReopen)
 		}
-		before := role.MaxDuration
-		err := f.apply(role)
-		raised = role.MaxDuration > before
-		return err
+		return f.apply(role)
 	})
 	if err != nil {
 		return h.render(w, r, &rolePage{roleForm: f, Err: err})
 	}
-	notice := "Saved the role " + f.Name + "."
-	if raised && !account.RecordsEndedAccess(h.roles.Session) {
-		notice += " The cluster's upgrade is not finalized, so the longer duration has ended the role's sessions."
-	}
-	return h.ui.redirect(w, r, roleURL(f.Name), notice)
+	return h.ui.redirect(w, r, roleURL(f.Name), "Saved the role "+f.Name+".")
 }
 
 func (h *roleHandlers) remove(w http.ResponseWriter, r *http.Request) error {

@@ -176,7 +176,6 @@ Report:
   age_ns: The time since last, or else since the schedule began, in nanoseconds.
 
 HealingStatus:
-  available: Whether the cluster's feature level allows healing.
   enabled: Whether healing is on.
   disk_delay_ns: How long a disk must have failed before its data is rebuilt on other disks, in nanoseconds.
   node_delay_ns: How long a node must have been down before its data is rebuilt on other nodes, in nanoseconds.

@@ -16,7 +16,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3"
 	"github.com/foci-store/foci/internal/s3/account"
@@ -261,7 +260,7 @@ func agreedPeople(t *testing.T, s *site) (all []*attempt) {
 func TestConsoleAgreesWithS3(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	s := newSite(t, 1, feature.Newest, nil)
+	s := newSite(t, 1, nil)
 	ctx, people, buckets := t.Context(), agreedPeople(t, s), catalog.New(s.admin, time.Now)
 	outcomes := map[bool]int{}
 	rapid.Check(t, func(rt *rapid.T) {

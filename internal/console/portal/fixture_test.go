@@ -26,7 +26,6 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/audit"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/testing/testcluster"
@@ -73,12 +72,12 @@ type site struct {
 	browsers atomic.Int32
 }
 
-func newSite(t *testing.T, nodes int, level feature.Level, change func(*node.Config)) *site {
+func newSite(t *testing.T, nodes int, change func(*node.Config)) *site {
 	t.Helper()
 	s := &site{auditDir: t.TempDir()}
 	s.log = audit.New(audit.Config{Dir: s.auditDir})
 	t.Cleanup(s.log.Close)
-	s.Cluster = must(testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(nodes), Groups: nodes, Level: &level, Change: func(_ int, c *node.Config) {
+	s.Cluster = must(testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(nodes), Groups: nodes, Change: func(_ int, c *node.Config) {
 		if c.Auth, c.Audit = auth.WithKey(clusterKey), s.log; change != nil {
 			change(c)
 		}
@@ -426,7 +425,7 @@ func runSlow(t *testing.T, name string, test func(*testing.T)) {
 func onSite(nodes int, tests []siteTest) func(*testing.T) {
 	return func(t *testing.T) {
 		t.Parallel()
-		s := newSite(t, nodes, feature.Newest, nil)
+		s := newSite(t, nodes, nil)
 		for _, test := range tests {
 			t.Run(test.name, func(t *testing.T) {
 				s.expireCaches()

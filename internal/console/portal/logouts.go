@@ -27,7 +27,6 @@ const (
 )
 
 // logouts holds the sessions that were ended before their expiry. Each has an empty record in the reserved bucket.
-// The record is an ordinary object, which every release stores and ignores, so it needs no feature level.
 type logouts struct {
 	peer  *peer.Peer
 	store *client.Session

@@ -18,7 +18,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
@@ -196,7 +195,7 @@ func TestPoolIsBounded(t *testing.T) {
 func TestLoginAndLogoutOnFullDisks(t *testing.T) {
 	t.Parallel()
 	var full atomic.Bool
-	s := newSite(t, 1, feature.Newest, func(c *node.Config) {
+	s := newSite(t, 1, func(c *node.Config) {
 		c.FS = vfs.WithErrors(vfs.OS(), func(op vfs.Op) error {
 			writes := slices.Contains([]errorfs.OpKind{errorfs.OpFileWrite, errorfs.OpFileWriteAt, errorfs.OpCreate, errorfs.OpFilePreallocate}, op.Kind)
 			if full.Load() && writes && strings.Contains(op.Path, "segments") {
@@ -221,18 +220,14 @@ func TestLoginAndLogoutOnFullDisks(t *testing.T) {
 	})
 }
 
-// TestSessionSurvivesAnOutage uses a cluster whose upgrade is not finalized, because logins and logouts must work there too.
 func TestSessionSurvivesAnOutage(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, 2, feature.Protection, nil)
+	s := newSite(t, 2, nil)
 	s.addUser(t, "root", "*=rw,admin")
 	b, early, late := s.browser(t).login("root"), s.browser(t).login("root"), s.browser(t).login("root")
 	thief := s.browser(t).steal(early).at(s.portals[1])
 	early.post("/logout").wantRedirect("/login")
 	thief.wantNoSession()
-	if level := s.Nodes[0].Peer().Layout().Level(); level != feature.Protection {
-		t.Errorf("the feature level has risen to %d", level)
-	}
 
 	// The short timeout applies only to requests that must fail.
 	var log strings.Builder

@@ -59,8 +59,8 @@ func (v *visit) trimCookies(w http.ResponseWriter, family cookieKind, limit int)
 	}
 }
 
-// keepPending binds a login to the browser. Nodes of release 0.5.0 know only the cookie without a tag, and the browser
-// may return to such a node.
+// keepPending binds a login to the browser. The cookie without a tag names the provider and the next page if the
+// browser returns with an unknown state.
 func (v *visit) keepPending(w http.ResponseWriter, p pendingLogin) error {
 	v.trimCookies(w, loginCookie, maxPendingBytes)
 	if err := v.setCookie(w, loginCookie.of(p.Login.State), p, openid.LoginTimeout); err != nil {

@@ -15,7 +15,6 @@ import (
 	"github.com/foci-store/foci/internal/console"
 	"github.com/foci-store/foci/internal/console/api"
 	"github.com/foci-store/foci/internal/operate/apitoken"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/s3/request"
 )
 
@@ -78,11 +77,8 @@ func (c *apiCall) isPrivate() bool {
 // checkToken returns the token of a secret. It fails with errAPIOff, with errUnchecked, or with Denied. A token that has
 // expired or is on the deny list is returned together with the error.
 func (s *Server) checkToken(ctx context.Context, secret string) (*apitoken.Token, error) {
-	switch l := s.cfg.Peer.Layout(); {
-	case l == nil:
+	if s.cfg.Peer.Layout() == nil {
 		return nil, errUnchecked
-	case !l.Allows(feature.Assurance):
-		return nil, errAPIOff
 	}
 	set, err := s.tokens.Find(ctx, "", s.cfg.Now(), apitoken.Store{Session: s.users.Session}.Load)
 	switch {

@@ -16,7 +16,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/console/api"
 	"github.com/foci-store/foci/internal/operate/apitoken"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -225,7 +224,7 @@ func testDamagedTokens(t *testing.T, s *site) {
 func TestTokensDuringAnOutage(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	s := newSite(t, 2, feature.Newest, nil)
+	s := newSite(t, 2, nil)
 	_, secret := s.addToken(t, "outage", false, time.Hour)
 	impatient := s.start(t, 0, func(c *Config) { c.Timeout = 100 * time.Millisecond })
 	check(t, s.Stop(1))
@@ -233,16 +232,6 @@ func TestTokensDuringAnOutage(t *testing.T) {
 	ctx, cancel := impatient.whileValid(t.Context(), secret)
 	defer cancel()
 	testwait.True(t, patience, "the end of the request", func() bool { return ctx.Err() != nil })
-}
-
-func TestTokensNeedLevel5(t *testing.T) {
-	t.Parallel()
-	s := newSite(t, 1, feature.Autonomy, nil)
-	_, _, err := apitoken.Store{Session: s.admin}.Add(t.Context(), "early", false, s.now().Add(time.Hour))
-	if err == nil || !strings.Contains(err.Error(), "feature level 5") {
-		t.Errorf("adding a token at level 4: %v", err)
-	}
-	s.browser(t).call(wrongToken, "GET", usersPath, "").want(http.StatusNotFound, "the API is off")
 }
 
 func TestTokenConnsAreBounded(t *testing.T) {

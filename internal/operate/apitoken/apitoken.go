@@ -24,7 +24,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/table"
@@ -152,10 +151,6 @@ func (s Store) Add(ctx context.Context, name string, readOnly bool, expires time
 	// Without a retry, a write with an unknown outcome could store a token whose secret is never printed.
 	records.RetryUnknown = true
 	err = records.Update(ctx, reserved.Tokens, func(set *Set, _ foci.Version) (table.Action, error) {
-		// The client has a layout at this point, because it has read the record.
-		if err := peer.Of(s.Session.Client()).Require(feature.Assurance, "an API token"); err != nil {
-			return table.Keep, err
-		}
 		i, taken := set.search(name)
 		switch {
 		case taken && set.Tokens[i].ID == t.ID:

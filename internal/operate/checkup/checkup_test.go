@@ -101,10 +101,10 @@ func TestBackupRow(t *testing.T) {
 
 func TestHealingRow(t *testing.T) {
 	h := &client.HealingStatus{
-		Available: true, HealingPolicy: client.HealingPolicy{Enabled: true},
-		Maintenance: []client.Maintenance{{Node: "n1", Remaining: time.Minute}, {Remaining: time.Hour}},
-		Backends:    []client.HealingBackend{{State: client.BackendVacant}, {State: client.BackendDraining}, {State: client.BackendVacant}},
-		Waits:       []client.HealingWait{{Reason: "no-room"}, {Reason: "delay", Node: "n2", Remaining: time.Hour}, {Reason: "delay", Node: "n3", Backend: foci.BackendID{1}, Remaining: time.Second}},
+		HealingPolicy: client.HealingPolicy{Enabled: true},
+		Maintenance:   []client.Maintenance{{Node: "n1", Remaining: time.Minute}, {Remaining: time.Hour}},
+		Backends:      []client.HealingBackend{{State: client.BackendVacant}, {State: client.BackendDraining}, {State: client.BackendVacant}},
+		Waits:         []client.HealingWait{{Reason: "no-room"}, {Reason: "delay", Node: "n2", Remaining: time.Hour}, {Reason: "delay", Node: "n3", Backend: foci.BackendID{1}, Remaining: time.Second}},
 	}
 	want := "on; maintenance of the cluster for 60 minutes, and 1 more; 1 disk draining; 2 disks vacant; waits 1 second for a disk of n3; 1 problem on hold (see foci healing)"
 	if got := healingText(h); got != want {

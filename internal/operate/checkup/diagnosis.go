@@ -96,7 +96,7 @@ func (o *Observation) Diagnose() Diagnosis {
 			d.skip(c.name, r.err)
 		}
 	}
-	if h := o.Records.healing; h != nil && h.Available && h.Decider == "" { // The waits may be missing or outdated.
+	if h := o.Records.healing; h != nil && h.Decider == "" { // The waits may be missing or outdated.
 		d.blind[healingCheck] = true
 	}
 	return d

@@ -8,8 +8,6 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/doctor"
-	"github.com/foci-store/foci/internal/operate/topology"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -20,7 +18,7 @@ const guestWait = 2 * time.Second
 func (r *reader) checkStoredExpiries(ctx context.Context) (_ []doctor.Finding, err error) {
 	for i := range r.nodes {
 		n := &r.nodes[i]
-		if n.Node == nil || feature.OfPeer(n.Node.Protocols.Max) < feature.Assurance {
+		if n.Node == nil {
 			continue
 		}
 		var all []client.Expiry
@@ -29,10 +27,7 @@ func (r *reader) checkStoredExpiries(ctx context.Context) (_ []doctor.Finding, e
 			return doctor.Expiring("", all, time.Now()), err
 		}
 	}
-	if err != nil {
-		return nil, err
-	}
-	return []doctor.Finding{doctor.ExpiriesUnknown()}, nil
+	return nil, err
 }
 
 // checkClients examines the caller's credential, and the members outside the layout, such as gateways. Such members may
@@ -48,15 +43,6 @@ func (r *reader) checkClients(ctx context.Context) (found []doctor.Finding, _ er
 	}
 	own := client.Expiry(peer.Of(r.client).CredentialExpiry())
 	return append(found, doctor.Expiring("", []client.Expiry{own}, time.Now())...), nil
-}
-
-// checkOldClients finds the connected clients that are too old for the present placement.
-func (r *reader) checkOldClients(ctx context.Context) ([]doctor.Finding, error) {
-	if !doctor.BreaksOldClients(r.layout, r.nodes) {
-		return nil, nil
-	}
-	names, err := topology.OldClients(ctx, r.client, r.nodes)
-	return doctor.OldClients(names), err
 }
 
 // firstForecast returns the forecast of the disk that will be full first, or nil if there is no forecast yet.

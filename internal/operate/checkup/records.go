@@ -69,7 +69,6 @@ var checks = []struct {
 	{jobsCheck, true, (*reader).checkJobs},
 	{"expiry dates", true, (*reader).checkStoredExpiries},
 	{"gateways", false, (*reader).checkClients},
-	{"clients", false, (*reader).checkOldClients},
 	{healingCheck, false, (*reader).checkHealing},
 }
 

@@ -106,11 +106,8 @@ func (s *Summary) repairsText() string {
 
 // healingText names the settings, the maintenance that ends last, the work, and the delay that ends first.
 func healingText(h *client.HealingStatus) string {
-	switch {
-	case h == nil:
+	if h == nil {
 		return "unknown"
-	case !h.Available:
-		return "off until foci upgrade finalize and foci healing on"
 	}
 	parts := []string{"off"}
 	if h.Enabled && h.Error != "" {

@@ -73,9 +73,7 @@ func (b *bucketChange) planPolicy(context.Context) error {
 		if err != nil {
 			return b.fail("policy", err)
 		}
-		if err := b.p.review(b.entry, "policy", parsed, iam.BucketPolicyWarnings(b.name, []byte(next))); err != nil {
-			return err
-		}
+		b.p.review(b.entry, "policy", iam.BucketPolicyWarnings(b.name, []byte(next)))
 		if err := b.checkPublic("policy", parsed.Public(), b.next.PublicAccessBlock.BlockPublicPolicy, "block_public_policy"); err != nil {
 			return err
 		}

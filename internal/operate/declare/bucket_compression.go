@@ -51,15 +51,3 @@ func (b *bucketChange) planCompression(context.Context) error {
 	})
 	return b.fail("compress", peer.Of(b.p.cl).Layout().CheckCompression(layout.Compression(to)))
 }
-
-// omitUnusedCompression leaves the setting out of the printed state for a bucket that has never compressed, unless the cluster
-// has a default. Release 0.6.0 refuses the key, and must be able to apply the export of a cluster that does not use compression.
-func (c *cluster) omitUnusedCompression() {
-	l := peer.Of(c.cl).Layout()
-	for name, b := range c.old.Buckets {
-		if l.Buckets[name].Compression == "" && l.DefaultCompression == "" {
-			b.Compress = ""
-			c.old.Buckets[name] = b
-		}
-	}
-}

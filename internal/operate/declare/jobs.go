@@ -8,12 +8,10 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/backup/s3repo"
-	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/schedule"
 	"github.com/foci-store/foci/internal/jobs/backups"
 	"github.com/foci-store/foci/internal/jobs/mirror"
 	"github.com/foci-store/foci/internal/operate/alerts"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/remote/backupplan"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
@@ -275,9 +273,6 @@ func (schedules) plan(_ context.Context, p *Plan, e *entry, old, next backup) er
 		return e.refuse("repository", "the repository cannot change: declare a schedule with another name")
 	case !e.isNew() && next.keepsLess(old):
 		e.risk("backups expire that the present schedule keeps")
-	}
-	if err := peer.Of(p.cl).Require(feature.Capacity, backupplan.AtAction); err != nil && next.At != "" {
-		return e.fail("at", err)
 	}
 	if e.isNew() {
 		p.addProbe(e, at.Destination, func(ctx context.Context, to *destination.Opened) error { return probeRepository(ctx, to, at) })

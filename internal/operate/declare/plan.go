@@ -11,7 +11,6 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/provision"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/s3/account"
@@ -84,7 +83,7 @@ type Plan struct {
 }
 
 // NewPlan compares a cluster with a declaration, validates the changes and reads their secrets. It writes nothing.
-// It needs an administrator's client and feature level 4.
+// It needs an administrator's client.
 func NewPlan(ctx context.Context, cl *client.Client, d *Declaration, o Options) (*Plan, error) {
 	c, err := readCluster(ctx, cl, false)
 	if err != nil {
@@ -104,9 +103,6 @@ func NewPlan(ctx context.Context, cl *client.Client, d *Declaration, o Options) 
 
 // mergedPlan returns a plan that has the declared state and the entries, but no steps.
 func mergedPlan(ctx context.Context, c *cluster, d *Declaration, o Options) (*Plan, error) {
-	if !peer.Of(c.cl).Layout().Allows(feature.Autonomy) {
-		return nil, feature.Autonomy.Refuse("applying a declaration")
-	}
 	p := &Plan{cluster: c, declaration: d, options: o, byID: map[id]*entry{}, protected: map[id]bool{}}
 	p.destinationSecrets = map[string]destination.Secret{}
 	if err := p.protectProvisioned(ctx); err != nil {

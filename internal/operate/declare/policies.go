@@ -10,7 +10,6 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/iam"
@@ -98,9 +97,7 @@ func (policies) plan(_ context.Context, p *Plan, e *entry, old, next policy) err
 	if err != nil {
 		return e.fail("", err)
 	}
-	if err := p.review(e, "document", iam.LoadIdentityPolicy([]byte(next.Document), nil), warnings); err != nil {
-		return err
-	}
+	p.review(e, "document", warnings)
 	p.warnAboutClaims(e, next.Document)
 	store := account.Policies{Session: p.session}
 	if e.isNew() {
@@ -163,15 +160,11 @@ func (p *Plan) checkKeyPolicies(ctx context.Context) error {
 	return err
 }
 
-// review records the warnings about the valid policy in a setting. It fails if the cluster could not store the policy.
-func (p *Plan) review(e *entry, setting string, policy *iam.Policy, warnings []iam.Problem) error {
-	if err := policy.CheckLevel(peer.Of(p.session.Client()).Allows); err != nil {
-		return e.fail(setting, err)
-	}
+// review records the warnings about the valid policy in a setting.
+func (p *Plan) review(e *entry, setting string, warnings []iam.Problem) {
 	for _, w := range warnings {
 		e.warn("%v", p.failInDocument(e, setting, w))
 	}
-	return nil
 }
 
 func (p *Plan) warnAboutClaims(e *entry, text document) {

@@ -5,8 +5,6 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // prefixQuota limits all buckets whose names begin with the resource's name.
@@ -38,9 +36,6 @@ func (quotas) plan(_ context.Context, p *Plan, e *entry, old, next prefixQuota) 
 		return nil
 	}
 	if err := layout.CheckPrefix(e.name); err != nil {
-		return e.fail("", err)
-	}
-	if err := peer.Of(p.cl).Require(feature.Capacity, layout.PrefixQuotaAction); err != nil {
 		return e.fail("", err)
 	}
 	o := client.PrefixQuotaOptions{

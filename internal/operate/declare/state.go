@@ -23,7 +23,7 @@ type state struct {
 	Roles        map[string]role        `yaml:"roles"`
 	Providers    map[string]provider    `yaml:"providers"`
 	Destinations map[string]endpoint    `yaml:"destinations"`
-	Quotas       map[string]prefixQuota `yaml:"quotas,omitempty"` // An empty section is omitted, because earlier releases refuse the key.
+	Quotas       map[string]prefixQuota `yaml:"quotas,omitempty"`
 	Buckets      map[string]bucket      `yaml:"buckets"`
 	Mirrors      map[string]mirroring   `yaml:"mirrors"`
 	Backups      map[string]backup      `yaml:"backups"`
@@ -195,7 +195,6 @@ func Export(ctx context.Context, cl *client.Client) (*Snapshot, error) {
 		return nil, err
 	}
 	c.noteJobs()
-	c.omitUnusedCompression()
 	g := graphOf(&c.old)
 	for from, references := range g {
 		for _, r := range references {

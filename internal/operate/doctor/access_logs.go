@@ -42,7 +42,7 @@ func AccessLogs(problems []accesslog.Problem, more bool) (found []Finding) {
 		found = append(found, Finding{
 			Kind: AccessLog, Thing: "further buckets", Note: true,
 			Why:    fmt.Sprintf("only the first %d access logs are checked before they lose lines", CheckedLogs),
-			Remedy: "no action is needed; from feature level 5 on, any other log is reported when it loses a line",
+			Remedy: "no action is needed; any other log is reported when it loses a line",
 		})
 	}
 	return found

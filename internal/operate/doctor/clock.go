@@ -8,7 +8,7 @@ import (
 )
 
 // isClockRefusal reports whether the text of an error says that a handshake failed because two clocks differ by
-// a day or more. Nodes of all releases report their probes only as text.
+// a day or more. Nodes report their probes only as text.
 func isClockRefusal(reason string) bool {
 	return strings.Contains(reason, "ahead of the clock of") || strings.Contains(reason, "not yet valid")
 }

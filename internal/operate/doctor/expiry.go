@@ -132,11 +132,3 @@ func RunningOut(n *client.NodeStatus, now time.Time) []Finding {
 	e.indexDirectories(n)
 	return e.found
 }
-
-// ExpiriesUnknown returns the note for a cluster whose nodes are too old to report the things that expire.
-func ExpiriesUnknown() Finding {
-	return Finding{
-		Kind: Version, Thing: "expiry", Note: true,
-		Why: "nodes before 0.7.0 do not report when their HTTPS certificates and stored secrets expire", Remedy: "upgrade the nodes",
-	}
-}

@@ -206,10 +206,6 @@ func (e *examination) versions(nodes []client.NodeStatus) {
 		if build == "" {
 			build = "an unknown version"
 		}
-		// Different releases before 0.5.0 can report the same build, such as "(devel)".
-		if n.Node.Protocols.Max != 0 {
-			build += " with protocol " + n.Node.Protocols.String()
-		}
 		if with[build] == nil {
 			builds = append(builds, build)
 		}

@@ -42,11 +42,8 @@ func TestHealth(t *testing.T) {
 			n.Backends[0].Opening, n.Backends[0].NotReady = "copying", "half done"
 		}, "disk n2 /disk|not served yet: half done|joins by itself"},
 		"index at home": {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Backends[0].IndexMisplaced = "unmounted" }, "the index is in /disk |unmounted|device of index_dir"},
-		"index pending": {func(n *client.NodeReport, _ *client.LayoutStatus) {
-			n.Backends[0].IndexMisplaced, n.Backends[0].IndexPending = "level 3", true
-		}, "disk n2 /disk|level 3|once the upgrade is finalized"},
-		"late scrub":  {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Backends[0].ScrubLate = true }, "disk n2 /disk|the scrub is late|rate under [scrub]"},
-		"certificate": {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Certificate = now.Add(time.Hour) }, "certificate n2|expires|issuing_key"},
+		"late scrub":    {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Backends[0].ScrubLate = true }, "disk n2 /disk|the scrub is late|rate under [scrub]"},
+		"certificate":   {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Certificate = now.Add(time.Hour) }, "certificate n2|expires|issuing_key"},
 		"short-lived": {func(n *client.NodeReport, _ *client.LayoutStatus) {
 			n.Certificate, n.CertificateLifetime = now.Add(time.Hour), 2*time.Hour
 		}, ""},
@@ -79,25 +76,4 @@ func TestHealth(t *testing.T) {
 			}
 		}
 	}
-}
-
-// Old releases report "(devel)" if they were built without git, so only their protocols differ.
-func TestVersionsOfUnnumberedBuilds(t *testing.T) {
-	nodes, l := well()
-	for _, n := range nodes {
-		n.Node.Build, n.Node.Protocols = "(devel)", client.Protocols{Min: 1, Max: 6}
-	}
-	if found := Health(nodes, l, now); len(found) > 0 {
-		t.Errorf("equal builds: %+v", found)
-	}
-	expect := func(want string) {
-		t.Helper()
-		if found := Health(nodes, l, now); len(found) != 1 || !strings.HasSuffix(found[0].Why, want) {
-			t.Errorf("found %+v, want %q", found, want)
-		}
-	}
-	nodes[0].Node.Protocols.Max = 4
-	expect("(devel) with protocol 1-4 on n1; (devel) with protocol 1-6 on n2, n3")
-	nodes[0].Node.Build, nodes[0].Node.Protocols.Max = "0.5.0", 7
-	expect("(devel) with protocol 1-6 on n2, n3; 0.5.0 with protocol 1-7 on n1")
 }

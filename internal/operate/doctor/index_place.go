@@ -12,8 +12,5 @@ func (e *examination) indexPlace(thing string, b *client.BackendReport) {
 		return
 	}
 	remedy := "mount, repair or replace the device of index_dir, or free space on it; then restart the node, which moves the index"
-	if b.IndexPending {
-		remedy = "restart the node once the upgrade is finalized, or remove index_dir from the node's settings"
-	}
 	e.add(Disk, thing, "the index is in "+cmp.Or(b.IndexDir, b.Dir)+" instead of its configured place: "+b.IndexMisplaced, remedy)
 }

@@ -75,8 +75,7 @@ func (e *examination) outOfSync(nodes []client.NodeStatus, l *client.LayoutStatu
 			}
 		}
 	}
-	// A comparison waits for all missed writes of the other group, so one absent disk delays its whole group.
-	// From 0.7.0 on, and thus in every automatic cluster, it waits only for the writes that the other backend has missed.
+	// With manual placement, an absent disk counts as the cause of every delay in its group.
 	incomplete := map[foci.Group]bool{}
 	for i := range l.Backends {
 		if b := &l.Backends[i]; !l.Automatic && working[b.ID].uptime < maxUnsynced {

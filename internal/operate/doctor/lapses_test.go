@@ -14,7 +14,7 @@ func TestOutOfSyncIgnoresExplainedDelays(t *testing.T) {
 	now, a, b, neighbor := time.Unix(1e9, 0), foci.BackendID{1}, foci.BackendID{2}, foci.BackendID{3}
 	for name, change := range map[string]func(own, other *client.NodeStatus){
 		"":              func(_, _ *client.NodeStatus) {},
-		"older release": func(own, _ *client.NodeStatus) { own.Node.OldestSync = client.OldestSync{} },
+		"no comparison": func(own, _ *client.NodeStatus) { own.Node.OldestSync = client.OldestSync{} },
 		"daily rounds":  func(own, _ *client.NodeStatus) { own.Node.OldestSync.Every = 24 * time.Hour },
 		"node is down":  func(_, other *client.NodeStatus) { other.Node = nil },
 		"node is back":  func(_, other *client.NodeStatus) { other.Node.Uptime = time.Minute },

@@ -3,7 +3,6 @@ package doctor
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -12,9 +11,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/operate/topology"
 )
-
-// OldClient is the kind of finding for connected clients that count complete groups instead of token ranges.
-const OldClient Kind = "old client"
 
 // OpenChoice is the kind of finding for a higher tolerance that healing leaves to the operator, because it costs space.
 const OpenChoice Kind = "open choice"
@@ -193,36 +189,4 @@ func (h *hardware) crowding(p topology.UsedPlacement, isFinal bool) *Finding {
 			a.Benefit, a.Redundancy, display.Size(a.Usable), display.Size(a.Before), f.Remedy)
 	}
 	return f
-}
-
-// BreaksOldClients reports whether automatic placement has put a part of a group on a machine that has another group too.
-// That machine's outage can leave too few groups complete, although every token range keeps its quorum.
-func BreaksOldClients(l *layout.Snapshot, nodes []client.NodeStatus) bool {
-	places, owners := topology.KnownPlaces(l, nodes), map[foci.Group]int{}
-	held := map[layout.Domain][]foci.Group{}
-	for i := range l.Backends {
-		if b := &l.Backends[i]; !b.Disk.IsZero() && len(b.Points) > 0 {
-			owners[b.Group]++
-			held[places.MachineOf(b.Node)] = append(held[places.MachineOf(b.Node)], b.Group)
-		}
-	}
-	for _, groups := range held {
-		if slices.Min(groups) != slices.Max(groups) && slices.ContainsFunc(groups, func(g foci.Group) bool { return owners[g] > 1 }) {
-			return true
-		}
-	}
-	return false
-}
-
-// OldClients returns the finding for the result of [topology.OldClients].
-func OldClients(names []string) []Finding {
-	if len(names) == 0 {
-		return nil
-	}
-	return []Finding{{
-		Kind: OldClient, Thing: "cluster", Risks: names,
-		Why: "listings, backups and mirrors by releases before 0.7.0 can fail while one disk or machine is down, and these clients run such a release: " +
-			strings.Join(topology.FirstOf(names, maxNamedPlaces), ", "),
-		Remedy: "upgrade these programs, gateways or mounts; for their connections, see foci mesh --json",
-	}}
 }

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // RiskIDs returns the sorted IDs under which a layout stores the finding's risks.
@@ -21,7 +20,7 @@ func (f *Finding) RiskIDs() (ids []string) {
 // ApplyAcceptance turns the finding into a note if all of its risks are accepted. Otherwise it adds the command that
 // accepts the risks to the remedy.
 func (f *Finding) ApplyAcceptance(l *layout.Layout) {
-	if f.Note || len(f.Risks) == 0 || !l.Allows(feature.Assurance) {
+	if f.Note || len(f.Risks) == 0 {
 		return
 	}
 	ids := f.RiskIDs()

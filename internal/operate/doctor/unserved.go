@@ -46,7 +46,7 @@ func unservedRemedy(n *client.NodeStatus, b *client.BackendReport) string {
 	case client.DiskDamaged:
 		return "restore the backend's files and restart the node; " + refill + elsewhere
 	}
-	// The node is of an older release, or the directory has lost data.
+	// The directory has lost data.
 	return "if the disk is unmounted, mount it and restart the node; " + refill + "; if the disk is dead, " + replaceDisk(n, b)
 }
 

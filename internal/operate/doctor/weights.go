@@ -13,7 +13,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/operate/topology"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // Weights is the kind of finding for a manual group whose weights do not fit the sizes of its disks.
@@ -82,7 +81,7 @@ func (p *placement) weightsOf(g foci.Group, backends []weighed) []Finding {
 			display.Size(usable), display.Size(size), first.dir, p.NodeName(first.Node)),
 		Remedy: weightCommands(backends, first.sizePerWeight()),
 	}
-	if !p.IsAutomatic() && p.Allows(feature.Assurance) && slices.Contains(p.GroupsOf(""), g) {
+	if !p.IsAutomatic() && slices.Contains(p.GroupsOf(""), g) {
 		f.Remedy += "; or let the cluster place the data with foci layout placement automatic --wait"
 	}
 	return []Finding{f}

@@ -63,7 +63,7 @@ func addBackend(d, b *client.BackendReport) {
 		d.NotReady, d.Hung, d.Disk, d.Opening, d.OpenPart = b.NotReady, b.Hung, b.Disk, b.Opening, b.OpenPart
 	}
 	if d.IndexMisplaced == "" && b.IndexMisplaced != "" {
-		d.IndexMisplaced, d.IndexPending, d.IndexDir = b.IndexMisplaced, b.IndexPending, b.IndexDir
+		d.IndexMisplaced, d.IndexDir = b.IndexMisplaced, b.IndexDir
 	}
 	if b.ScrubLate {
 		d.ScrubLate, d.ScrubPart = true, b.ScrubPart

@@ -119,8 +119,6 @@ func plannedWarnings(i *client.LayoutImpact) (warnings []string) {
 	add(len(p.Pinned) > 0, "these buckets have groups of their own, which stay manual: %s", strings.Join(p.Pinned, ", "))
 	add(len(p.Unpinned) > 0, "these buckets use groups that Foci has placed before, so their data may move to any disk: %s; "+
 		"to keep a bucket on chosen disks, move it to new groups", strings.Join(p.Unpinned, ", "))
-	add(len(p.OldClients) > 0, "upgrade these clients of older releases, because their listings can fail while one machine is down: %s",
-		strings.Join(p.OldClients, ", "))
 	return warnings
 }
 

@@ -43,7 +43,7 @@ func (s *ClusterState) Safety(disks map[foci.BackendID]uint64) Safety {
 		all.Tolerance = all.Tolerance.Min(t)
 	}
 	c.countDisks(&all)
-	for i := range s.Nodes { // A node of an old release may share its machine with any other node.
+	for i := range s.Nodes { // A node without a known place may share its machine with any other node.
 		if n := &s.Nodes[i]; n.Node != nil && len(n.Node.Backends) > 0 {
 			all.Tolerance.MachinesKnown = all.Tolerance.MachinesKnown && n.Node.Machine != ""
 			all.Tolerance.ZonesKnown = all.Tolerance.ZonesKnown && n.Node.Zone != ""

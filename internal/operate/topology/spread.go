@@ -66,7 +66,7 @@ func CheckSpreadable(l *layout.Snapshot, nodes []client.NodeStatus) error {
 		case state != "up":
 			return &foci.Error{Kind: foci.PreconditionFailed, Where: "node " + n.Name, Msg: "the state is " + state + ", but every node must be up before nodes change their groups", Fix: "run foci doctor, and repeat the command when foci node ls shows all nodes as up"}
 		case n.Node.Machine == "":
-			return &foci.Error{Kind: foci.PreconditionFailed, Where: "node " + n.Name, Msg: "the node does not report its machine", Fix: "upgrade all nodes, and repeat the command"}
+			return &foci.Error{Kind: foci.PreconditionFailed, Where: "node " + n.Name, Msg: "the node does not report its machine", Fix: "set machine in the node's configuration, and repeat the command"}
 		}
 	}
 	if l.Regroup != nil {

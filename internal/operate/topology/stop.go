@@ -11,7 +11,6 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/ring"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // ClusterState is the input of [ClusterState.CheckStop]. Collect the reports before the layout, because a backend that
@@ -189,8 +188,7 @@ func handicapOf(l *layout.Snapshot, b *layout.Backend, n *client.NodeReport) (ha
 	if r.MissingShards > r.LostRecords { // A record that is beyond repair does not depend on the stopping nodes.
 		h, cause = h|incomplete, name+" is rebuilding shards"
 	}
-	// An older release does not report which records are irreparable, so one lost object would block its upgrade forever.
-	if r.Damaged > r.Irreparable && feature.OfPeer(n.Protocols.Max) >= feature.Assurance {
+	if r.Damaged > r.Irreparable {
 		h, cause = h|damaged, name+" has damaged records (see foci doctor)"
 	}
 	if n.KeyError != "" {

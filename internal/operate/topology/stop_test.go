@@ -10,7 +10,6 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
@@ -135,11 +134,6 @@ var stopCases = map[string]struct {
 	"only relay":      {"123", func(f *fixture) { f.unlink(1, 2) }, "0", needed, "n1 has no link to node n2"},
 	"another relay":   {"1231", func(f *fixture) { f.unlink(1, 2) }, "0", yes, ""},
 	"cut off itself":  {"123", func(f *fixture) { f.unlink(0, 1); f.unlink(0, 2) }, "0", yes, ""},
-	"damage on older releases": {"123", func(f *fixture) {
-		for i := range f.Nodes {
-			f.backend(i).Damaged, f.Nodes[i].Node.Protocols.Max = 1, feature.Autonomy.Info().Protocol
-		}
-	}, "0", yes, ""},
 	"newer layout": {"123", func(f *fixture) {
 		f.Nodes[0].Node.Moves = []client.MoveReport{{Backend: f.backend(0).ID, Lost: true, Merging: true}}
 	}, "2", needed, "n0 is being refilled"},
