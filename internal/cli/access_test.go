@@ -47,7 +47,7 @@ func TestAccessCommands(t *testing.T) {
 	if err != nil || person.Rights.String() != "sales=rw" {
 		t.Fatalf("the provider's token gives %+v, %v", person, err)
 	}
-	clitest.MustRun(t, "backup", "saved")
+	clitest.MustRun(t, "backups", "create", "saved")
 
 	if _, err := usersOf(cluster).AddOwnKey(t.Context(), person, account.KeySpec{Name: "laptop"}, account.NewSecret()); err != nil {
 		t.Fatal(err)
@@ -76,7 +76,7 @@ func addKeys(t *testing.T) (key account.Pair) {
 	}
 	wantLine(t, true, "access-key add alice wide --rights music=r --expires 2100-01-01", "has only the rights")
 	wantLine(t, false, "access-key add bob app", "no such user")
-	wantLine(t, true, "user key alice --only", "still has 2 named keys")
+	wantLine(t, true, "user rotate-secret alice --only", "still has 2 named keys")
 	wantLine(t, true, "access-key ls", `alice +gallery +photos=r +\d{4}-\S+ \S+ +never +key~~alice~~gallery\n`)
 	wantLine(t, true, "access-key ls alice --json", `"name":"gallery","access_key":"key~~alice~~gallery","rights":"photos=r",.*"expired":false}\n`)
 	for _, flag := range []string{"--rights=", "--rights=admin", "--expires=", "--expires=0", "--expires=-1d", "--expires=30", "--expires=yesterday", "--expires=0001-01-01T00:00:00Z"} {

@@ -161,7 +161,7 @@ func TestSnapshotsNeedFormat2(t *testing.T) {
 	super.Format2 = false
 	h.put(fsformat.SuperKey, super.Encode())
 	for _, args := range []string{"create home", "ls home", "rm home a", "schedule home", "schedule home --daily 1"} {
-		fsFails(t, command.StatusFailed, "foci fs upgrade home", strings.Fields("snapshot "+args)...)
+		fsFails(t, command.StatusFailed, "has format 1", strings.Fields("snapshot "+args)...)
 	}
 	h.must(h.scheduler.Check(t.Context(), "home"), h.scheduler.Sweep(t.Context(), "home"))
 }

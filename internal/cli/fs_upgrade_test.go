@@ -5,11 +5,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/filesys/fscopy"
 	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/migrate/filesystems"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/oldfs"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -23,18 +25,18 @@ func TestInterruptedUpgradeWithRunningMount(t *testing.T) {
 			t.Errorf("foci fs %q prints %q, want %q", args, out, text)
 		}
 	}
-	expect("already has format 2", "upgrade", "home")
-	fsFails(t, command.StatusUsage, "--format", "create", "old", "--format", "3")
-	fsFails(t, command.StatusNotFound, "foci fs ls", "upgrade", "old")
-	expect(`"format":1`, "create", "old", "--format", "1", "--json")
+	if err := oldfs.Create(ctx, cl, "old", fsformat.Format1, volume.CreateOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	expect(`"format":1`, "stat", "old", "--json")
 	v, err := volume.Open(ctx, cl, "old", volume.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = v.Close(ctx) }()
 
-	// The first run stops before its last step.
-	if err := errors.Join(volume.Fence(ctx, cl, "old", "test"), fscopy.WhileFrozen(ctx, cl, "old", fscopy.Options{}, "upgrade", (*mount.Call).Upgrade)); err != nil {
+	// Release 0.8.0 marks the bucket first. This run of that release stops before it stores the superblock.
+	if err := errors.Join(volume.Mark(ctx, cl, "old", "test"), fscopy.WhileFrozen(ctx, cl, "old", fscopy.Options{}, "upgrade", (*mount.Call).Upgrade)); err != nil {
 		t.Fatal(err)
 	}
 	expect(`"upgrading":true`, "stat", "old", "--json")
@@ -42,7 +44,9 @@ func TestInterruptedUpgradeWithRunningMount(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect(`"snapshots":1`, "check", "old", "--json")
-	expect("upgraded to format 2", "upgrade", "old")
+	if upgraded, err := filesystems.Upgrade(ctx, cl, "old"); err != nil || !upgraded {
+		t.Fatalf("upgraded: %t, %v", upgraded, err)
+	}
 	expect(`"format":2`, "stat", "old", "--json")
 	expect(`"snapshots":1`, "check", "old", "--json")
 }

@@ -28,7 +28,7 @@ func TestLimitCommands(t *testing.T) {
 	wantLine(t, true, "limit ls", `user +alice +5/s +1MiB/s\nrole +alice +6/s +unlimited\nbucket +videos +7/s`)
 
 	saved := t.TempDir()
-	clitest.MustRun(t, "backup", saved)
+	clitest.MustRun(t, "backups", "create", saved)
 	wantLine(t, true, "limit rm bucket videos", "^$")
 	wantLine(t, false, "limit rm bucket videos", "no limit")
 	clitest.MustRun(t, "restore", saved, "--bucket", "videos")

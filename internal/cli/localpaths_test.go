@@ -25,8 +25,8 @@ func TestUnknownSchemeIsRefused(t *testing.T) {
 		"sync foci://docs/dir URL", "sync URL foci://docs/dir", "mv docs/dir/a URL", "mv URL docs/b",
 		"get URL", "get docs/dir/a -o URL", "put URL", "put docs/b URL", "append docs/b URL",
 		"rm URL", "rm -r --yes URL", "ls URL", "du URL", "stat URL", "history URL",
-		"apply -f URL -f b", "backup URL", "backup --verify URL", "restore URL", "man URL",
-		"init --nodes URL", "init --nodes - --out URL", "credential bob --key URL", "user add bob --secret URL",
+		"apply -f URL -f b", "backups create URL", "backups verify URL", "restore URL", "man URL",
+		"init --nodes URL", "init --nodes - --out URL", "client-credential bob --key URL", "user add bob --secret URL",
 	} {
 		for j := range testmain.Size(1, len(urls)) {
 			url := urls[(i+j)%len(urls)]
@@ -36,7 +36,7 @@ func TestUnknownSchemeIsRefused(t *testing.T) {
 			}
 		}
 	}
-	for _, line := range []string{"backup foci://docs/saved", "get docs/dir/a -o foci://docs/b", "put docs/b foci://docs/dir/a"} {
+	for _, line := range []string{"backups create foci://docs/saved", "get docs/dir/a -o foci://docs/b", "put docs/b foci://docs/dir/a"} {
 		if status, _, errs := clitest.Run(t, strings.Fields(line)...); status != command.StatusUsage || !strings.Contains(errs, "local path") {
 			t.Errorf("foci %s: status %d: %s", line, status, errs)
 		}

@@ -32,8 +32,8 @@ func writeKeyFiles(t *testing.T, text []byte, paths ...string) {
 func TestKeyCreate(t *testing.T) {
 	t.Chdir(t.TempDir())
 	const file = "--master-key-file=master.key"
-	clitest.WantOutput(t, false, "no key named default", "key", "create", "--next", file)
-	clitest.WantOutput(t, true, "master key default with fingerprint", "key", "create", file)
+	clitest.WantOutput(t, false, "no key named default", "master-key", "create", "--next", file)
+	clitest.WantOutput(t, true, "master key default with fingerprint", "master-key", "create", file)
 	clitest.SameFromEveryEditor(t, "master.key", func() (any, error) {
 		m, err := node.ReadMasterKeys("master.key")
 		return m.List(), err
@@ -41,16 +41,16 @@ func TestKeyCreate(t *testing.T) {
 	if err := errors.Join(os.Chmod("master.key", 0o640), os.Rename("master.key", "real"), os.Symlink("real", "master.key")); err != nil {
 		t.Fatal(err)
 	}
-	clitest.WantOutput(t, false, "already has a key named default", "key", "create", file)
-	clitest.WantOutput(t, false, "lowercase", "key", "create", "Two Words", file)
-	clitest.WantOutput(t, true, `"name":"payroll"`, "key", "create", "payroll", "--json", file)
+	clitest.WantOutput(t, false, "already has a key named default", "master-key", "create", file)
+	clitest.WantOutput(t, false, "lowercase", "master-key", "create", "Two Words", file)
+	clitest.WantOutput(t, true, `"name":"payroll"`, "master-key", "create", "payroll", "--json", file)
 	m, err := node.ReadMasterKeys("real")
 	if info, _ := os.Stat("real"); err != nil || len(m.List()) != 2 || info.Mode() != 0o640 {
 		t.Errorf("the link's target has keys %v and mode %v: %v", m.List(), info.Mode(), err)
 	}
 	damaged := append(clitest.ReadFile(t, "real"), "x"...)
 	writeKeyFiles(t, damaged, "real")
-	clitest.WantOutput(t, false, `line \d+ of the master key file`, "key", "create", "third", file)
+	clitest.WantOutput(t, false, `line \d+ of the master key file`, "master-key", "create", "third", file)
 	if !bytes.Equal(clitest.ReadFile(t, "real"), damaged) {
 		t.Error("a file that could not be read was changed")
 	}
@@ -96,8 +96,8 @@ func TestMasterKeyRotation(t *testing.T) {
 	paths := []string{filepath.Join(dir, "n1.key"), filepath.Join(dir, "n2.key"), filepath.Join(dir, "n3.key")}
 	writeKeyFiles(t, old, paths...)
 	c := clitest.StartNodes(t, 3, func(i int, cfg *node.Config) { cfg.MasterKeys, cfg.MasterKeyFile = nil, paths[i] })
-	clitest.WantOutput(t, true, `default +\w+ +unused +n1,n2,n3 +-`, "key", "ls")
-	clitest.WantOutput(t, false, "nothing to rotate", "key", "rotate")
+	clitest.WantOutput(t, true, `default +\w+ +unused +n1,n2,n3 +-`, "master-key", "ls")
+	clitest.WantOutput(t, false, "nothing to rotate", "master-key", "rotate")
 	clitest.MustRun(t, "put", "photos/plain", os.DevNull)
 	clitest.WantOutput(t, true, "encryption master key default", "bucket", "set", "photos", "--encrypt")
 	clitest.MustRun(t, "put", "photos/before", paths[0])
@@ -108,24 +108,24 @@ func TestMasterKeyRotation(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	clitest.MustRun(t, "key", "create", "--next", "--master-key-file", paths[0])
+	clitest.MustRun(t, "master-key", "create", "--next", "--master-key-file", paths[0])
 	both := clitest.ReadFile(t, paths[0])
 	onlyNew := bytes.Replace(both, old[bytes.Index(old, []byte("\ndefault "))+1:], nil, 1)
-	clitest.WantOutput(t, true, `in use +n1,n2,n3 +-\n.* next +n1 +n2,n3`, "key", "ls")
-	clitest.WantOutput(t, false, "different keys of this name", "key", "rotate")
+	clitest.WantOutput(t, true, `in use +n1,n2,n3 +-\n.* next +n1 +n2,n3`, "master-key", "ls")
+	clitest.WantOutput(t, false, "different keys of this name", "master-key", "rotate")
 	writeKeyFiles(t, both, paths[1])
 	writeKeyFiles(t, onlyNew, paths[2]) // The old generation is deleted too early.
-	clitest.WantOutput(t, false, "node n3 cannot use its master key file", "key", "rotate")
+	clitest.WantOutput(t, false, "node n3 cannot use its master key file", "master-key", "rotate")
 	clitest.WantOutput(t, false, "(?s)n3.*lacks key \"default\"", "doctor")
 	writeKeyFiles(t, both, paths[2])
 	if err := c.Stop(2); err != nil {
 		t.Fatal(err)
 	}
-	clitest.WantOutput(t, false, "did not report their keys: n3", "key", "rotate")
+	clitest.WantOutput(t, false, "did not report their keys: n3", "master-key", "rotate")
 	restartNodes(t, c)
-	clitest.WantOutput(t, true, "rotated to fingerprint", "key", "rotate")
-	clitest.WantOutput(t, true, "already uses its newest generation", "key", "rotate")
-	clitest.WantOutput(t, true, first.Master.String()+" +old", "key", "ls")
+	clitest.WantOutput(t, true, "rotated to fingerprint", "master-key", "rotate")
+	clitest.WantOutput(t, true, "already uses its newest generation", "master-key", "rotate")
+	clitest.WantOutput(t, true, first.Master.String()+" +old", "master-key", "ls")
 	awaitSameLayout(t, c)
 
 	writeKeyFiles(t, onlyNew, paths...)

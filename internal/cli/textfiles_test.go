@@ -106,7 +106,7 @@ func TestBackupManifestFromEveryEditor(t *testing.T) {
 	clitest.StartNodes(t, 1, nil)
 	dir := filepath.Join(t.TempDir(), "backup")
 	clitest.MustRun(t, "put", "docs/empty")
-	clitest.MustRun(t, "backup", dir)
+	clitest.MustRun(t, "backups", "create", dir)
 	clitest.SameFromEveryEditor(t, filepath.Join(dir, archive.ManifestName), func() (any, error) { return archive.ReadManifest(vfs.OS(), dir) })
 }
 

@@ -47,7 +47,7 @@ func TestTokenCommands(t *testing.T) {
 	wantLine(t, false, "token add vague --expires=", "want a duration")
 
 	saved := filepath.Join(t.TempDir(), "saved")
-	clitest.MustRun(t, "backup", saved)
+	clitest.MustRun(t, "backups", "create", saved)
 	wantLine(t, true, "token rm billing", "^$")
 	wantLine(t, false, "token rm billing", "no such token")
 

@@ -138,7 +138,7 @@ func TestChainInMinIO(t *testing.T) {
 		c.change(round)
 		switch round {
 		case 1:
-			c.killAt(s, s3fault.Match{Ops: []s3fault.Op{s3fault.Put}, If: isData, Skip: 3}, "backup", repository)
+			c.killAt(s, s3fault.Match{Ops: []s3fault.Op{s3fault.Put}, If: isData, Skip: 3}, "backups", "create", repository)
 		case 2:
 			s.injectTransientFaults()
 		}

@@ -139,7 +139,7 @@ type report struct {
 
 func (c *cluster) backup(args ...string) (r report) {
 	c.t.Helper()
-	must(c.t, json.Unmarshal([]byte(c.foci(append([]string{"backup", "--json"}, args...)...)), &r))
+	must(c.t, json.Unmarshal([]byte(c.foci(append([]string{"backups", "create", "--json"}, args...)...)), &r))
 	return r
 }
 

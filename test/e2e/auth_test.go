@@ -69,7 +69,7 @@ func TestInitIsReady(t *testing.T) {
 			expect := c.expects(t)
 			admin := filepath.Join(made, "client.credential")
 			expect(0, "", "hello", "put", "docs/a", "--credential", admin)
-			further := append([]string{"credential", "backup", "--out", filepath.Join(made, "backup")}, tc.further...)
+			further := append([]string{"client-credential", "backup", "--out", filepath.Join(made, "backup")}, tc.further...)
 			for i, a := range further {
 				if strings.HasPrefix(further[max(0, i-1)], "--") && !filepath.IsAbs(a) {
 					further[i] = filepath.Join(made, a)
@@ -103,9 +103,9 @@ func joins(t *testing.T, c *cluster, made string, tls bool) {
 	must(t, os.Mkdir(dir, 0o700))
 	text := fmt.Sprintf("cluster = \"home\"\nrole = \"client\"\nseeds = [%q]\nkey = %q\n[[address]]\naddr = %q\n", c.remotes()[0], filepath.Join(made, "cluster.key"), addr+"-0")
 	if tls {
-		out, errs, status := c.run(nil, "credential", "j", "--node", "new", "--ca", filepath.Join(made, "ca.pem"), "--ca-key", filepath.Join(made, "ca.key"), "--out", dir)
+		out, errs, status := c.run(nil, "node", "certificate", "j", "--id", "new", "--ca", filepath.Join(made, "ca.pem"), "--ca-key", filepath.Join(made, "ca.key"), "--out", dir)
 		if status != 0 {
-			t.Fatalf("foci credential: %s%s", out, errs)
+			t.Fatalf("cannot create the credential: %s%s", out, errs)
 		}
 		text += fmt.Sprintf("[tls]\ncert = \"j.pem\"\nkey = \"j.key\"\nca = %q\n", filepath.Join(made, "ca.pem"))
 	}

@@ -120,7 +120,7 @@ func (n needles) addBackupKeys(t *testing.T, masters *keyring.Masters, dir strin
 		return k.Key, err
 	}
 	for _, f := range m.Files {
-		_, _, err := archive.Verify(vfs.OS(), dir, f.Name, unwrap, func(int64) error { return nil }, nil)
+		_, _, err := archive.Verify(vfs.OS(), dir, f.Name, unwrap, func(int64) error { return nil })
 		must(t, err)
 	}
 	for _, f := range m.FileSystemFiles() {

@@ -284,17 +284,17 @@ func TestEncryptedDataIsNeverStoredInPlainText(t *testing.T) {
 	s.eventually("repair", "run", "--wait")
 	s.search(n)
 
-	s.foci("", "key", "create", "--next", "--master-key-file", s.file("master.key"))
+	s.foci("", "master-key", "create", "--next", "--master-key-file", s.file("master.key"))
 	testwait.Until(t, patience, "the rotation", func() error {
-		if out, err := s.try("", "key", "rotate"); err != nil || !strings.Contains(out, "rotated") {
+		if out, err := s.try("", "master-key", "rotate"); err != nil || !strings.Contains(out, "rotated") {
 			return fmt.Errorf("%s: %w", out, err)
 		}
 		return nil
 	})
 	w.write(s, "third-")
 	s.foci("", "compact", "--wait")
-	s.foci("", "backup", backup)
-	s.foci("", "backup", "--verify", backup)
+	s.foci("", "backups", "create", backup)
+	s.foci("", "backups", "verify", backup)
 	w.check(s, "second-")
 	s.stop()
 	n.addBackupKeys(t, n.addMasterKeys(t, s.file("master.key")), backup)

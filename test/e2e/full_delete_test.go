@@ -64,7 +64,7 @@ func fillAndDelete(t *testing.T, versioned bool) {
 	}
 	testwait.Until(t, 2*time.Minute, "space for a large object", func() error {
 		foci("gc")
-		if got := foci("nodes"); strings.Contains(got, "read only") {
+		if got := foci("node", "ls"); strings.Contains(got, "read only") {
 			return errors.New(got + foci("usage", "--backends"))
 		}
 		return nil

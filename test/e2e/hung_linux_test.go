@@ -141,7 +141,7 @@ func TestFrozenDisk(t *testing.T) {
 	disk := mountLoopDisk(t)
 	c := startWatchedCluster(t, fmt.Sprintf("[[backend]]\ndir = %q\n", filepath.Join(disk.dir, "data")))
 	disk.freeze()
-	t.Log("reported after", c.await(patience, "foci nodes reports the disk", "disk hung", "nodes"))
+	t.Log("reported after", c.await(patience, "foci node ls reports the disk", "disk hung", "node", "ls"))
 
 	if out, err := c.foci("doctor"); err == nil || !strings.Contains(out, "disk: n2 ") || !strings.Contains(out, "fsfreeze -u") {
 		t.Errorf("foci doctor: %v: %s", err, out)

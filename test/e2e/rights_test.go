@@ -12,7 +12,7 @@ func TestRightsOfCommands(t *testing.T) {
 	c, made := guarded(t, "key = \"cluster.key\"")
 	expect := c.expects(t)
 	file := func(name string) string { return filepath.Join(made, name) }
-	expect(0, "", "", "credential", "reader", "--key", file("cluster.key"), "--rights", "docs=r", "--out", file("reader"))
+	expect(0, "", "", "client-credential", "reader", "--key", file("cluster.key"), "--rights", "docs=r", "--out", file("reader"))
 	expect(0, "", "hello", "put", "docs/a", "--credential", file("client.credential"))
 	expect(0, "hello", "", "get", "docs/a", "--credential", file("reader"))
 	expect(0, "a", "", "ls", "docs/", "--credential", file("reader"))
@@ -25,5 +25,5 @@ func TestRightsOfCommands(t *testing.T) {
 	}
 	expect(1, "lacks the admin right", "x", "put", "foci.policy/a", "--credential", file("client.credential"))
 	expect(0, "", "x", "put", "foci.policy/a", "--credential", file("admin.credential"))
-	expect(0, "n1", "", "nodes", "--credential", file("reader"))
+	expect(0, "n1", "", "node", "ls", "--credential", file("reader"))
 }

@@ -127,7 +127,7 @@ func unreached(t *testing.T) []stuck {
 	for _, line := range []string{
 		"put sig/a " + file, "append sig/a " + file, "get sig/a", "get sig/a -o out", "get sig/a --trace", "stat sig/a", "history sig/a", "rm sig/a",
 		"ls sig", "cp " + file + " foci://sig/a", "cp foci://sig/a out", "cp -r . foci://sig/d", "cp -r foci://sig/d out",
-		"nodes", "route", "mesh", "txns", "txns --watch", "trace 0123456789abcdef", "bench put --count 1", "bench mixed", "bench append",
+		"node ls", "route", "mesh", "txns", "txns --watch", "trace 0123456789abcdef", "bench put --count 1", "bench mixed", "bench append",
 	} {
 		remote, met := tarpit(t)
 		all = append(all, stuck{name: line, args: append(strings.Fields(line), "-R", remote), waits: func(int) bool {

@@ -92,8 +92,8 @@ func TestBackup(t *testing.T) {
 	c.awaitShards()
 	c.kill(0, 3)
 	backup := filepath.Join(t.TempDir(), "backup")
-	c.foci("backup", backup)
-	c.foci("backup", "--verify", backup)
+	c.foci("backups", "create", backup)
+	c.foci("backups", "verify", backup)
 	c.Kill()
 
 	restored := startCoded(t)

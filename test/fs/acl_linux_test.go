@@ -4,8 +4,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
+
+	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/testing/oldfs"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // aclTree is a script that creates files with access ACLs, default ACLs and inherited ACLs.
@@ -41,7 +45,7 @@ func TestACLTools(t *testing.T) {
 		run(t, m.path(name), "sh", "-ec", script, local)
 	}
 	backup := filepath.Join(t.TempDir(), "backup")
-	m.c.foci("backup", backup)
+	m.c.foci("backups", "create", backup)
 	m.finish()
 
 	c := newSmallCluster(t, "").startNodes()
@@ -55,21 +59,18 @@ func TestACLTools(t *testing.T) {
 	restored.finish()
 }
 
-// Mounts that started with format 1 enforce the ACLs that are set after an upgrade.
+// The nodes upgrade a file system of format 1 by themselves, and its mounts then enforce ACLs.
 func TestACLsAfterUpgrade(t *testing.T) {
 	t.Parallel()
 	need(t, "setfacl", "setpriv")
-	c := newSmallCluster(t, "").start("--format", "1")
+	c := newSmallCluster(t, "").startNodes()
+	must(t, oldfs.Create(t.Context(), c.dial(), "home", fsformat.Format1, volume.CreateOptions{}))
 	a, b := c.mount("--allow-other"), c.mount("--allow-other", "--read-only")
 	run(t, a.Dir, "sh", "-ec", "echo text > plain && chmod 644 plain && cp -a plain f")
-	if _, err := output(exec.Command("setfacl", "-m", "u:1000:-", a.path("f"))); err == nil {
-		t.Error("setfacl succeeded in format 1")
-	}
-	if log, err := os.ReadFile(a.log.Name()); !strings.Contains(string(log), "foci fs upgrade") {
-		t.Errorf("the log does not suggest the upgrade: %q, %v", log, err)
-	}
-	c.foci("fs", "upgrade", "home")
-	run(t, a.Dir, "setfacl", "-m", "u:1000:-", "f")
+	testwait.Until(t, patience, "the upgrade", func() error {
+		_, err := output(exec.Command("setfacl", "-m", "u:1000:-", a.path("f")))
+		return err
+	})
 	must(t, syncPath(a.Dir))
 	for _, m := range []*mount{a, b} {
 		for user, allowed := range map[string]bool{"1000": false, "1001": true} {

@@ -205,7 +205,7 @@ func TestDiskCacheAfterGoingBack(t *testing.T) {
 		must(t, errors.Join(err, node.Start(binary, patience)))
 	}
 	write("old", old)
-	c.foci("backup", backup)
+	c.foci("backups", "create", backup)
 	copyDisk(node.Dir, image)
 	diverge(1)
 
@@ -349,7 +349,7 @@ func TestDiskCacheEndsAccess(t *testing.T) {
 	must(t, writer.Stop(patience))
 
 	admin, reader := c.credential, filepath.Join(c.dir, "reader.credential")
-	c.foci("credential", "reader", "--key", filepath.Join(c.dir, "cluster.key"), "--rights", "*=r", "--out", reader)
+	c.foci("client-credential", "reader", "--key", filepath.Join(c.dir, "cluster.key"), "--rights", "*=r", "--out", reader)
 	c.credential = reader
 	objects, cmd := writer, c.command("mount", "photos", writer.Dir, "--disk-cache", cache)
 	cmd.Stderr = objects.log

@@ -19,7 +19,7 @@ func TestCheapOpensEndWithTheRights(t *testing.T) {
 	must(t, objects.Stop(patience))
 
 	reader := filepath.Join(c.dir, "reader.credential")
-	c.foci("credential", "reader", "--key", filepath.Join(c.dir, "cluster.key"), "--rights", "*=r", "--out", reader)
+	c.foci("client-credential", "reader", "--key", filepath.Join(c.dir, "cluster.key"), "--rights", "*=r", "--out", reader)
 	c.credential = reader
 	objects.source, objects.flags = "photos", []string{"--read-only", "--max-stale", "1h"}
 	objects.start(objects.Dir)

@@ -100,8 +100,8 @@ func (c *target) credential(t *testing.T, name string) string {
 	if err != nil || len(key) != 1 {
 		t.Fatalf("foci up has made no cluster key in %s", c.dir)
 	}
-	if out, err := c.command(c.binary, "credential", name, "--key", key[0], "--out", file).CombinedOutput(); err != nil {
-		t.Fatalf("foci credential: %v\n%s", err, out)
+	if out, err := c.command(c.binary, "client-credential", name, "--key", key[0], "--out", file).CombinedOutput(); err != nil {
+		t.Fatalf("cannot create the credential: %v\n%s", err, out)
 	}
 	return file
 }

@@ -56,7 +56,7 @@ func startWorld(t *testing.T) *world {
 	w.binary, err = process.Build(w.dir)
 	must(t, err)
 	keys := filepath.Join(w.dir, "master.key")
-	must(t, w.command("key", "create", "default", "--master-key-file", keys).Run())
+	must(t, w.command("master-key", "create", "default", "--master-key-file", keys).Run())
 	c, err := process.NewCodableCluster(w.binary, w.dir, testports.Reserve(t, 3), 3, fmt.Sprintf("[encryption]\nmaster_key_file = %q\n", keys))
 	must(t, err)
 	config := filepath.Join(c.Nodes[0].Dir, "foci.toml")

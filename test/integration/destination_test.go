@@ -13,7 +13,6 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -33,9 +32,9 @@ type destinationRig struct {
 	addr    string
 }
 
-func newDestinationRig(t *testing.T, key auth.Key, level feature.Level) *destinationRig {
+func newDestinationRig(t *testing.T, key auth.Key) *destinationRig {
 	c := startCluster(t, testcluster.Config{
-		Tables: testcluster.Nodes(1), Groups: 1, Level: &level,
+		Tables: testcluster.Nodes(1), Groups: 1,
 		Change: func(_ int, cfg *node.Config) { cfg.Auth = auth.WithKey(key) },
 	})
 	r := &destinationRig{key: key, addr: c.Addrs[0]}
@@ -81,7 +80,7 @@ func wantSecret(t *testing.T, s *destination.Store, name string, want destinatio
 
 func TestDestinationLifecycle(t *testing.T) {
 	t.Parallel()
-	r, ctx := newDestinationRig(t, auth.Key{1}, feature.Newest), t.Context()
+	r, ctx := newDestinationRig(t, auth.Key{1}), t.Context()
 	check(t, r.Add(ctx, s3Destination("a"), pair))
 	check(t, r.Add(ctx, s3Destination("public"), destination.Secret{}))
 	wantKind(t, foci.PreconditionFailed, r.Add(ctx, s3Destination("a"), pair))
@@ -113,7 +112,7 @@ func TestDestinationLifecycle(t *testing.T) {
 
 func TestDestinationSecretsAreSealed(t *testing.T) {
 	t.Parallel()
-	r, ctx := newDestinationRig(t, auth.Key{1}, feature.Newest), t.Context()
+	r, ctx := newDestinationRig(t, auth.Key{1}), t.Context()
 	check(t, r.Add(ctx, s3Destination("a"), pair))
 	text, stored := r.read(t, recordName("a")), checked(r.Sealed(ctx, "a"))(t)
 	if bytes.Contains(slices.Concat(text, stored.Secret), []byte("-key")) {
@@ -152,7 +151,7 @@ func TestDestinationSecretsAreSealed(t *testing.T) {
 func TestDestinationsOutliveTheClusterKey(t *testing.T) {
 	t.Parallel()
 	old, next := auth.Key{1}, auth.Key{2}
-	r, ctx := newDestinationRig(t, old, feature.Newest), t.Context()
+	r, ctx := newDestinationRig(t, old), t.Context()
 	check(t, r.Add(ctx, s3Destination("a"), pair))
 	wantKind(t, foci.NotReady, failed(destination.OnNode(r.session, auth.FixedKeys(next)).Open(ctx, "a")))
 	for _, keys := range [][]auth.Key{{old, next}, {next}} {
@@ -165,7 +164,7 @@ func TestDestinationsOutliveTheClusterKey(t *testing.T) {
 // A cluster that restores from an S3 store has a destination, and therefore a gateway key, before the restore.
 func TestRestoredDestinationsKeepTheirKey(t *testing.T) {
 	t.Parallel()
-	lost, fresh, ctx := newDestinationRig(t, auth.Key{1}, feature.Newest), newDestinationRig(t, auth.Key{2}, feature.Newest), t.Context()
+	lost, fresh, ctx := newDestinationRig(t, auth.Key{1}), newDestinationRig(t, auth.Key{2}), t.Context()
 	check(t, lost.Add(ctx, s3Destination("restored"), pair))
 	check(t, fresh.Add(ctx, s3Destination("own"), pair))
 	fresh.put(t, recordName("restored"), lost.read(t, recordName("restored")))
@@ -187,17 +186,9 @@ func TestRestoredDestinationsKeepTheirKey(t *testing.T) {
 	wantSecret(t, fresh.Store, "restored", pair)
 }
 
-func TestDestinationsNeedTheFeatureLevel(t *testing.T) {
-	t.Parallel()
-	err := newDestinationRig(t, auth.Key{1}, feature.Protection).Add(t.Context(), s3Destination("a"), pair)
-	if err == nil || !strings.Contains(err.Error(), "foci upgrade finalize") {
-		t.Error(err)
-	}
-}
-
 func TestDialAnotherCluster(t *testing.T) {
 	t.Parallel()
-	here, there, ctx := newDestinationRig(t, auth.Key{1}, feature.Newest), newDestinationRig(t, auth.Key{2}, feature.Newest), t.Context()
+	here, there, ctx := newDestinationRig(t, auth.Key{1}), newDestinationRig(t, auth.Key{2}), t.Context()
 	add := func(t *testing.T, name string, credential []byte) *destination.Opened {
 		check(t, here.Add(ctx, destination.Destination{Name: name, Kind: destination.Foci, Address: there.addr}, checked(destination.ParseSecret(destination.Foci, credential))(t)))
 		return checked(here.Open(ctx, name))(t)
@@ -221,16 +212,4 @@ func TestDialAnotherCluster(t *testing.T) {
 		testwait.True(t, time.Minute, "the secret changes", func() bool { return checked(here.Open(ctx, "aging"))(t).Secret != o.Secret })
 		check(t, checked(checked(here.Open(ctx, "aging"))(t).Dial(ctx, nil))(t).Close())
 	})
-}
-
-// A node of an earlier release would send the events without the header.
-func TestAuthorizationNeedsLevel4(t *testing.T) {
-	t.Parallel()
-	r, ctx := newDestinationRig(t, auth.Key{1}, feature.Recovery), t.Context()
-	hook, signed := destination.Destination{Name: "hook", Kind: destination.Webhook, Address: "https://h.example"}, destination.Secret{SigningKey: "0123456789abcdef"}
-	authorized := destination.Secret{SigningKey: signed.SigningKey, Authorization: "Bearer token"}
-	wantKind(t, foci.Invalid, r.Add(ctx, hook, authorized))
-	check(t, r.Add(ctx, hook, signed))
-	wantKind(t, foci.Invalid, r.Update(ctx, hook.Name, &authorized, func(*destination.Destination) error { return nil }))
-	wantSecret(t, r.Store, hook.Name, signed)
 }

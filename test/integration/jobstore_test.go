@@ -8,17 +8,14 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
-func newJobStore(t *testing.T, count int, level feature.Level) (job.Store, *testcluster.Cluster) {
-	cfg := nodes(count)
-	cfg.Level = &level
-	c := startCluster(t, cfg)
+func newJobStore(t *testing.T, count int) (job.Store, *testcluster.Cluster) {
+	c := startCluster(t, nodes(count))
 	cl := dial(t, client.Config{Remotes: c.Addrs})
 	return job.Store{Session: cl.Session(client.SessionOptions{Timeout: patience})}, c
 }
@@ -43,22 +40,9 @@ func wantKindOf(t *testing.T, what string, err error, want foci.Kind) {
 	}
 }
 
-func TestJobsNeedTheFeatureLevel(t *testing.T) {
-	t.Parallel()
-	s, _ := newJobStore(t, 1, feature.Protection)
-	checked(s.Session.RegisterBucket(t.Context(), "old"))(t)
-	if _, err := s.Create(t.Context(), mirrorOf("old"), nil); err == nil || !strings.Contains(err.Error(), "feature level 3") {
-		t.Errorf("got %v", err)
-	}
-	check(t, setRules(t, s, "old", nil))
-	if page := checked(s.Session.ListPage(t.Context(), job.Bucket, client.ListOptions{}))(t); len(page.Items) > 0 {
-		t.Errorf("the cluster has stored %v", page.Items)
-	}
-}
-
 func TestJobStore(t *testing.T) {
 	t.Parallel()
-	s, c := newJobStore(t, 3, feature.Newest)
+	s, c := newJobStore(t, 3)
 	t.Run("definitions", func(t *testing.T) { testJobDefinitions(t, s) })
 	t.Run("rules", func(t *testing.T) { testRules(t, s) })
 	t.Run("fences and sweeps", func(t *testing.T) { testJobRecords(t, s) })

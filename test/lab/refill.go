@@ -75,7 +75,7 @@ func (c *Cluster) settled(h *Host, epoch foci.Epoch) error {
 func (c *Cluster) sameLogs() {
 	t := c.lab.t
 	t.Helper()
-	out, err := c.CLI(c.hosts[0], "nodes", "--json")
+	out, err := c.CLI(c.hosts[0], "node", "ls", "--json")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -73,7 +73,7 @@ func (s *site) path(name string) string { return filepath.Join(s.dir, name) }
 func (s *site) try(format string, args ...any) (string, error) {
 	line := fmt.Sprintf(format, args...)
 	words := strings.Fields(line)
-	if words[0] != "credential" { // That command contacts no cluster.
+	if words[0] != "client-credential" { // That command contacts no cluster.
 		words = append(words, "--timeout", patience.String())
 	}
 	cmd := exec.CommandContext(s.t.Context(), binary, words...)
@@ -100,7 +100,7 @@ func (s *site) foci(format string, args ...any) string {
 // addCluster defines another cluster as a destination, with a credential for the given client name.
 func (s *site) addCluster(name string, to *site, as string) {
 	s.t.Helper()
-	to.foci("credential %s --key %s --rights admin,*=rw --out %s", as, to.path("cluster.key"), s.path(name))
+	to.foci("client-credential %s --key %s --rights admin,*=rw --out %s", as, to.path("cluster.key"), s.path(name))
 	s.foci("destination add %s foci %s --secret %s", name, strings.Join(to.Remotes(), ","), s.path(name))
 }
 

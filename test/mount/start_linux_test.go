@@ -70,10 +70,10 @@ func TestReadOnlyCredential(t *testing.T) {
 	m.check(err)
 	defer up.Stop(patience)
 	m.fill()
-	m.foci("credential", "reader", "--key", "cluster/cluster.key", "--rights", "home=r", "--out", "reader")
+	m.foci("client-credential", "reader", "--key", "cluster/cluster.key", "--rights", "home=r", "--out", "reader")
 	m.expect(1, "--read-only", binary, "mount", "home", "mnt", "--credential", "reader")
 	m.expect(1, "photos", binary, "mount", "photos", "mnt", "--credential", "reader")
-	m.foci("credential", "viewer", "--key", "cluster/cluster.key", "--rights", "photos=r", "--out", "viewer")
+	m.foci("client-credential", "viewer", "--key", "cluster/cluster.key", "--rights", "photos=r", "--out", "viewer")
 	for name, flags := range map[string][]string{"home": {"--credential=reader", "--read-only"}, "photos": {"--credential=viewer"}} {
 		d := m.mount(name, flags...)
 		if err := os.Mkdir(m.dir+"/new", 0o755); !errors.Is(err, syscall.EROFS) {

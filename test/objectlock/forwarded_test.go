@@ -25,7 +25,7 @@ func TestGatewayCannotRepairThroughAForwarder(t *testing.T) {
 	copied := wire.Copy{Ticket: 1, Node: target, Head: q.Append(nil)}
 	testwait.True(t, patience, "the gateway reaches the forwarder", func() bool {
 		l := p.Paths().Link(forwarder)
-		return l != nil && l.Up() && l.Peer().Protocol >= wire.ProtocolForwarding
+		return l != nil && l.Up()
 	})
 	l, outcome := p.Paths().Link(forwarder), make(chan error, 1)
 	c.must(l.Send(&mesh.Request{Class: foci.Reg, Method: wire.MethodCopy, Head: copied.Append(nil), Done: func(_ *mesh.Reply, err error) { outcome <- err }}))

@@ -112,7 +112,7 @@ func TestGatewayCannotAddItselfToTheLayout(t *testing.T) {
 	_, err = p.Paths().Call(ctx, nodes[1].ID, foci.State, wire.MethodForward, f.Append(nil))
 	c.wantKind("add a node through a relay", foci.Denied, err)
 
-	claimed := wire.Relayed{Requester: rights.Client("admin"), Rights: rights.Full(), Protocol: wire.ProtocolProtection, Method: f.Method, Head: f.Head}
+	claimed := wire.Relayed{Requester: rights.Client("admin"), Rights: rights.Full(), Method: f.Method, Head: f.Head}
 	_, err = p.Paths().Call(ctx, nodes[1].ID, foci.State, wire.MethodRelayed, claimed.Append(nil))
 	c.wantKind("add a node for an invented requester", foci.Denied, err)
 

@@ -114,7 +114,7 @@ func (c *cluster) compare(m model) (wrong []string) {
 
 func (c *cluster) read(ctx context.Context, item string) (string, error) {
 	switch {
-	case item == levelItem || item == backendItem:
+	case item == backendItem:
 		return c.readLayoutItem(ctx, item)
 	case isFile(item):
 		return c.readFile(item)
@@ -130,8 +130,6 @@ func (c *cluster) readLayoutItem(ctx context.Context, item string) (string, erro
 	switch {
 	case err != nil:
 		return "", err
-	case item == levelItem:
-		return fmt.Sprint(c.client.Admin().FeatureLevel().Level), nil
 	case slices.ContainsFunc(l.Backends, func(b client.LayoutBackend) bool { return b.Dir == c.addedBackend() }):
 		return present, nil
 	default:

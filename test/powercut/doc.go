@@ -9,7 +9,7 @@
 //
 //  1. Record. Workers change the cluster during a scenario. One ordered list records every write and flush of every
 //     disk. The list also records when each change is attempted and acknowledged. A change sets the value of an item: an
-//     object, a version, a multipart upload, a file, the feature level or an added backend.
+//     object, a version, a multipart upload, a file or an added backend.
 //  2. Cut. A cut is a position in the list, and applies to all disks at once. A disk keeps the writes before its last flush.
 //     Each sector or page that was written later survives at random. The test uses only cuts that lose at least one sector.
 //  3. Check. The test mounts the resulting disks and starts the nodes, but runs no command that could repair anything.
@@ -32,8 +32,6 @@
 //     encrypted file system. The mount processes lose power too.
 //   - rebuild: healing refills a blank disk.
 //   - layout: half of a group moves to a new backend.
-//   - upgrade: finalizing raises the feature level from 3 to the newest level, and the first writes at that level follow. All
-//     nodes run the current build.
 //   - recovery: the file systems and the nodes recover from a first cut, and a second cut interrupts them.
 //   - index: the indexes move to a third disk, and the nodes then compact their logs and shut down.
 //   - server: like "objects", but on one server with four data disks and the default code 2+2. A large object is overwritten too.

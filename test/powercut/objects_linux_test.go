@@ -12,8 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/s3/sigv4"
 	"github.com/foci-store/foci/test/process"
 )
@@ -40,10 +38,9 @@ func (c *cluster) createBuckets() {
 	c.addUser()
 }
 
-// compressFlag returns the flag that turns compression on for a new bucket or file system, if FOCI_COMPRESS is set. The
-// scenario "upgrade" starts at a feature level without compression.
+// compressFlag returns the flag that turns compression on for a new bucket or file system, if FOCI_COMPRESS is set.
 func (c *cluster) compressFlag() string {
-	if !process.Compressed() || !peer.Of(c.client).Layout().Allows(feature.Assurance) {
+	if !process.Compressed() {
 		return ""
 	}
 	return " --compress=all"

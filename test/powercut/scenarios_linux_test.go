@@ -12,8 +12,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // scenario is an activity during which the power fails.
@@ -36,7 +34,6 @@ var scenarios = []scenario{
 	{name: "mount", record: recordMount, hasControl: true},
 	{name: "rebuild", record: recordRebuild},
 	{name: "layout", record: recordLayoutChange},
-	{name: "upgrade", record: recordUpgrade},
 	{name: "recovery", record: recordObjects, cutsRecovery: true},
 	{name: "index", record: recordIndexDisks, hasIndexDisks: true},
 	{name: "server", record: recordServer, isServer: true},
@@ -52,7 +49,6 @@ const (
 
 // The items that administrative commands change.
 const (
-	levelItem   = "the feature level"
 	backendItem = "the added backend"
 	present     = "present"
 )
@@ -181,31 +177,6 @@ func recordLayoutChange(c *cluster, rng *rand.Rand) {
 }
 
 func (s *site) addedBackend() string { return s.path(diskName(dataDisk, 1), "added") }
-
-// recordUpgrade starts at the lowest feature level that has erasure coding, so that finalizing changes the most formats.
-func recordUpgrade(c *cluster, rng *rand.Rand) {
-	c.setFirstLevel(feature.Recovery)
-	c.createWithObjects(rng)
-	c.acknowledge(levelItem, fmt.Sprint(int(feature.Recovery)))
-	c.begin()
-	workers := c.objectWriters(rng, during, 0)
-	c.workDuring(workers, func() {
-		c.attempt(levelItem, fmt.Sprint(int(feature.Newest)))
-		must(c.t, c.client.Admin().FinalizeUpgrade(c.t.Context(), client.FinalizeOptions{}))
-		c.acknowledge(levelItem, fmt.Sprint(int(feature.Newest)))
-	})
-	c.work(workers, 2)
-}
-
-func (c *cluster) setFirstLevel(level feature.Level) {
-	l, err := layout.Parse(c.Files["layout.json"])
-	must(c.t, err)
-	l.StoredLevel = layout.StoreLevel(level)
-	l.Initial = level
-	c.Files["layout.json"], err = l.Marshal()
-	must(c.t, err)
-	c.writeFiles()
-}
 
 // recordIndexDisks moves the indexes to their own disks, and then changes objects. It ends with a shutdown, which makes
 // the nodes write the index rows that they have buffered.

@@ -109,7 +109,7 @@ func start(dir string) (*cluster, error) { return startWith(dir, nodes, "") }
 func startWith(dir string, count int, settings string, ofNode ...string) (*cluster, error) {
 	masterKeys := filepath.Join(dir, "master.key")
 	for _, name := range []string{"default", namedKey} {
-		if out, err := exec.Command(binary, "key", "create", name, "--master-key-file", masterKeys).CombinedOutput(); err != nil {
+		if out, err := exec.Command(binary, "master-key", "create", name, "--master-key-file", masterKeys).CombinedOutput(); err != nil {
 			return nil, fmt.Errorf("foci master-key create %s: %w\n%s", name, err, out)
 		}
 	}

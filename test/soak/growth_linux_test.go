@@ -73,7 +73,7 @@ func TestGrowth(t *testing.T) {
 	must(t, mount.Unmount(patience))
 	g.compareLedgers(g.client)
 	g.compareMirror()
-	g.do("backup " + repository)
+	g.do("backups create " + repository)
 	stopMonitor()
 	succeeded, failed := g.load.operations()
 	g.logf("summary: %d operations have succeeded, and %d have failed", succeeded, failed)
@@ -137,7 +137,7 @@ func (g *growth) workWithout(n *node) {
 		must(g.t, l.compare(g.t.Context(), g.client))
 	}
 	g.compareMirror()
-	g.do("backup " + repository)
+	g.do("backups create " + repository)
 	g.start(n)
 }
 

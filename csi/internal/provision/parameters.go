@@ -14,7 +14,6 @@ import (
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/filesys/volume"
-	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
 // defaultRootMode lets a pod with any user ID write to a new volume.
@@ -25,7 +24,7 @@ var claimLabels = []string{"csi.storage.k8s.io/pvc/name", "csi.storage.k8s.io/pv
 
 // ParseParameters converts the parameters of a storage class. It fails with Invalid for an unknown or malformed parameter.
 func ParseParameters(parameters map[string]string) (volume.CreateOptions, error) {
-	o := volume.CreateOptions{Mode: defaultRootMode, Format: fsformat.Format2}
+	o := volume.CreateOptions{Mode: defaultRootMode}
 	for _, key := range slices.Sorted(maps.Keys(parameters)) {
 		if err := setParameter(&o, key, parameters[key]); err != nil {
 			return o, &foci.Error{Kind: foci.Invalid, Msg: fmt.Sprintf("the parameter %.80q has the value %.80q", key, parameters[key]), Err: err, Fix: "correct the StorageClass"}

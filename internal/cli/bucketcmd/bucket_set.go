@@ -24,8 +24,7 @@ limit. Deletes work even if a bucket is over its quota.
 
 With --compress, later writes to a bucket or a file system are compressed. Turn compression off
 with --compress=off. Stored objects stay unchanged and readable. Encrypted data is compressed only with
---compress=all, because compressed lengths reveal something about the content. Releases before 0.7.0
-cannot read compressed objects, and cannot mount a file system that has ever had compression.
+--compress=all, because compressed lengths reveal something about the content.
 
 With --encrypt, the nodes encrypt every later write. Stored objects do not change. See foci help master-key.
 
@@ -52,8 +51,7 @@ setting ends when the bucket's groups change, or with --accept-low-redundancy=fa
 other settings. Lower limits delete history and need confirmation. Higher limits, and a bucket's
 first limits, need all of its nodes to be up. S3 versions and object locks are not affected.
 
-This command needs an administrator credential. A setting may raise the feature level of an upgraded
-cluster, which needs every node to be up and cannot be undone; see foci upgrade status.
+This command needs an administrator credential.
 
   # Keep every version from now on
   foci bucket set photos --versioning enabled

@@ -15,6 +15,6 @@ import (
 func Commands(a *command.App) []*cobra.Command {
 	return []*cobra.Command{
 		bucketCommand(a), userCommand(a), accessKeyCommand(a), roleCommand(a), policyCommand(a), providerCommand(a), credentialCommand(a), keyCommand(a),
-		limitCommand(a), quotaCommand(a), tokenCommand(a), formerCredentialCommand(a),
+		limitCommand(a), quotaCommand(a), tokenCommand(a),
 	}
 }

@@ -39,7 +39,7 @@ OPS is r, w or rw. The right admin allows cluster administration.
   # Limit a client to two buckets
   foci client-credential app --key cluster.key --rights "photos=r,music=rw" --out app.credential`,
 		Args: command.UsageArgs(cobra.ExactArgs(1)),
-		RunE: func(_ *cobra.Command, args []string) error { return f.run(a, args[0]) },
+		RunE: func(_ *cobra.Command, args []string) error { return f.forClient(a, args[0]) },
 	}
 	f.addClientFlags(c)
 	f.addCAFlags(c)
@@ -100,38 +100,9 @@ certificate, so use --id new for such a node.
 	return c
 }
 
-// formerCredentialCommand builds a released command whose flags select one of the three commands above.
-func formerCredentialCommand(a *command.App) *cobra.Command {
-	var f credentialFlags
-	c := &cobra.Command{
-		Use:   "credential NAME",
-		Short: "Deprecated: use foci client-credential, foci node certificate or foci access-key derive",
-		Long: `foci credential is the former name of the three commands below, and keeps working.
-
-  # Create a credential file
-  foci client-credential app --key cluster.key --out app.credential
-  # Create the certificate of a node
-  foci node certificate d --id new --ca ca.pem --ca-key ca.key
-  # Compute an S3 key pair from the cluster key
-  foci access-key derive app --key cluster.key`,
-		Hidden: true,
-		Args:   command.UsageArgs(cobra.ExactArgs(1)),
-		RunE:   func(_ *cobra.Command, args []string) error { return f.run(a, args[0]) },
-	}
-	f.addClientFlags(c)
-	f.addCAFlags(c)
-	s := c.Flags()
-	s.StringVar(&f.node, "node", "", `create a certificate for the node with this ID; "new" generates an ID`)
-	s.StringVarP(&f.out, "out", "o", "", "output file, or with --node the output directory")
-	s.BoolVar(&f.s3, "s3", false, "print the key pair of an S3 client")
-	return c
-}
-
 // credentialFlags are the flags of the commands that use the cluster key or the CA.
 type credentialFlags struct {
 	key, ca, caKey, node, rights, out string
-
-	s3 bool
 }
 
 func (f *credentialFlags) addClientFlags(c *cobra.Command) {
@@ -144,22 +115,13 @@ func (f *credentialFlags) addCAFlags(c *cobra.Command) {
 	c.Flags().StringVar(&f.caKey, "ca-key", "", "file with the CA private key")
 }
 
-func (f *credentialFlags) run(a *command.App, name string) error {
+// forClient writes the credential of a client.
+func (f *credentialFlags) forClient(a *command.App, name string) error {
 	switch {
-	case f.s3 && (f.key == "" || f.out != "" || f.node != ""):
-		return command.Usagef("--s3 needs --key and cannot be used with --out or --node: the key pair is derived from the cluster key")
 	case (f.key != "") == (f.ca != "" || f.caKey != ""):
 		return command.Usagef("cannot sign the credential: give either --key, or --ca and --ca-key")
 	case f.key == "" && (f.ca == "" || f.caKey == ""):
 		return command.Usagef("certificates need both --ca and --ca-key")
-	case f.node != "" && f.key != "":
-		return command.Usagef("--node needs --ca and --ca-key: without a CA, a node uses the cluster key itself")
-	}
-	if f.s3 {
-		return f.forS3(a, name)
-	}
-	if f.node != "" {
-		return f.forNode(a, name)
 	}
 	if err := account.CheckName(name); err != nil {
 		return command.Usage(err)

@@ -129,7 +129,7 @@ func planNotes(p *client.GroupPlan) []string {
 	if warning := topology.PlacesWarning(p); warning != "" && !p.LowersRedundancy {
 		notes = append(notes, warning)
 	}
-	if limit := topology.DefaultGroupsLimit(p.Automatic, p.After, p.ObjectsAfter); limit != "" && p.Space != nil { // An older node sets neither field.
+	if limit := topology.DefaultGroupsLimit(p.Automatic, p.After, p.ObjectsAfter); limit != "" {
 		notes = append(notes, limit)
 	}
 	if s := p.Space; s != nil && !p.Running && topology.HasLessRoom(s.Room) {

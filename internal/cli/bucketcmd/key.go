@@ -23,9 +23,8 @@ import (
 
 func keyCommand(a *command.App) *cobra.Command {
 	c := &cobra.Command{
-		Use:     "master-key",
-		Aliases: []string{"key"},
-		Short:   "Create, list and rotate the master keys for encryption at rest",
+		Use:   "master-key",
+		Short: "Create, list and rotate the master keys for encryption at rest",
 		Long: `Every storage node reads the same master keys from a file outside its data directories
 (master_key_file under [encryption] in foci.toml). foci up and foci init create that file with the
 key "default". The names of further keys are the key IDs for SSE-KMS.
@@ -192,7 +191,7 @@ func listKeys(ctx context.Context, a *command.App, cl *client.Client) error {
 	case len(keys) == 0:
 		a.Message("no node has a master key; see foci help master-key")
 	case len(keys[0].Unknown) > 0:
-		a.Message("these nodes did not report their keys, because they are down or run an older release: %s", names(keys[0].Unknown))
+		a.Message("these nodes did not report their keys: %s", names(keys[0].Unknown))
 	}
 	if len(rows) == 0 {
 		return nil

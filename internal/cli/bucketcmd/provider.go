@@ -86,8 +86,6 @@ temporary credentials and keys. Give the person's subject (the claim sub), which
 A name such as an email address also works, but it blocks only the tokens that have that name.
 After --unblock, the person must log in again and create new keys.
 
-Until the upgrade to 0.6.0 is finalized, --unblock ends all sessions and logins of the provider.
-
   # Replace the client secret
   foci provider set corp --client-secret new-secret.txt
   # End the access of one person at once
@@ -104,14 +102,10 @@ Until the upgrade to 0.6.0 is finalized, --unblock ends all sessions and logins 
 		flags.warnAboutNames(a)
 		flags.warnAboutAudiences(a, &flags.given)
 		return r.Session(c.Context(), a, func(s *client.Session) error {
-			err := account.Users{Session: s}.UpdateProvider(c.Context(), args[0], flags.secrets, func(p *openid.Provider) error {
+			return account.Users{Session: s}.UpdateProvider(c.Context(), args[0], flags.secrets, func(p *openid.Provider) error {
 				flags.apply(c, p)
 				return flags.applyBlocks(p)
 			})
-			if err == nil && len(flags.unblock) > 0 {
-				reportEndedSessions(a, s, "from provider "+args[0])
-			}
-			return err
 		})
 	}
 	flags.add(c)

@@ -148,8 +148,6 @@ func roleSet(a *command.App) *cobra.Command {
 Existing temporary credentials lose removed rights within two seconds, and do not gain new rights. A longer
 --max-duration or --max-key-duration applies only to new logins and credentials.
 
-Until the upgrade to 0.6.0 is finalized, a longer duration ends all sessions of the role.
-
   # Change the rights
   foci role set analysts --rights sales=r,reports=rw
   # Let no S3 user assume the role
@@ -165,10 +163,8 @@ Until the upgrade to 0.6.0 is finalized, a longer duration ends all sessions of 
 			return err
 		}
 		return r.Session(c.Context(), a, func(s *client.Session) error {
-			var raised bool
 			var result *account.Role
 			err := account.Roles{Session: s}.Update(c.Context(), args[0], func(role *account.Role) error {
-				raised = flags.given.MaxDuration.Truncate(time.Second) > role.MaxDuration
 				result = role
 				flags.apply(c, role)
 				return nil
@@ -176,22 +172,12 @@ Until the upgrade to 0.6.0 is finalized, a longer duration ends all sessions of 
 			if err == nil && (changed("rights") || changed("policy")) {
 				warnAboutRights(c.Context(), a, s, "role", args[0], result.Rights, result.Policies)
 			}
-			if err == nil && raised {
-				reportEndedSessions(a, s, "with role "+args[0])
-			}
 			return err
 		})
 	}
 	flags.add(c, 0)
 	r.Add(a, c)
 	return c
-}
-
-// reportEndedSessions explains the side effect that an unblock or a longer duration has below feature level 4.
-func reportEndedSessions(a *command.App, s *client.Session, which string) {
-	if !account.RecordsEndedAccess(s) {
-		a.Message("the upgrade is not finalized, so all logins, temporary credentials and share links %s have ended; valid named keys keep working", which)
-	}
 }
 
 // roleLine is the output of foci role ls --json for one role.

@@ -147,9 +147,8 @@ func userKey(a *command.App) *cobra.Command {
 	var secret secretFlag
 	only := false
 	c := &cobra.Command{
-		Use:     "rotate-secret NAME",
-		Aliases: []string{"key"},
-		Short:   "Rotate a user's secret key",
+		Use:   "rotate-secret NAME",
+		Short: "Rotate a user's secret key",
 		Long: `Give a user a new secret key, and print the key pair. The previous key stays valid until the next
 rotation, so you can update your programs one at a time. With --only, the previous key and the user's
 temporary credentials and console logins stop working within two seconds. The user's named keys stay

@@ -194,8 +194,8 @@ func TestAuditOfDenials(t *testing.T) {
 	n := serveAudited(t)
 	clitest.MustRun(t, "put", "photos/allowed", "token")
 	clitest.MustRun(t, "user", "add", "alice", "--secret", "secret", "--rights", "photos=r")
-	clitest.MustRun(t, "credential", "reader", "--key", "cluster.key", "--rights", "photos=r", "--out", "reader")
-	clitest.MustRun(t, "credential", "thief", "--key", "cluster.key", "--out", "thief")
+	clitest.MustRun(t, "client-credential", "reader", "--key", "cluster.key", "--rights", "photos=r", "--out", "reader")
+	clitest.MustRun(t, "client-credential", "thief", "--key", "cluster.key", "--out", "thief")
 	clitest.MustRun(t, "get", "photos/allowed", "--credential", "reader")
 	for _, args := range []string{"get music/song --credential reader", "scrub --credential reader", "layout groups 1 --credential reader", "get photos/a --credential thief"} {
 		if status, _, _ := clitest.Run(t, strings.Fields(args)...); status == command.StatusDone {
@@ -235,7 +235,7 @@ func TestAuditOfDeniedMount(t *testing.T) {
 	n := serveAudited(t)
 	clitest.MustRun(t, "fs", "create", "home")
 	for name, rights := range map[string]string{"stranger": "photos=rw", "reader": "home=r"} {
-		clitest.MustRun(t, "credential", name, "--key", "cluster.key", "--rights", rights, "--out", name)
+		clitest.MustRun(t, "client-credential", name, "--key", "cluster.key", "--rights", rights, "--out", name)
 		c, err := client.Dial(t.Context(), client.Config{Remotes: []string{clitest.Env(t)["FOCI_REMOTE"]}, Credential: name})
 		if err != nil {
 			t.Fatal(err)
@@ -292,7 +292,7 @@ func TestUnusableAuditSettingsAreRefused(t *testing.T) {
 
 func TestRunningNodeGetsAMasterKey(t *testing.T) {
 	n := serveAudited(t)
-	clitest.WantOutput(t, true, "no node has a master key", "key", "ls")
+	clitest.WantOutput(t, true, "no node has a master key", "master-key", "ls")
 	path := filepath.Join(t.TempDir(), "master.key")
 	initial := clitest.ReadFile(t, "master.key") // from foci init
 	clitest.WriteFile(t, path, initial)
@@ -301,15 +301,15 @@ func TestRunningNodeGetsAMasterKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	clitest.Until(t, "the reload", func() error {
-		if out, _ := clitest.MustRun(t, "key", "ls"); !strings.Contains(out, "unused") {
+		if out, _ := clitest.MustRun(t, "master-key", "ls"); !strings.Contains(out, "unused") {
 			return errors.New(out)
 		}
 		return nil
 	})
 	clitest.MustRun(t, "put", "photos/a", "nodes.toml", "--encrypt", "--credential", "client.credential")
-	clitest.MustRun(t, "key", "create", "--next", "--master-key-file", path)
-	clitest.WantOutput(t, false, "admin", "key", "rotate", "--credential", "client.credential")
-	clitest.MustRun(t, "key", "rotate")
+	clitest.MustRun(t, "master-key", "create", "--next", "--master-key-file", path)
+	clitest.WantOutput(t, false, "admin", "master-key", "rotate", "--credential", "client.credential")
+	clitest.MustRun(t, "master-key", "rotate")
 	n.stop()
 	text, _ := auditLines(t, filepath.Join("audit", "changes.log"))
 	for _, action := range []string{"key.reload", "key.first_use", "key.rotate"} {

@@ -48,7 +48,7 @@ destination has defined. There are two kinds of locations:
   contains manifest.json.
 
 Each file system is saved as of one moment, without its snapshots. The command copies the metadata to
-memory and to a file in $TMPDIR. In format 1, the mounts cannot make changes during that copy.
+memory and to a file in $TMPDIR.
 
 Encrypted objects stay encrypted in the backup. Keep a copy of the nodes' master key file, because a
 restore needs it.
@@ -88,43 +88,6 @@ so that the next backup stores their content again.
   foci backups verify dest://offsite/backups/foci`,
 		RunE: func(c *cobra.Command, args []string) error { return f.verify(a, c, args[0]) },
 	}
-	f.add(a, c)
-	f.addID(c)
-	return c
-}
-
-// formerBackupCommand builds the released command that creates and verifies backups. It cannot have
-// subcommands, because any word, even "ls", is a valid LOCATION.
-func formerBackupCommand(a *command.App) *cobra.Command {
-	var f createFlags
-	var verify bool
-	c := &cobra.Command{
-		Use: "backup LOCATION", Short: "Deprecated: use foci backups create or foci backups verify", Hidden: true,
-		Long: `foci backup is the former name of foci backups create, and keeps working. See foci help backups.
-
-  # Create one full backup
-  foci backups create /mnt/backup/2026-07-01
-  # Verify that backup
-  foci backups verify /mnt/backup/2026-07-01`,
-		Args: func(c *cobra.Command, args []string) error {
-			if len(args) != 1 {
-				return command.Usagef("%s; want foci backup LOCATION (did you mean foci backups?)", command.Plural(len(args), "argument"))
-			}
-			return checkLocation(args[0])
-		},
-		RunE: func(c *cobra.Command, args []string) error {
-			switch {
-			case verify && f.needsRepository():
-				return command.Usagef("--verify checks a whole backup, so it cannot be combined with --incremental, --full or --bucket")
-			case verify:
-				return f.verify(a, c, args[0])
-			case f.id != "":
-				return command.Usagef("--backup selects the backup for --verify; a new backup gets its ID from the time")
-			}
-			return f.create(a, c, args[0])
-		},
-	}
-	c.Flags().BoolVar(&verify, "verify", false, "verify the backup in LOCATION instead of creating one")
 	f.add(a, c)
 	f.addID(c)
 	return c

@@ -127,7 +127,7 @@ func runGC(ctx context.Context, a *command.App, c *client.Client, s *gcFlags) er
 	if r.full {
 		return &foci.Error{
 			Kind: foci.NotReady, Msg: "a disk is still full although it holds deleted or replaced data",
-			Fix: "run foci gc again when the retention of that data has passed, delete more objects, or add a disk; after an upgrade, run foci upgrade finalize first",
+			Fix: "run foci gc again when the retention of that data has passed, delete more objects, or add a disk",
 		}
 	}
 	return &foci.Error{Kind: foci.NotReady, Msg: "some space could not be freed", Fix: "resolve the listed problems, check with foci node ls that all nodes are up, and run foci gc again"}

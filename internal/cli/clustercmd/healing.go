@@ -32,7 +32,7 @@ that returns, and retires a disk that keeps producing errors. A backend passes t
   vacant     it stores nothing, and waits for its node or for a working disk
   returning  it is receiving its share of the data again
 
-Healing is on in a new cluster. In an upgraded cluster, turn it on after foci upgrade finalize.
+Healing is on in a new cluster. If a release before 0.6.0 created the cluster, run foci healing on.
 
   # Show the state
   foci healing
@@ -52,9 +52,6 @@ Healing is on in a new cluster. In an upgraded cluster, turn it on after foci up
 }
 
 func printHealing(a *command.App, s *client.HealingStatus) error {
-	if !s.Available {
-		return a.Line("healing is off; it needs foci upgrade finalize, and then foci healing on")
-	}
 	if s.Error != "" {
 		a.Message("healing cannot change the layout now: %s", s.Error)
 	}
@@ -148,7 +145,7 @@ cancel. This command needs an administrator credential.
 A failure that has already lasted for its delay is healed at once. Healing can lose a write that was
 acknowledged at level one, because such a write may have no copy outside the failed disk.
 
-  # Turn healing on after an upgrade
+  # Turn healing on
   foci healing on`,
 	}, func() (client.HealingChange, error) { return client.HealingChange{Enabled: new(true)}, nil })
 }

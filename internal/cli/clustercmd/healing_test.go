@@ -162,9 +162,9 @@ func (c *healingCluster) eventually(line string) (out string) {
 func (c *healingCluster) checkProduct() {
 	c.t.Helper()
 	for _, line := range []string{
-		"node can-stop n2", "repair run --wait", "scrub --wait", "gc", "upgrade finalize", "bucket create later",
+		"node can-stop n2", "repair run --wait", "scrub --wait", "gc", "bucket create later",
 		"bucket create sealed --encrypt", "bucket create locked --object-lock", "bucket set docs --versions 3 --yes",
-		"backup " + filepath.Join(c.t.TempDir(), "backup"),
+		"backups create " + filepath.Join(c.t.TempDir(), "backup"),
 	} {
 		c.eventually(line)
 	}
@@ -269,7 +269,7 @@ func TestHealingWaitsForMaintenance(t *testing.T) {
 	c.check(c.Stop(0))
 	c.foci("healing set --node-delay 1s")
 	c.awaitRemedy(doctor.HealingWaits, "run foci maintenance end")
-	c.awaitOutput("nodes", "maintenance, down")
+	c.awaitOutput("node ls", "maintenance, down")
 	c.awaitOutput("layout show", "in maintenance")
 
 	c.foci("healing off")

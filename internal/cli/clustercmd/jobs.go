@@ -52,9 +52,8 @@ func runJobs(ctx context.Context, n *node.Node, dir string, own *client.Client, 
 
 // Jobs implements metrics.JobSource.
 func (m *instrumentedNode) Jobs(ctx context.Context) ([]job.Status, error) {
-	store := job.Store{Session: client.Hosted(m.Peer()).Session(client.SessionOptions{})}
-	if !store.Available() {
+	if m.Peer().Layout() == nil {
 		return nil, nil
 	}
-	return store.Statuses(ctx)
+	return job.Store{Session: client.Hosted(m.Peer()).Session(client.SessionOptions{})}.Statuses(ctx)
 }

@@ -75,9 +75,6 @@ func changeLayout(ctx context.Context, a *command.App, cl *client.Client, s *cha
 		return do(ctx, &q.LayoutChange)
 	}
 	plan, err := one(cl.PlanLayout)
-	if err == nil {
-		addOldClients(ctx, a, cl, s.Timeout, plan.Impact)
-	}
 	// A removal always needs confirmation. A harmful impact needs it only on a terminal, so that scripts keep running.
 	mayAsk := !s.yes && (q.Warning != "" || a.Interactive())
 	isShown := false

@@ -14,8 +14,7 @@ shows the default. The default applies to foci bucket create, foci fs create, th
 CreateBucket, unless the request has its own setting.
 
 With "on", encrypted data is not compressed, because compressed lengths reveal something about the
-content. With "all", encrypted data is compressed too, unless it uses a customer's key. Releases before
-0.7.0 cannot read compressed objects, and cannot mount a compressed file system.
+content. With "all", encrypted data is compressed too, unless it uses a customer's key.
 
 Existing buckets do not change, and a bucket that is created by its first object is not compressed.
 Change such buckets with foci bucket set --compress.

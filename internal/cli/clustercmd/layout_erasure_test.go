@@ -6,32 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/operate/doctor"
-	"github.com/foci-store/foci/internal/protocol/feature"
-	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
-
-func TestErasureNeedsFinalizedUpgrade(t *testing.T) {
-	t.Parallel()
-	c := &faultyCluster{t: t}
-	var err error
-	c.Cluster, err = testcluster.New(testcluster.Config{
-		Dir: t.TempDir(), Tables: testcluster.Nodes(3), Groups: 3, Level: new(feature.Protection), Change: func(_ int, cfg *node.Config) { cfg.KeepersNow = true },
-	})
-	c.check(err)
-	t.Cleanup(func() { c.check(c.Close()) })
-	c.foci("bucket create docs")
-	lines := []string{"bucket create media --erasure 2+1 --yes", "fs create home --erasure 2+1 --yes", "bucket set docs --erasure 2+1 --yes", "layout erasure 2+1 --yes"}
-	for _, line := range lines {
-		c.refuses(line, "foci upgrade finalize")
-	}
-	c.foci("upgrade finalize --yes")
-	for _, line := range lines {
-		c.prints(line, "erasure code 2+1")
-	}
-}
 
 func TestConversionWaitsForShardsAndChecksSpace(t *testing.T) {
 	testmain.Slow(t)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -112,20 +111,4 @@ func printPlanned(a *command.App, l *client.LayoutStatus, p *client.LayoutPlan, 
 	}
 	return a.Line("about %v %s; estimated time %s; layout epoch %d",
 		display.Size(p.Impact.Planned.Bytes), verbPhrase, command.FormatAge(topology.EstimateDuration(l, p)), p.Epoch)
-}
-
-// addOldClients adds the connected clients of older releases to the preview of an automatic cluster. The impact may be nil.
-func addOldClients(ctx context.Context, a *command.App, cl *client.Client, timeout time.Duration, impact *client.LayoutImpact) {
-	if impact == nil || impact.Planned == nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	nodes, err := cl.Nodes(ctx)
-	if err == nil {
-		impact.Planned.OldClients, err = topology.OldClients(ctx, cl, nodes)
-	}
-	if err != nil {
-		a.Message("cannot check for clients of older releases: %v", err)
-	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/console/portal"
 	"github.com/foci-store/foci/internal/filesys/fsadmin"
+	"github.com/foci-store/foci/internal/migrate/filesystems"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/node/metrics"
 	"github.com/foci-store/foci/internal/remote/sealing"
@@ -147,8 +148,8 @@ func (f *listeners) openS3(c *settings.Node, fallbackAddr string, n *instrumente
 	return err
 }
 
-// startTasks migrates the S3 versions of earlier releases, reseals secrets, and runs the snapshot schedules and the
-// jobs, in the background. Every node runs these tasks, because they are needed even if no node serves S3.
+// startTasks migrates the S3 versions and the file systems of earlier releases, reseals secrets, and runs the snapshot
+// schedules and the jobs, in the background. Every node runs these tasks, because they are needed even if no node serves S3.
 func startTasks(c *settings.Node, n *node.Node, log *slog.Logger) (stop func(), err error) {
 	keys, err := c.Keys(nil) // The node logs the errors of this file.
 	if err != nil {
@@ -165,6 +166,7 @@ func startTasks(c *settings.Node, n *node.Node, log *slog.Logger) (stop func(), 
 	})
 	n.CountPartsWith(upload.Store{Session: own.Session(client.SessionOptions{})}.PartBytes)
 	running.Go(func() { fsadmin.Scheduler{Client: own, Log: log}.Run(ctx, n.Layout) })
+	running.Go(func() { filesystems.NewMigrator(own, log).Run(ctx, n.ID()) })
 	running.Go(func() { runJobs(ctx, n, c.Dir, own, keys, log) })
 	return func() {
 		cancel()

@@ -66,7 +66,7 @@ The command refuses a node that lacks a key in use.
 		Args: command.UsageArgs(cobra.ExactArgs(1)),
 	}, func(ctx context.Context, cl *client.Client, l *client.LayoutStatus, args []string) (*topology.Request, error) {
 		disk, err := flags.disk(l, "")
-		if len(dirs) > 1 && (disk.Group != 0 || !l.Automatic) { // Scripts of released versions may override an earlier --dir.
+		if len(dirs) > 1 && (disk.Group != 0 || !l.Automatic) {
 			dirs = dirs[len(dirs)-1:]
 			a.Message("with manual placement, only the last --dir counts; add further disks with foci backend add")
 		}

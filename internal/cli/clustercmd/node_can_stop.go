@@ -173,7 +173,7 @@ func chooseByPlace(chosen map[foci.NodeID]bool, nodes []client.NodeStatus, kind 
 			case placeOf(n.Node) == "":
 				return &foci.Error{
 					Kind: foci.Invalid, Where: "node " + n.Name, Msg: "does not report its " + kind,
-					Fix: "upgrade the node and set its " + kind + ", or name the nodes to stop",
+					Fix: "set the node's " + kind + ", or name the nodes to stop",
 				}
 			}
 		}

@@ -19,17 +19,6 @@ import (
 	"github.com/foci-store/foci/internal/operate/topology"
 )
 
-// formerNodesCommand builds foci node ls under its released name.
-func formerNodesCommand(a *command.App) *cobra.Command {
-	c := nodeList(a)
-	c.Use, c.Hidden = "nodes", true
-	c.Long = `foci nodes is the former name of foci node ls, and keeps working.
-
-  # Show the state of each node
-  foci node ls`
-	return c
-}
-
 func nodeList(a *command.App) *cobra.Command {
 	return a.QueryCommand(&cobra.Command{
 		Use:   "ls",
@@ -42,7 +31,7 @@ With automatic placement, the number of disks replaces the groups. Responding no
 
   OBJECTS, DATA  number and size of the stored objects
   FREE           free space on the node's fullest disk
-  VERSION        binary version and supported protocol versions, such as 1-2, for rolling upgrades
+  VERSION        version of the binary, and its protocol version
   SERVED, P99    object requests served since the node started, and their 99th percentile latency
   EPOCH          epoch of the node's layout
   MACHINE, ZONE  where the node runs; see foci help layout spread

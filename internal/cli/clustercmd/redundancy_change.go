@@ -18,7 +18,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/topology"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // redundancyChange is one run of foci redundancy. Each step does nothing if an earlier run has done its work.
@@ -108,7 +107,7 @@ func (c *redundancyChange) convert(ctx context.Context) error {
 	c.bar = c.a.PercentBar("converting to " + c.to.Describe())
 	defer c.bar.Done()
 	interim := client.ErasureOff
-	if c.to.IsCoded() && c.layout().DefaultErasure != nil && c.layout().Allows(feature.Capacity) {
+	if c.to.IsCoded() && c.layout().DefaultErasure != nil {
 		interim = c.to.String()
 		if _, err := c.startBuckets(ctx); err != nil {
 			return err
@@ -184,8 +183,7 @@ func (c *redundancyChange) unconverted(ctx context.Context) (all []client.Bucket
 	return all, nil
 }
 
-// stepsOf returns the codes that a bucket gets one after the other. Below feature level 6, the way from one code to another
-// leads through replicas.
+// stepsOf returns the codes that a bucket gets one after the other.
 func (c *redundancyChange) stepsOf(b *client.Bucket) (codes []string) {
 	e, to := b.Erasure, client.ErasureOff
 	if c.to.IsCoded() {
@@ -195,7 +193,7 @@ func (c *redundancyChange) stepsOf(b *client.Bucket) (codes []string) {
 	case e == nil, e.From == to:
 	case e.From != "": // The running change of the code must end first.
 		codes = append(codes, e.Code)
-	case e.State == "coding" && c.layout().Allows(feature.Capacity), e.State == "growing" && e.Code == to:
+	case e.State == "coding", e.State == "growing" && e.Code == to:
 	default:
 		codes = append(codes, client.ErasureOff)
 	}

@@ -11,18 +11,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cli"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/operate/checkup"
 	"github.com/foci-store/foci/internal/operate/doctor"
-	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
-	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
 const (
@@ -225,16 +222,6 @@ func TestStatusOfMachines(t *testing.T) {
 	t.Parallel()
 	c := onMachines(t, "abcd")
 	c.awaitScreen("all data is available", "4 of 4 disks in service", "% of 192MiB; d", "of 768MiB used", "fill evenly", "of 192MiB on")
-
-	old, err := mesh.New(mesh.Config{Cluster: "test", Role: foci.RoleTransport, Protocols: wire.Protocols{Min: 8, Max: 8}})
-	c.check(err)
-	_, err = old.Dial(t.Context(), c.Layout.Nodes[1].Addrs[0], false)
-	c.check(err)
-	awaitFindings(t, "the old client", func(found []doctor.Finding) bool {
-		return len(found) == 1 && found[0].Kind == doctor.OldClient && strings.Contains(found[0].Why, "127.0.0.1")
-	}, "-R", c.Addrs[0])
-	c.check(old.Close())
-	awaitFindings(t, "the finding to go away", noFindings, "-R", c.Addrs[0])
 
 	i := c.sharedDisk()
 	c.foci("node can-stop " + testcluster.Name(i))

@@ -45,7 +45,7 @@ func TestRestoreIntoDeclaredCluster(t *testing.T) {
 	adminsKey, alicesKey := addKey(old, "admin"), addKey(old, "alice")
 	fencedKey, pausedKey := addKey(old, "fenced"), addKey(old, "paused")
 	restrictDeclaredUsers(t, old)
-	clitest.MustRun(t, "backup", dir)
+	clitest.MustRun(t, "backups", "create", dir)
 
 	start("the-new-secret", provision.Bucket{Name: "photos"})
 	if code, _, errs := clitest.Run(t, "restore", dir); code == 0 || !strings.Contains(errs, "declare the buckets after the restore") {

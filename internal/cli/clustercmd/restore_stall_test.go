@@ -48,7 +48,7 @@ func TestRestoreNamesTheNodeThatItWaitsFor(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	clitest.MustRun(t, "backup", dir)
+	clitest.MustRun(t, "backups", "create", dir)
 	if err := nodes.Stop(2); err != nil {
 		t.Fatal(err)
 	}

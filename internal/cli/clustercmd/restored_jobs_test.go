@@ -35,7 +35,7 @@ func TestRestoredJobsAsAdvised(t *testing.T) {
 	for _, id := range []string{"kept", "dropped"} {
 		clitest.MustRun(t, "notify", "add", "photos", "hook", "--id", id, "--prefix", id+"/")
 	}
-	clitest.MustRun(t, "backup", dir)
+	clitest.MustRun(t, "backups", "create", dir)
 
 	startKeyed(t, auth.Key{2})
 	clitest.MustRun(t, "restore", dir)

@@ -24,7 +24,7 @@ func TestRestoredMirrorAsAdvised(t *testing.T) {
 	put("yesterday")
 	clitest.MustRun(t, "destination", "add", "site-b", "foci", second.Addrs[0], "--no-secret")
 	clitest.MustRun(t, "mirror", "add", "photos", "site-b")
-	clitest.MustRun(t, "backup", dir)
+	clitest.MustRun(t, "backups", "create", dir)
 	put("today")
 	clitest.MustRun(t, "mirror", "wait", "photos", "--timeout", "3m")
 	lost.stop()

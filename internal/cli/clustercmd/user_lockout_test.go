@@ -100,7 +100,7 @@ func TestRestoreWithAnotherClusterKey(t *testing.T) {
 	startKeyed(t, old)
 	clitest.MustRun(t, "user", "add", "alice")
 	clitest.MustRun(t, "user", "add", "bob")
-	clitest.MustRun(t, "backup", dir)
+	clitest.MustRun(t, "backups", "create", dir)
 
 	c := startKeyed(t, fresh)
 	if _, errs := clitest.MustRun(t, "restore", dir); !strings.Contains(errs, "2 S3 users need the cluster key") {
@@ -130,12 +130,12 @@ func TestRestoredAccessAsAdvised(t *testing.T) {
 	clitest.MustRun(t, "user", "add", "alice")
 	clitest.MustRun(t, "access-key", "add", "alice", "app")
 	clitest.MustRun(t, "provider", "add", "corp", "http://127.0.0.1:1", "--client-id", "foci", "--client-secret", secret)
-	clitest.MustRun(t, "backup", dir)
+	clitest.MustRun(t, "backups", "create", dir)
 
 	c := startKeyed(t, fresh)
 	clitest.MustRun(t, "restore", dir)
 	awaitKeyFindings(t, 3)
-	clitest.MustRun(t, "user", "key", "alice", "--only")
+	clitest.MustRun(t, "user", "rotate-secret", "alice", "--only")
 	clitest.MustRun(t, "provider", "set", "corp", "--client-secret", secret)
 	accessKey := regexp.MustCompile(`access key (\S+):`).FindStringSubmatch(awaitKeyFindings(t, 1))[1]
 	clitest.MustRun(t, "access-key", "rm", "alice", "app")

@@ -40,7 +40,6 @@ has one of these kinds:
   crowded keepers     one machine runs a majority of the keepers
   unfinished spread   a disk that foci layout spread moves has not joined its new group
   weights             the weights of a manual group do not fit the sizes of its disks
-  old client          a client of an older release can fail while one machine is down
   missing shards      a backend has shards to rebuild, or cannot decode a record
   in doubt            a backend cannot confirm objects that it received in a refill or a move
   disk                a disk is full, nearly full, hung or failed, or holds damaged records

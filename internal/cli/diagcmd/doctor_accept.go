@@ -14,7 +14,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/operate/checkup"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 func acceptCommand(a *command.App) *cobra.Command {
@@ -69,11 +68,8 @@ credential.
 // setAccepted accepts or revokes the present findings with the given IDs. It changes nothing if an ID is unknown.
 // Without IDs, it applies to all accepted risks.
 func setAccepted(ctx context.Context, a *command.App, cl *client.Client, ids []string, accept bool) error {
-	switch l := peer.Of(cl).Layout(); {
-	case !l.Allows(feature.Assurance):
-		return layout.ErrRiskLevel
-	case len(ids) == 0:
-		return changeRisks(ctx, cl, l.AcceptedRisks, accept)
+	if len(ids) == 0 {
+		return changeRisks(ctx, cl, peer.Of(cl).Layout().AcceptedRisks, accept)
 	}
 	o, err := checkup.Observe(ctx, cl, checkup.Options{Probe: true})
 	if err != nil {

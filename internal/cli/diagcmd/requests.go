@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/base/release"
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/peer"
@@ -25,8 +24,6 @@ const (
 	// gatewaySearchInterval is the pause between searches for new members. It is also the delay before a failed poll
 	// is retried.
 	gatewaySearchInterval = time.Second
-	// requestsProtocol is the first protocol version that has wire.AskRequests.
-	requestsProtocol = 9
 	// maxFilterText keeps a poll within the size limit of a status request.
 	maxFilterText = 128
 )
@@ -154,7 +151,7 @@ type gatewayWatch struct {
 	id     foci.NodeID
 	name   string
 	cursor livetrace.Cursor
-	// identified reports whether the member's name and protocol version have been checked since the last failure.
+	// identified reports whether the member's name has been read since the last failure.
 	identified bool
 	// failing reports whether the user was told that the member cannot be watched.
 	failing bool
@@ -203,9 +200,6 @@ func (g *gatewayWatch) poll(ctx context.Context) (livetrace.Batch, error) {
 			return livetrace.Batch{}, err
 		}
 		g.name = cmp.Or(r.Name, g.name)
-		if r.Protocols.Max < requestsProtocol {
-			return livetrace.Batch{}, fmt.Errorf("the node runs release %s; upgrade it to 0.7.0 or later", release.Name(r.Build))
-		}
 		g.identified = true
 	}
 	return g.send(ctx, livetrace.Poll{Cursor: g.cursor, Filter: g.filter})

@@ -15,7 +15,6 @@ import (
 	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/filesys/fsadmin"
 	"github.com/foci-store/foci/internal/filesys/volume"
-	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
 func fsCommand(a *command.App) *cobra.Command {
@@ -34,7 +33,7 @@ stored in a bucket of the same name, which only its mounts may change.
 		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(fsCreate(a), fsList(a), fsStat(a), fsCheck(a), fsTrace(a), fsWarm(a), fsUpgrade(a), fsPromote(a), fsSnapshot(a), fsExport(a), fsRemove(a))
+	c.AddCommand(fsCreate(a), fsList(a), fsStat(a), fsCheck(a), fsTrace(a), fsWarm(a), fsPromote(a), fsSnapshot(a), fsExport(a), fsRemove(a))
 	return c
 }
 
@@ -48,7 +47,7 @@ how long a deleted file keeps using space, and stays readable on other hosts tha
 These two settings cannot be changed later. Change the quota, the compression or the redundancy with
 foci bucket set.
 
-This command needs an administrator credential. Every node must support file systems.
+This command needs an administrator credential.
 
   # Create a file system with the default redundancy
   foci fs create home
@@ -74,7 +73,6 @@ func fsCreate(a *command.App) *cobra.Command {
 	f := c.Flags()
 	groups := f.UintSlice("groups", nil, "groups that store the file system, such as 1,2,3 (default: the layout's default groups)")
 	f.Var(&quota, "quota", "maximum total size, such as 100GiB (default: no limit)")
-	f.IntVar(&o.Format, "format", 0, "stored format, 1 or 2; see foci fs upgrade --help (default: 2, or 1 if a release before 0.5.0 created the cluster)")
 	command.DurationVar(f, &o.TTL, "lease-ttl", volume.DefaultTTL, "time without a heartbeat after which a mount counts as dead")
 	command.DurationVar(f, &o.Grace, "trash-grace", volume.DefaultGrace, "time for which deleted data stays readable on other hosts")
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -91,8 +89,6 @@ func fsCreate(a *command.App) *cobra.Command {
 			return command.Usagef("--lease-ttl %v: want %v to %v", o.TTL, volume.MinTTL, volume.MaxTTL)
 		case o.Grace < time.Millisecond:
 			return command.Usagef("--trash-grace %v: want at least 1ms", o.Grace)
-		case f.Changed("format") && o.Format != fsformat.Format1 && o.Format != fsformat.Format2:
-			return command.Usagef("--format %d: want 1 or 2", o.Format)
 		case quota > 0:
 			o.Quota = &client.Quota{Bytes: int64(quota)}
 		}

@@ -121,7 +121,7 @@ func printFileSystem(a *command.App, s *fsadmin.Status) error {
 	switch s.State {
 	case fsadmin.Ready:
 		if s.Upgrading {
-			a.Message("the upgrade to format 2 is unfinished: run foci fs upgrade %s", s.Name)
+			a.Message("snapshots and ACLs need format 2: the nodes upgrade the file system by themselves, and log the cause of a delay")
 		}
 		rows = append(rows, []string{"format", strconv.Itoa(s.Format)})
 		rows = append(rows, []string{"created", command.FormatTime(s.Created)}, []string{"lease TTL", s.TTL.String()}, []string{"trash grace", s.Grace.String()})
@@ -155,12 +155,6 @@ func printMounts(a *command.App, mounts []fsadmin.Mount) error {
 		state := "expired"
 		if m.Active {
 			state = "active"
-		}
-		switch {
-		case m.Format1Only:
-			state += ", old release"
-		case m.PredatesCompression:
-			state += ", before 0.7.0"
 		}
 		rows = append(rows, []string{
 			strconv.Itoa(int(m.Session)), command.Printable(m.Host), command.Printable(m.Path), strconv.Itoa(int(m.PID)), state,

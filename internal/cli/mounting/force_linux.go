@@ -13,7 +13,7 @@ const (
 	// forcePatience is how long foci umount --force waits for a response before the connection is aborted.
 	forcePatience = 5 * time.Second
 	// forceSignal precedes SIGTERM, and asks the mount process to free its callers even if that loses changes made
-	// through mmap. Go programs ignore this signal by default, so it is safe for every release.
+	// through mmap.
 	forceSignal = syscall.SIGUSR1
 )
 

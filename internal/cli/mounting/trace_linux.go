@@ -108,6 +108,6 @@ func dialTrace(dir string) (*net.UnixConn, error) {
 	}
 	return nil, &foci.Error{
 		Kind: foci.Unreachable, Op: "trace", Where: dir, Msg: "the mount process cannot be reached", Err: err,
-		Fix: "check that the process is running, has release 0.5.0 or later, and is in this network namespace",
+		Fix: "check that the process is running and is in this network namespace",
 	}
 }

@@ -219,9 +219,6 @@ func (w *warming) count(path string, device uint64, r *diskcache.Warming) error 
 // requestWarming sends [diskcache.WarmCommand] for an open file of a mount.
 func requestWarming(fd int, r *diskcache.Warming) error {
 	_, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), diskcache.WarmCommand, uintptr(unsafe.Pointer(r)))
-	if errno == unix.ENOTTY { // The mount may have been started before an upgrade of the program.
-		_, _, errno = unix.Syscall(unix.SYS_IOCTL, uintptr(fd), diskcache.ShortWarmCommand, uintptr(unsafe.Pointer(r)))
-	}
 	if errno != 0 {
 		return errno
 	}

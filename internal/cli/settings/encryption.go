@@ -14,9 +14,6 @@ type Encryption struct {
 }
 
 // completeEncryption validates the [encryption] section and fills in its default.
-//
-// foci up does not write the setting into its nodes' configuration files, because older releases refuse
-// unknown settings.
 func (c *Node) completeEncryption() error {
 	stores := c.Role == foci.RoleData.String()
 	switch path := &c.Encryption.MasterKeyFile; {

@@ -15,7 +15,7 @@ browserTest("a read-only credential can browse and download, but not write", asy
   await cluster.run(["bucket", "set", "library", "--versioning", "enabled"]);
   await cluster.run(["put", "library/book.txt"], "first edition");
   await cluster.run(["put", "library/book.txt"], "second edition");
-  await cluster.run(["credential", "reader", "--key", "data/cluster.key", "--rights", "*=r", "--out", "reader"]);
+  await cluster.run(["client-credential", "reader", "--key", "data/cluster.key", "--rights", "*=r", "--out", "reader"]);
   const visit = await open((await cluster.console("--credential", "reader")).link);
   const { page } = visit;
   const changes = page.locator("main :is(a, button, label)", {
