@@ -119,6 +119,7 @@ var layers = []layer{
 	{"internal/s3/restoring", 17},
 	{"internal/s3", 18},
 	{"internal/migrate/versions", 19},
+	{"internal/migrate/filesystems", 19},
 	{"internal/backup/archive", 12},
 	{"internal/backup/repo", 18},
 	{"internal/backup", 19},

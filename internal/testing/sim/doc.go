@@ -41,7 +41,7 @@
 //
 // Adding [Regroups] to a seed runs the same workload, without links or relays, while the bucket moves
 // between sets of one to five groups (core/regroup). Changes are canceled and redirected, and groups die
-// and rejoin. Two of the four clients behave like release 0.4.0. Half of the runs from [Swaps] to [Voids]
+// and rejoin. Half of the runs from [Swaps] to [Voids]
 // script ambushes, in which the groups change between a Paxos promise and its write. The backends' work
 // is a model of node/rebalance that pulls each log in one response and saves no checkpoints.
 //

@@ -130,7 +130,6 @@ var caughtBy = map[Mutant]uint64{
 	StepWhileUnsettled:    Regroups + Swaps + 186,
 	RefillFromCurrent:     Regroups + Swaps + 337,
 	HeldByHalf:            Regroups + Swaps + 7,
-	OldClientTrusted:      Regroups + Swaps + 237,
 	MergeIgnoresPromises:  Regroups + Swaps + 2,
 	RegroupPromisesLeft:   Regroups + Swaps + 57,
 	RegroupDoubtsLeft:     Regroups + Swaps + 57,

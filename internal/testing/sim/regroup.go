@@ -26,7 +26,6 @@ type RegroupCounts struct {
 	Swept                    int // objects that a former member dropped
 	Distrusted, Proven       int // refused records that a merge distrusted; refused records that a quorum acknowledged
 	Doubted                  int // objects that the stage Inherit marked as in doubt
-	OldRefused               int // responses withheld from clients of release 0.4.0
 }
 
 // regroupState holds what a run records about changes of groups.
