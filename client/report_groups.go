@@ -85,8 +85,6 @@ type PlannedImpact struct {
 	Pinned []string `json:"pinned_buckets,omitempty"`
 	// Unpinned lists the buckets with groups of their own that the switch takes back, because Foci has placed them before.
 	Unpinned []string `json:"unpinned_buckets,omitempty"`
-	// OldClients describes the connected clients of releases before 0.7.0. Only the commands set it.
-	OldClients []string `json:"old_clients,omitempty"`
 }
 
 // PlacementImpact describes the effect of a layout change on the buckets that have the same groups and erasure code.

@@ -90,7 +90,6 @@ type Peer struct {
 	Role        foci.Role        `json:"role"`
 	Table       foci.Table       `json:"table"`
 	Addr        string           `json:"addr"`                // host:port
-	Protocol    uint16           `json:"protocol"`            // the negotiated version
 	Principal   string           `json:"principal,omitempty"` // empty: unauthenticated
 }
 

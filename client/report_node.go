@@ -21,7 +21,7 @@ type NodeReport struct {
 	Resident    uint64           `json:"resident_bytes,omitempty"` // resident memory of the process; 0: unknown
 	OpenFiles   uint64           `json:"open_files,omitempty"`     // open files and sockets; 0: unknown
 	MaxFiles    uint64           `json:"max_files,omitempty"`      // limit on open files; 0: unknown
-	Protocols   Protocols        `json:"protocols"`                // supported versions
+	Protocols   Protocols        `json:"protocols"`
 	Addrs       []string         `json:"addrs"`
 	Backends    []BackendReport  `json:"backends"`
 	Moves       []MoveReport     `json:"moves,omitempty"`           // range transfers to the node's backends
@@ -36,14 +36,14 @@ type NodeReport struct {
 	DirHung     string           `json:"dir_hung,omitempty"`        // DirHung says why the disk of the node's directory is hung, or is empty.
 	ClockOff    time.Duration    `json:"clock_off_ns,omitempty"`    // the node's clock minus its peers' clocks; 0: no known skew
 
-	// CertificateLifetime is the time from the issue of the node's certificate to its expiry. Older releases omit it.
+	// CertificateLifetime is the time from the issue of the node's certificate to its expiry.
 	CertificateLifetime time.Duration `json:"certificate_lifetime_ns,omitempty"`
 
-	// Expiries lists the other certificates that the node depends on. Releases before 0.7.0 omit it and Directory.
+	// Expiries lists the other certificates that the node depends on.
 	Expiries  []Expiry        `json:"expiries,omitempty"`
 	Directory DirectoryReport `json:"directory,omitzero"`
 
-	SealingKeys   [][]byte `json:"sealing_keys,omitempty"`    // SealingKeys has one SealingKey for each cluster key. Older releases omit it.
+	SealingKeys   [][]byte `json:"sealing_keys,omitempty"`    // SealingKeys has one SealingKey for each cluster key.
 	AuthFileError string   `json:"auth_file_error,omitempty"` // AuthFileError says why the cluster key or certificate file cannot be loaded, or is empty.
 
 	MasterKeys   []KeyFingerprint `json:"master_keys,omitempty"`    // MasterKeys lists the node's master keys, in the order of its file.
@@ -52,23 +52,21 @@ type NodeReport struct {
 
 	// RestartError says why the node would not start with the configuration that is on its disk, or is empty.
 	RestartError string `json:"restart_error,omitempty"`
-	// OldestSync is zero if the node compares no replicas by itself. Older releases omit it.
+	// OldestSync is zero if the node compares no replicas by itself.
 	OldestSync OldestSync `json:"oldest_sync,omitzero"`
 
 	// DiskEpoch is the layout epoch that the node's disks have used, if the node has lost that layout. NotVoting is set too.
 	DiskEpoch foci.Epoch `json:"disk_epoch,omitempty"`
 	// Unlinked lists the nodes of the layout to which the node has no direct link. It omits links that have only just failed.
 	Unlinked []foci.NodeID `json:"unlinked,omitempty"`
-	// HasOldPeers reports that a process of a release before 0.7.0 is connected. The node's [MeshStatus] names the process.
-	HasOldPeers bool `json:"old_peers,omitempty"`
 
 	GroupWork []GroupWork `json:"group_work,omitempty"` // GroupWork is the progress of the node's backends in a change of groups.
 
 	Coding CodingTotals `json:"coding,omitzero"` // Coding counts the node's work for buckets with erasure coding.
 
-	Traffic TrafficTotals `json:"traffic,omitzero"` // Traffic counts the users' requests. Releases before 0.8.0 omit it.
+	Traffic TrafficTotals `json:"traffic,omitzero"` // Traffic counts the users' requests.
 
-	Machine string `json:"machine,omitempty"` // Machine names the computer that runs the node. Older releases omit it.
+	Machine string `json:"machine,omitempty"` // Machine names the computer that runs the node.
 	Zone    string `json:"zone,omitempty"`    // Zone names the machine's rack or site, or is empty.
 }
 
@@ -90,23 +88,14 @@ type CodingTotals struct {
 	FallbackWrites uint64 `json:"fallback_writes"` // FallbackWrites counts the chunks that the node had to write as full copies.
 }
 
-// Protocols is a range of protocol versions. A node that reports no range has the zero value, which
-// means version 1.
+// Protocols gives the number of the protocol that a process speaks. Min and Max are equal.
 type Protocols struct {
 	Min uint16 `json:"min"`
 	Max uint16 `json:"max"`
 }
 
-// String is "1-2", or "2" for a single version.
-func (p Protocols) String() string {
-	switch {
-	case p == Protocols{}:
-		return "1"
-	case p.Min == p.Max:
-		return strconv.Itoa(int(p.Min))
-	}
-	return strconv.Itoa(int(p.Min)) + "-" + strconv.Itoa(int(p.Max))
-}
+// String returns the number.
+func (p Protocols) String() string { return strconv.Itoa(int(p.Max)) }
 
 // KeyFingerprint identifies one generation of a master key. It reveals nothing about the key.
 type KeyFingerprint struct {
@@ -168,7 +157,6 @@ type BackendReport struct {
 
 	// HistoryBytes is the part of GarbageBytes that the retention keeps, as far as compaction has examined the log. LeftoverBytes is
 	// the part of LiveBytes that marks deleted data, as of the last daily count. IndexBytes is the size of the index.
-	// Releases before 0.8.0 omit these fields.
 	HistoryBytes  uint64 `json:"history_bytes,omitempty"`
 	LeftoverBytes uint64 `json:"leftover_bytes,omitempty"`
 	IndexBytes    uint64 `json:"index_bytes,omitempty"`
@@ -198,10 +186,10 @@ type BackendReport struct {
 	// section.
 	KeepsHistory bool `json:"keeps_history,omitempty"`
 
-	// Hardware is zero while the backend is not open. Releases before 0.8.0 omit it.
+	// Hardware is zero while the backend is not open.
 	Hardware HardwareReport `json:"hardware,omitzero"`
 
-	// Growth is zero while the backend is not served. Releases before 0.7.0 omit it.
+	// Growth is zero while the backend is not served.
 	Growth GrowthReport `json:"growth,omitzero"`
 
 	// Opening names the present step of a backend that its node is still opening, and OpenPart is the progress of that
@@ -213,12 +201,10 @@ type BackendReport struct {
 	IndexDir string `json:"index_dir,omitempty"`
 	// IndexFree is the free space on the device of IndexDir.
 	IndexFree uint64 `json:"index_free_bytes,omitempty"`
-	// IndexReserve is the free space below which the index leaves that device. Releases before 0.7.0 omit it.
+	// IndexReserve is the free space below which the index leaves that device.
 	IndexReserve uint64 `json:"index_reserve_bytes,omitempty"`
 	// IndexMisplaced says why the index is not where the node's configuration puts it.
 	IndexMisplaced string `json:"index_misplaced,omitempty"`
-	// IndexPending reports that the configured place needs a higher feature level than the backend had when it was opened.
-	IndexPending bool `json:"index_pending,omitempty"`
 
 	// Disk is the state of a backend that its node cannot serve: "failed", "missing", "empty", "foreign", "damaged", "blank",
 	// "returned", "kept" or "emptied". NotReady has the details. Disk is empty while the backend is served or being opened.

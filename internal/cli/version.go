@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci/internal/base/release"
 	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -18,7 +19,7 @@ type buildInfo struct {
 	Modified bool   `json:"modified,omitempty"` // Modified reports whether the working tree had uncommitted changes.
 	Go       string `json:"go"`
 
-	Protocols wire.Protocols `json:"protocols"` // supported wire protocol versions
+	Protocols report.Protocols `json:"protocols"`
 }
 
 func versionCommand(a *command.App) *cobra.Command {

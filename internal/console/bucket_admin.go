@@ -77,7 +77,7 @@ func (h *bucketSettingsHandlers) saveBucket(w http.ResponseWriter, r *http.Reque
 	ctx, page := r.Context(), link("/buckets/settings", "bucket", b.Name)
 	f := mergeBucketForm(r.PostForm, b)
 	change := f.change(b)
-	f.refuse("compress", peer.Of(h.client).Layout().CheckCompression(layout.Compression(change.Compression)))
+	f.refuse("compress", layout.Compression(change.Compression).Check())
 	buckets := h.policy.buckets(ctx)
 	if err := buckets.Check(ctx, b.Name, change); foci.KindOf(err) == foci.Denied || change.Encryption == nil {
 		recordRefusal(r, err)

@@ -6,7 +6,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // Layout reports a node's layout and the keepers that decide on the next layout.
@@ -72,9 +71,6 @@ type ChangeRequest struct {
 	// Automatic switches automatic placement on or off. It may be combined only with Why.
 	Automatic *bool `json:"automatic,omitempty"`
 
-	// Finalize raises the feature level. It may be combined only with Why.
-	Finalize *Finalize `json:"finalize,omitempty"`
-
 	// RotateKey names a master key whose newest generation takes over. It may be combined only with Why.
 	RotateKey string `json:"rotate_key,omitempty"`
 
@@ -94,12 +90,6 @@ type ChangeRequest struct {
 type BucketCondition struct {
 	Name string `json:"name"`
 	Sum  string `json:"sum"` // Sum is the result of [layout.Layout.SettingsSum].
-}
-
-// Finalize is an operator's request to raise the feature level.
-type Finalize struct {
-	Level feature.Level `json:"level"`
-	Skip  []foci.NodeID `json:"skip,omitempty"` // Skip lists the nodes that need not respond.
 }
 
 // ConditionalChange is a layout change that fails unless the layout has the given epoch.

@@ -11,7 +11,6 @@ import (
 	"github.com/foci-store/foci/internal/console"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/access"
-	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/s3/request"
@@ -80,7 +79,7 @@ func (v *visit) prepareWrite(ctx context.Context, q *access.Query) error {
 			return err
 		}
 	}
-	return v.catalog.RequireMigrated(ctx, catalog.Scope{Bucket: q.Bucket, Key: q.Key})
+	return v.catalog.RequireBucketMigrated(ctx, q.Bucket)
 }
 
 // Exports implements [console.Visit].

@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/reserved"
-	"github.com/foci-store/foci/internal/s3/migrate"
+	"github.com/foci-store/foci/internal/s3/restoring"
 	"github.com/foci-store/foci/internal/s3/ttlcache"
 )
 
@@ -146,7 +146,7 @@ func (l *logouts) close(log *slog.Logger) {
 }
 
 func (l *logouts) tidy(ctx context.Context, now time.Time) error {
-	if err := migrate.RefuseRestore(ctx, l.store); err != nil {
+	if err := restoring.Refuse(ctx, l.store); err != nil {
 		return err
 	}
 	needed := logoutPrefix(now.Add(-logoutMargin))

@@ -9,17 +9,11 @@ import (
 // ([Plan.Merging]), that can be wrong: after the version query, a merge may force in a record that the replica has
 // promised to reject. The repair therefore queries the replica again after each page, before it uses the page.
 
-// MayListForced reports whether a replica's log, from the given version up, may list a record that a merge has stored
+// mayListForced reports whether a replica's log, from the given version up, may list a record that a merge has stored
 // against a promise. Such a record is either content in doubt or history. The replica's base and promises must be
 // read after the log.
-func MayListForced(from, base foci.Version, p *wire.Promises) bool {
+func mayListForced(from, base foci.Version, p *wire.Promises) bool {
 	return p.IsUnconfirmed(from) || from.Less(base) && from.Less(p.Promised)
-}
-
-// IsRepairPage reports whether a request has the form in which read repair asks for a page of a log. Clients of release
-// 0.4.0 do not query again, so a replica applies [MayListForced] to their requests.
-func IsRepairPage(f *wire.Fetch) bool {
-	return f.Backend.IsZero() && f.MaxBytes == 0 && !f.To.IsZero() && f.Limit == wire.MaxFetchEntries
 }
 
 // receivePage accepts a page of a responder's log, or keeps the page until the responder has been queried again.
@@ -38,7 +32,7 @@ func (r *reconcile) recheckPage(o *op, g foci.Group, e repairTask, a *Answer) er
 	switch m, ok := a.Msg.(*wire.QueryReply); {
 	case !ok || m.Epoch != o.cfg.Plan.Epoch:
 		return foci.Errorf(foci.Protocol, "group %d: the response has an unexpected type (%T) or is not for layout epoch %d", g, a.Msg, o.cfg.Plan.Epoch)
-	case MayListForced(r.base, m.ReplicaState.Base, &m.Promises):
+	case mayListForced(r.base, m.ReplicaState.Base, &m.Promises):
 		return foci.Errorf(foci.Gone, "group %d may have merged records during the read: the replica states must be read again", g)
 	}
 	return r.takePage(e.responder, e.unchecked)

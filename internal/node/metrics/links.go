@@ -43,7 +43,6 @@ var (
 	linkWaiting  = gauge("mesh_link_waiting", "Requests that are waiting for a channel to open.", "peer")
 	linkInFlight = gauge("mesh_link_in_flight", "Requests to the peer that are awaiting a response.", "peer")
 	linkBytes    = gauge("mesh_link_in_flight_bytes", "Bytes of requests to the peer that are awaiting a response.", "peer")
-	linkProtocol = gauge("mesh_link_protocol", "Protocol version in use with the peer. Absent until the peer has been reached.", "peer")
 	linkFailures = gauge("mesh_link_dial_failures", "Consecutive failed attempts to open a channel.", "peer")
 	linkChannels = gauge("mesh_link_channels", "Open channels to the peer.", "peer")
 
@@ -137,9 +136,6 @@ func (c collector) link(out chan<- prometheus.Metric, l *report.LinkStatus, peer
 	linkMoved.emit(out, float64(l.Moved), peer)
 	if l.RTT > 0 {
 		linkRTT.emit(out, l.RTT.Seconds(), peer)
-	}
-	if l.Peer.Protocol > 0 {
-		linkProtocol.emit(out, float64(l.Peer.Protocol), peer)
 	}
 	linkWaiting.emit(out, float64(l.Waiting), peer)
 	linkInFlight.emit(out, float64(l.InFlight), peer)

@@ -6,7 +6,6 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
 // compression is the value of the setting compress.
@@ -49,5 +48,5 @@ func (b *bucketChange) planCompression(context.Context) error {
 		}
 		return set(ctx)
 	})
-	return b.fail("compress", peer.Of(b.p.cl).Layout().CheckCompression(layout.Compression(to)))
+	return b.fail("compress", layout.Compression(to).Check())
 }

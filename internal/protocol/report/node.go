@@ -19,7 +19,7 @@ type NodeReport struct {
 	Resident    uint64           `json:"resident_bytes,omitempty"` // resident memory of the process; 0: unknown
 	OpenFiles   uint64           `json:"open_files,omitempty"`     // open files and sockets; 0: unknown
 	MaxFiles    uint64           `json:"max_files,omitempty"`      // limit on open files; 0: unknown
-	Protocols   Protocols        `json:"protocols"`                // supported versions
+	Protocols   Protocols        `json:"protocols"`
 	Addrs       []string         `json:"addrs"`
 	Backends    []BackendReport  `json:"backends"`
 	Moves       []MoveReport     `json:"moves,omitempty"`           // range transfers to the node's backends
@@ -57,8 +57,6 @@ type NodeReport struct {
 	DiskEpoch foci.Epoch `json:"disk_epoch,omitempty"`
 	// Unlinked lists the nodes of the layout to which the node has no direct link. It omits links that have only just failed.
 	Unlinked []foci.NodeID `json:"unlinked,omitempty"`
-	// HasOldPeers reports that a process of a release before 0.7.0 is connected. The node's [MeshStatus] names the process.
-	HasOldPeers bool `json:"old_peers,omitempty"`
 
 	GroupWork []GroupWork `json:"group_work,omitempty"` // GroupWork is the progress of the node's backends in a change of groups.
 
@@ -88,23 +86,14 @@ type CodingTotals struct {
 	FallbackWrites uint64 `json:"fallback_writes"` // FallbackWrites counts the chunks that the node had to write as full copies.
 }
 
-// Protocols is a range of protocol versions. A node that reports no range has the zero value, which
-// means version 1.
+// Protocols gives the number of the protocol that a process speaks. Min and Max are equal.
 type Protocols struct {
 	Min uint16 `json:"min"`
 	Max uint16 `json:"max"`
 }
 
-// String is "1-2", or "2" for a single version.
-func (p Protocols) String() string {
-	switch {
-	case p == Protocols{}:
-		return "1"
-	case p.Min == p.Max:
-		return strconv.Itoa(int(p.Min))
-	}
-	return strconv.Itoa(int(p.Min)) + "-" + strconv.Itoa(int(p.Max))
-}
+// String returns the number.
+func (p Protocols) String() string { return strconv.Itoa(int(p.Max)) }
 
 // KeyFingerprint identifies one generation of a master key. It reveals nothing about the key.
 type KeyFingerprint struct {
@@ -214,8 +203,6 @@ type BackendReport struct {
 	IndexReserve uint64 `json:"index_reserve_bytes,omitempty"`
 	// IndexMisplaced says why the index is not where the node's configuration puts it.
 	IndexMisplaced string `json:"index_misplaced,omitempty"`
-	// IndexPending reports that the configured place needs a higher feature level than the backend had when it was opened.
-	IndexPending bool `json:"index_pending,omitempty"`
 
 	// Disk is the state of a backend that its node cannot serve: "failed", "missing", "empty", "foreign", "damaged", "blank",
 	// "returned", "kept" or "emptied". NotReady has the details. Disk is empty while the backend is served or being opened.

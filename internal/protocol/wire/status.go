@@ -14,10 +14,6 @@ const AskNode = "node"
 // it responds.
 const Do = "do "
 
-// AskSharing, followed by a bucket's name, asks for the node's epoch. Clients up to 0.4.0 send it before a
-// copy, and share chunks if the layout of that epoch allows it. The request needs the right to write to the bucket.
-const AskSharing = "+"
-
 // AskKey, followed by a bucket's name, a slash and the name of a master key, asks a node to create the data
 // key for that master key. The response is the epoch of a layout that has the data key.
 const AskKey = "="
@@ -72,8 +68,6 @@ func (a *Ask) needs() Need {
 	switch {
 	case a.What == AskNode:
 		return Need{Anyone: true}
-	case strings.HasPrefix(a.What, AskSharing):
-		return Need{Op: rights.Write, Verb: "write", Bucket: a.What[len(AskSharing):]}
 	case strings.HasPrefix(a.What, AskKey):
 		bucket, _, _ := strings.Cut(a.What[len(AskKey):], "/")
 		return Need{Op: rights.Write, Verb: "write", Bucket: bucket}

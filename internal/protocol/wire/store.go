@@ -26,9 +26,6 @@ type Store struct {
 	Held bool
 	// Shared marks a head that may refer to an upload of another key, as a copy does.
 	Shared bool
-	// OldSender reports that the sender's release does not know versioned records. Decode sets
-	// it if the message lacks the Shared field.
-	OldSender bool
 	// Access marks a write by a file system, and gives its priority. It is omitted from the
 	// encoding when zero. A replica ignores it unless the bucket holds a file system, or the
 	// value is [AccessCopy] or [AccessRevocation].
@@ -127,7 +124,6 @@ func (s *Store) Decode(r *codec.Reader) {
 	s.Watermark.Decode(r)
 	s.Record.Decode(r)
 	s.Held = r.More() && r.Bool()
-	s.OldSender = !r.More()
 	s.Shared = r.More() && r.Bool()
 	if s.Access = AccessObject; r.More() {
 		if a := Access(r.U8()); a <= AccessRevocation { // an unknown value grants nothing

@@ -69,7 +69,8 @@ func (n *node) serveList(m wire.Aimed, reply func(quorum.Answer)) bool {
 	return ok
 }
 
-// list returns a page of keys, including those that a move has left behind. Node 2 behaves like release 0.6.0.
+// list returns a page of keys, including those that a move has left behind. Node 2 uses neither
+// of the optional modes.
 func (n *node) list(q *wire.List) quorum.Answer {
 	mode := q.Mode
 	if n.at == 2 {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/testing/check"
 )
@@ -146,7 +145,7 @@ func (a *regroupAmbush) hold(from *client, m wire.Aimed) func(send func()) {
 		return nil
 	}
 	f, isFetch := m.(*wire.Fetch)
-	isPage := isFetch && from.host == nil && quorum.IsRepairPage(f)
+	isPage := isFetch && from.host == nil && isRepairPage(f)
 	switch _, isStore := m.(*wire.Store); {
 	case isStore && from == a.swapper && a.swapperHeld && !slices.Contains(a.early, m.Aim().Group):
 		return func(send func()) { a.swaps = append(a.swaps, send) }
@@ -180,4 +179,9 @@ func (c *cluster) runStages(timeout time.Duration, drawTarget func() []foci.Grou
 func (c *cluster) stagePaused() bool {
 	r := &c.regrouping
 	return r.pauseAt != 0 && r.stages >= r.pauseAt && c.ambush.key != "" && !c.faultsEnded
+}
+
+// isRepairPage reports whether a request has the form in which read repair asks for a page of a log.
+func isRepairPage(f *wire.Fetch) bool {
+	return f.Backend.IsZero() && f.MaxBytes == 0 && !f.To.IsZero() && f.Limit == wire.MaxFetchEntries
 }

@@ -2,11 +2,8 @@ package sim
 
 import (
 	"slices"
-	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/quorum"
-	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // sweep drops the records that remain from a group's earlier membership. The node has just switched from the layout
@@ -30,8 +27,3 @@ func (n *node) sweep(before foci.Epoch) {
 		}
 	}
 }
-
-
-
-
-

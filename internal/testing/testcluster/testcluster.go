@@ -19,7 +19,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/testing/testports"
 )
 
@@ -36,7 +35,6 @@ type Config struct {
 	Tables [][]foci.Table                // by node: the route tables in which it has an address
 	Groups int                           // number of groups, which are all default groups; nodes are assigned round-robin
 	Change func(i int, cfg *node.Config) // adjusts a node's configuration before it starts; may be nil
-	Level  *feature.Level                // Level is the initial feature level. If it is nil, the cluster has the newest level.
 	// Aligned gives the nth node of each group the same token range. The groups must have equal sizes.
 	Aligned bool
 	// Disks makes the cluster automatic, and replaces Groups. It lists the size limits of each node's disks, with 0 for no

@@ -18,7 +18,6 @@ type Identity struct {
 	Role        foci.Role
 	Table       foci.Table // the route table of the listener that was dialled
 	Addr        string     // remote host:port
-	Protocol    uint16     // This field goes with its last readers.
 
 	Principal rights.Principal // empty without authentication
 	Rights    rights.Rights    // full rights without authentication

@@ -1,4 +1,0 @@
-package iam
-
-// CheckLevel returns nil.
-func (p *Policy) CheckLevel(any) error { return nil }
