@@ -210,27 +210,14 @@ func TestForgedScopeIsDenied(t *testing.T) {
 	g.denied(t, q)
 }
 
-// TestBlindRequests: a client of protocol 1 names no bucket. With rights on all
-// it is served, but for it the objects of reserved buckets do not exist.
-func TestBlindRequests(t *testing.T) {
+// A node cannot check the rights for a request that does not name its object.
+func TestBlindRequestsAreDenied(t *testing.T) {
 	t.Parallel()
 	g := guard(t)
-	blind := func(m codec.Message) codec.Message {
-		m.(interface{ Declare(wire.Scope) }).Declare(wire.Scope{})
-		return m
-	}
 	g.become(t, "*=rw")
-	g.allowed(t, blind(g.query("photos", "key")), blind(g.fetch("photos", "key")))
-	there, err := call(t, g.link, blind(g.query("foci.policy", "key")))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var replicaState wire.QueryReply
-	if err := codec.Unmarshal(there.Head, &replicaState); err != nil || replicaState.ReplicaState.Exists() || len(there.Body) > 0 {
-		t.Errorf("a blind request was told of a reserved object: %+v, %v", replicaState, err)
-	}
-	g.become(t, "*=r")
-	g.denied(t, blind(g.query("photos", "key")))
+	query, fetch, hint := g.query("photos", "key"), g.fetch("photos", "key"), g.hint("photos", "key")
+	query.Scope, fetch.Scope, hint.Scope = wire.Scope{}, wire.Scope{}, wire.Scope{}
+	g.denied(t, query, fetch, hint)
 }
 
 // relayed is a request to a relay for the guarded node.

@@ -87,23 +87,16 @@ func TestStrayRecords(t *testing.T) {
 }
 
 // TestStrayHints: no client has an object brought to a group in which its bucket
-// does not live, with or without naming the object.
+// does not live.
 func TestStrayHints(t *testing.T) {
 	t.Parallel()
 	g, _ := divided(t)
-	for _, c := range []struct {
-		rights  string
-		isNamed bool
-		now     bool
-	}{{"photos=r", true, true}, {"photos=w", true, false}, {"*=rw", false, true}, {"*=rw", false, false}} {
-		g.become(t, c.rights)
+	for rights, now := range map[string]bool{"photos=r": true, "photos=w": false} {
+		g.become(t, rights)
 		h := g.hint("photos", "key")
-		h.Now = c.now
-		if !c.isNamed {
-			h.Scope = wire.Scope{}
-		}
+		h.Now = now
 		_, err := call(t, g.link, h)
-		wantInvalid(t, c.rights, err)
+		wantInvalid(t, rights, err)
 	}
 	if h := g.node.Status().Backends[0].Hints; h != 0 {
 		t.Errorf("%d hints are kept", h)

@@ -132,7 +132,7 @@ func (p *puller) outlines(ctx context.Context, ids []foci.ID) (int, error) {
 
 // outlinesOf returns the source's logs of the first objects in ids, without payloads. The first log starts at version from.
 func (p *puller) outlinesOf(ctx context.Context, ids []foci.ID, from foci.Version) ([]wire.FetchReply, error) {
-	q := wire.Pull{Target: p.target(), IDs: ids, From: from, Part: wire.PullOutline, For: p.group, Placeholders: true}
+	q := wire.Pull{Target: p.target(), IDs: ids, From: from, Part: wire.PullOutline, For: p.group, Placeholders: p.rescuer != nil}
 	reply, _, err := ask[wire.Pulled](ctx, p, &q)
 	if err != nil {
 		return nil, err

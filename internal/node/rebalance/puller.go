@@ -60,8 +60,8 @@ type puller struct {
 	unreadable  atomic.Pointer[error] // error of the first object that the source cannot read, or nil
 	moved       atomic.Int64          // number of objects that received new records
 	count       *atomic.Int64
-	merger      *merger // merger is nil in a range move.
-	rescuer     *rescuer
+	merger      *merger  // merger is nil in a range move.
+	rescuer     *rescuer // rescuer is nil in a prefill, which leaves damaged records to the pull.
 }
 
 // run pulls the ranges and returns the number of objects that received new records. If err is nil,
@@ -235,7 +235,7 @@ func (p *puller) pull(ctx context.Context, ids []foci.ID) error {
 // pullLogs fetches and stores logs. The first log starts at version from. If until has a version for an object,
 // pullLogs skips the pages that start at or above that version.
 func (p *puller) pullLogs(ctx context.Context, ids []foci.ID, from foci.Version, until map[foci.ID]foci.Version) error {
-	q := wire.Pull{Target: p.target(), IDs: ids, From: from, For: p.group, Placeholders: true}
+	q := wire.Pull{Target: p.target(), IDs: ids, From: from, For: p.group, Placeholders: p.rescuer != nil}
 	for len(q.IDs) > 0 {
 		reply, body, err := ask[wire.Pulled](ctx, p, &q)
 		if p.skips(q.IDs[0], err) {
