@@ -20,7 +20,6 @@ func TestManyCopiesOfOneObject(t *testing.T) {
 	must(t, err)
 	_, err = u.Complete(ctx, nil, client.PutOptions{})
 	must(t, err)
-	must(t, from.SetBucket(ctx, "books", client.BucketSettings{Quota: &client.Quota{Objects: 1000}})) // This change allows sharing.
 	for i := range 2 * numRanges {
 		if r, err := s.Copy(ctx, key("copy%d", i), key("original"), client.CopyOptions{}); err != nil || !r.Shared {
 			t.Fatalf("copy %d: %+v, %v", i, r, err)
@@ -28,7 +27,7 @@ func TestManyCopiesOfOneObject(t *testing.T) {
 	}
 	saved, err := Save(ctx, from, dir, Options{})
 	must(t, err)
-	if saved.Chunks != saved.Live { // Release 0.3.1 calls a file damaged unless each object has its own chunks.
+	if saved.Chunks > numRanges { // Neighbors in a file share their chunks.
 		t.Errorf("the backup has %d chunks for %d objects", saved.Chunks, saved.Live)
 	}
 	_, to := start(t, 1, 1)
@@ -42,5 +41,16 @@ func TestManyCopiesOfOneObject(t *testing.T) {
 	}
 	if len(restored) != 2*numRanges+1 {
 		t.Errorf("%d objects were restored", len(restored))
+	}
+
+	// A partial restore finds the chunks of an object behind any number of neighbors.
+	source := check[Source](t)(OpenDirectory(dir, Options{}))
+	for i := range 2 * numRanges {
+		restorePart(t, to, source, Request{Selection: Selection{Bucket: "books", Key: key("copy%d", i).Key}, ToBucket: "single"}, 1, 0)
+	}
+	for k, got := range stateOf(t, to.Session(client.SessionOptions{}), "single").content {
+		if got != string(content) {
+			t.Errorf("the partial restore of %s has other content", k)
+		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/foci-store/foci/internal/backup/archive"
 )
 
-// Both backups have the file system "own", and lack the mirrored file system. Neither has a list of omissions.
+// Both backups have the file system "own", and lack the mirrored file system.
 func TestOnlyKnownOmissionsReplaceABackup(t *testing.T) {
 	t.Parallel()
 	mirrored := archive.Omission{FileSystem: "mirrored"}
@@ -26,5 +26,15 @@ func TestOnlyKnownOmissionsReplaceABackup(t *testing.T) {
 		if finished(mirrored, other).replaces(earlier) {
 			t.Errorf("a backup that also has the omission %v replaces the earlier backup", other)
 		}
+	}
+}
+
+// Release 0.5.0 records a missing file system as an empty volume.
+func TestOmissionsOfAnOldBackup(t *testing.T) {
+	m := &Manifest{Incomplete: true, Volumes: map[string]Volume{"own": NewVolume("own", 1), "mirrored": NewVolume("mirrored", 1)}}
+	m.FileSystems = []archive.FileSystem{{Bucket: "own"}}
+	m.deriveOmissions()
+	if len(m.Omissions) != 1 || m.Omissions[0].FileSystem != "mirrored" {
+		t.Errorf("the omissions are %+v", m.Omissions)
 	}
 }

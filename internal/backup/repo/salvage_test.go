@@ -88,12 +88,16 @@ func TestMarkLastsUntilTheFileIsIntact(t *testing.T) {
 	wantMarked(false)
 }
 
-// The first backup is from an older feature level, so its layer gets a CRC only in the second backup.
+// The first backup has the form of release 0.5.0, so its layer gets a CRC only in the second backup.
 func TestFlippedBitInCatalogOrManifestCostsNothing(t *testing.T) {
 	t.Parallel()
 	ctx, s, want := t.Context(), newMemory(), world{"a": 1, "b": 1, "c": 1, "d": 1}
-	_, err := save(ctx, s, want)
+	old, err := save(ctx, s, want)
 	must(t, err)
+	old.Parts[0].Layers[0].CRC32C = 0
+	s.files[rootPath(old.ID, completeSuffix)], err = old.encode()
+	must(t, err)
+	delete(s.files, rootPath(old.ID, copySuffix))
 	want["a"] = 2
 	m, err := save(ctx, s, want)
 	must(t, err)
@@ -116,11 +120,11 @@ func TestFlippedBitInCatalogOrManifestCostsNothing(t *testing.T) {
 
 	b := s.files[rootPath(m.ID, completeSuffix)]
 	for at := range b {
-		b[at] ^= 2 // This also turns the format 1 into 3.
+		b[at] ^= 4 // This also turns the format 3 into 7.
 		if got, err := Open(ctx, s, m.ID, nil); err != nil || !reflect.DeepEqual(got.Parts, m.Parts) {
 			t.Fatalf("a flip in byte %d of the manifest gives %+v, %v", at, got, err)
 		}
-		b[at] ^= 2
+		b[at] ^= 4
 	}
 	must(t, CheckManifest(ctx, s, m.ID))
 	b[len(b)/2] ^= 1

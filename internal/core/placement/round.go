@@ -16,7 +16,7 @@ const (
 	sliver     = 0.005 // sliver is too little to split a range for.
 )
 
-// maxRuns keeps a backend below the 256 points that released clients accept.
+// maxRuns keeps a backend below the foci.MaxPoints points that a layout allows.
 const maxRuns = 250
 
 // span is a range of the ring while a round is planned.
