@@ -25,7 +25,6 @@ type HealingPolicy struct {
 
 // HealingStatus describes what automatic healing is doing, and why it waits.
 type HealingStatus struct {
-	Available bool `json:"-"` // Available is unused.
 	HealingPolicy
 	// Decider names the keepers' leader, which makes the decisions. It is empty if no leader has responded.
 	Decider string `json:"decider,omitempty"`

@@ -120,10 +120,8 @@ func (rs *replicaService) inspect(in *mesh.Incoming, m *wire.Inspect) {
 	if b == nil {
 		return
 	}
-	id := m.ID
-	m.ID = visibleID(in, b, &m.Scope, id)
 	reply, err := b.Inspect(m)
-	if l := rs.layout.Load(); m.Epoch < l.OwnedSince(id.Prefix()) || !holdsRange(l, b, id) { // The backend may have dropped the record meanwhile.
+	if l := rs.layout.Load(); m.Epoch < l.OwnedSince(m.ID.Prefix()) || !holdsRange(l, b, m.ID) { // The backend may have dropped the record meanwhile.
 		failStale(in, l)
 		return
 	}

@@ -62,7 +62,7 @@ func (rs *replicaService) refusesObject(in *mesh.Incoming, b *store.Backend, t *
 		return rs.refusesBucket(in, t, s.UnverifiedBucket())
 	}
 	defer rs.backends.holdChannel(in, b).end()
-	name, err := b.NameOf(visibleID(in, b, s, *id))
+	name, err := b.NameOf(*id)
 	if err != nil {
 		in.Fail(err)
 		return true

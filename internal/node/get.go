@@ -24,7 +24,7 @@ func (rs *replicaService) query(in *mesh.Incoming, m *wire.Query) {
 		return
 	}
 	defer rs.backends.holdChannel(in, b).end()
-	replicaState, rec, inherited, err := rs.lookUpPolled(in, b, visibleID(in, b, &m.Scope, m.ID), m)
+	replicaState, rec, inherited, err := rs.lookUpPolled(in, b, m.ID, m)
 	if errors.Is(err, store.ErrNoKey) {
 		err = nil // the state still counts towards the quorum, and the requester fetches the record elsewhere
 	}
@@ -78,7 +78,6 @@ func (rs *replicaService) fetch(in *mesh.Incoming, m *wire.Fetch) {
 	if b == nil {
 		return
 	}
-	m.ID = visibleID(in, b, &m.Scope, m.ID)
 	if rs.fetchPolled(in, b, m) {
 		return
 	}
@@ -128,7 +127,7 @@ func (rs *replicaService) await(in *mesh.Incoming, m *wire.Await) {
 		return
 	}
 	defer rs.backends.holdChannel(in, b).end()
-	epoch, id := m.Epoch, visibleID(in, b, &m.Scope, m.ID)
+	epoch, id := m.Epoch, m.ID
 	isStale := func() bool { return epoch < rs.layout.Load().OwnedSince(id.Prefix()) }
 	w := rs.awaiting.Add(in.From.Who(), id, m.After, m.Wait, func(newest foci.Version, err error) {
 		if err != nil {

@@ -205,9 +205,8 @@ func (rs *replicaService) have(in *mesh.Incoming, m *wire.Have) {
 		return
 	}
 	defer rs.backends.holdChannel(in, b).end()
-	id := visibleID(in, b, &m.Scope, m.ID)
-	state, err := b.Have(id, m.Version, m.Hash, m.Shard)
-	if state == wire.HaveNo && rs.collector.IsAdmitting(id, m.Version) {
+	state, err := b.Have(m.ID, m.Version, m.Hash, m.Shard)
+	if state == wire.HaveNo && rs.collector.IsAdmitting(m.ID, m.Version) {
 		state = wire.HaveInProgress
 	}
 	if err != nil {

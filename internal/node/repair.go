@@ -38,8 +38,7 @@ func (rs *replicaService) hint(in *mesh.Incoming, m *wire.Hint) {
 		in.Fail(foci.Errorf(foci.Invalid, "invalid hint for group %d: the group is this replica's own, or is not in the layout", m.Missed))
 		return
 	}
-	id := visibleID(in, b, &m.Scope, m.ID)
-	if bucket, is := rs.isStray(b, &m.Scope, id, m.Missed); is {
+	if bucket, is := rs.isStray(b, &m.Scope, m.ID, m.Missed); is {
 		in.Fail(wrongGroupError(bucket, m.Missed))
 		return
 	}
@@ -47,7 +46,7 @@ func (rs *replicaService) hint(in *mesh.Incoming, m *wire.Hint) {
 		rs.readRepair(in, b, m)
 		return
 	}
-	b.Hints().Add(store.Hint{Group: m.Missed, ID: id}, m.Version, in.From.Who(), func(err error) {
+	b.Hints().Add(store.Hint{Group: m.Missed, ID: m.ID}, m.Version, in.From.Who(), func(err error) {
 		if err != nil {
 			in.Fail(err)
 			return
@@ -66,13 +65,12 @@ func (rs *replicaService) readRepair(in *mesh.Incoming, b *store.Backend, m *wir
 	if p == nil {
 		return
 	}
-	id := visibleID(in, b, &m.Scope, m.ID)
-	replicaState, _, err := b.Query(id, 0)
+	replicaState, _, err := b.Query(m.ID, 0)
 	switch {
 	case err != nil:
 	case replicaState.Newest.IsZero():
-		err = foci.Errorf(foci.NotFound, "backend %s has no records of object %s", b.ID().Short(), id.Short())
-	case m.Missed != m.Group && !p.Reachable(m.Missed, id):
+		err = foci.Errorf(foci.NotFound, "backend %s has no records of object %s", b.ID().Short(), m.ID.Short())
+	case m.Missed != m.Group && !p.Reachable(m.Missed, m.ID):
 		err = foci.Errorf(foci.Unreachable, "group %d cannot be reached from this node", m.Missed)
 	}
 	if err != nil {
@@ -85,7 +83,7 @@ func (rs *replicaService) readRepair(in *mesh.Incoming, b *store.Backend, m *wir
 		in.Fail(err)
 		return
 	}
-	job := repair.Job{ID: id, From: replicaState.Base, One: m.Group, Other: m.Missed, ForRead: true}
+	job := repair.Job{ID: m.ID, From: replicaState.Base, One: m.Group, Other: m.Missed, ForRead: true}
 	rs.joinReadRepair(b, job, func(err error) {
 		pool.release(slot)
 		if err != nil && foci.KindOf(err) != foci.Outbid { // Outbid: a quorum agrees, and the reader will query it

@@ -6,28 +6,11 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/cluster/serve"
-	"github.com/foci-store/foci/internal/core/access"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/store"
-	"github.com/foci-store/foci/internal/transport/mesh"
 )
-
-// visibleID returns the id to look up for a request. Normally the result is id itself. A request that
-// carries no object name (see [access.Blind]) must not reveal objects in reserved buckets. For such an
-// object, visible returns a nonexistent id, and the response looks like that for any absent object.
-func visibleID(in *mesh.Incoming, b *store.Backend, s *wire.Scope, id foci.ID) foci.ID {
-	if !access.Blind(serve.Requester(in), s) {
-		return id
-	}
-	if name, err := b.NameOf(id); err == nil && !rights.IsReserved(name.Bucket) {
-		return id
-	}
-	id[len(id)-1] ^= 1
-	return id
-}
 
 // usesGroup reports whether a bucket's objects belong in a group. It does not allocate.
 func usesGroup(s *layout.Snapshot, bucket string, g foci.Group) bool {

@@ -42,7 +42,6 @@ func (ad *adminService) describe(s *report.NodeReport) {
 	}
 	s.Unlinked = ad.unlinkedNodes()
 	s.SealingKeys = ad.cfg.Auth.Keys().PublicSealingKeys(time.Now())
-	s.SealingKey = s.SealingKeys[0]
 	if err := ad.home.Refusal(); err != nil {
 		s.DirHung = err.Error()
 	}

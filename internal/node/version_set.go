@@ -19,7 +19,6 @@ func (rs *replicaService) versionSet(in *mesh.Incoming, m *wire.VersionSet) {
 	if b == nil || !asksSource(rs.layout.Load(), m) && rs.refusesObject(in, b, &m.Target, &m.Scope, &m.ID) {
 		return
 	}
-	m.ID = visibleID(in, b, &m.Scope, m.ID)
 	reply, err := b.VersionSet(m)
 	if err != nil {
 		in.Fail(err)

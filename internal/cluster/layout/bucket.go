@@ -90,10 +90,6 @@ func (b *Bucket) keepsGroups() bool { return b.Erasure != nil || b.FixedReplicas
 // keepsGroups is like [Bucket.keepsGroups] for the pending settings. The receiver may be nil.
 func (c *Creating) keepsGroups() bool { return c.isCoded() || c != nil && c.FixedReplicas }
 
-func (b *Bucket) hasFixedReplicas() bool {
-	return b.FixedReplicas || b.Creating != nil && b.Creating.FixedReplicas
-}
-
 func (b Bucket) clone() Bucket {
 	b.Groups = slices.Clone(b.Groups)
 	if b.Retention != nil {

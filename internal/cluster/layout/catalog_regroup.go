@@ -19,8 +19,7 @@ type Regroup struct {
 	Since foci.Epoch `json:"since"`
 	// Done lists the backends that have done the work of the current stage.
 	Done []foci.BackendID `json:"done,omitempty"`
-	// Down, unless it is empty, limits the absent groups to the token ranges of these backends. It is immutable, and
-	// needs feature level 5.
+	// Down, unless it is empty, limits the absent groups to the token ranges of these backends. It is immutable.
 	Down []foci.BackendID `json:"down,omitempty"`
 	// FlippedFixed reports that the request for this change has inverted [Bucket.FixedReplicas], so that a cancellation
 	// must invert that field again.

@@ -3,7 +3,6 @@ package layout
 import (
 	"encoding/json"
 	"reflect"
-	"strings"
 	"testing"
 
 	"github.com/foci-store/foci"
@@ -77,19 +76,6 @@ func TestParseRefusesMoves(t *testing.T) {
 	}
 	if _, err := Parse(good); err != nil {
 		t.Error(err)
-	}
-}
-
-// TestOldLayoutsPrintAsBefore holds for older programs, which refuse unknown fields.
-func TestOldLayoutsPrintAsBefore(t *testing.T) {
-	b, err := made(t, plan(3, 3)).Marshal()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, field := range []string{"keepers", "moves", "since", "recent", "birth"} {
-		if strings.Contains(string(b), `"`+field+`"`) {
-			t.Errorf("%s is printed", field)
-		}
 	}
 }
 

@@ -11,7 +11,6 @@ import (
 type Requester struct {
 	Principal rights.Principal
 	Rights    rights.Rights
-	Protocol  uint16 // Protocol is unused.
 }
 
 // Check returns nil if the requester has the right that a request needs. Otherwise it returns a
@@ -37,10 +36,6 @@ func Check(a *Requester, m codec.Message) error {
 	}
 	return a.unnamed("the request does not include the object name, which is needed to check access rights")
 }
-
-// Blind reports whether a request identifies its object only by ID, as in protocol 1, and comes
-// from a requester whose rights do not cover all objects.
-func Blind(a *Requester, s *wire.Scope) bool { return !s.Named() && !a.Rights.Everything() }
 
 // MayRead reports whether the requester may read a request's object. [Check] may have allowed the
 // request based on a lesser right than read.

@@ -3,8 +3,7 @@
 //
 //  1. Call [Check] before reading the store, so that a refusal reveals nothing about stored
 //     objects.
-//  2. If [Blind] reports true, treat objects in reserved buckets as absent.
-//  3. Call [MayRead] before returning content for a request that needed a lesser right.
+//  2. Call [MayRead] before returning content for a request that needed a lesser right.
 //
 // Methods are restricted to administrators and members unless the table names a right. The
 // package has no state, goroutines or locks.

@@ -17,7 +17,6 @@ var (
 		Kind: foci.Gone, Msg: "the content's chunks were freed, because its upload was aborted or its source was deleted", Fix: "upload the object again",
 	}
 	ErrTooManyClaims error = &foci.Error{Kind: foci.TooLarge, Msg: "too many objects already share this content", Fix: "copy the content"}
-	ErrSharingOff    error = &foci.Error{Kind: foci.TooLarge, Msg: "objects cannot share content until the upgrade is finalized", Fix: "copy the content"}
 )
 
 // Admission describes a head that is about to be stored.

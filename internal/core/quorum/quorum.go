@@ -120,8 +120,6 @@ type Config struct {
 	LeastAwaited uint64
 
 	Level foci.Level // Level says how many responses and acknowledgements are required.
-	// Unmarked is unused.
-	Unmarked bool
 
 	// CopiesStubs makes a repair copy a stub if the source holds only a shard. Only storage nodes may set it.
 	CopiesStubs bool

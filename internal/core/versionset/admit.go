@@ -53,6 +53,3 @@ func admitUnversioned(s *wire.Store, state *record.ReplicaState, bucket record.V
 	}
 	return foci.Errorf(foci.Outbid, "version %v would replace a version of the object without keeping it", r.Version)
 }
-
-// ErrOldClient is the response to a client of a release that does not know versioned records.
-var ErrOldClient error = &foci.Error{Kind: foci.Invalid, Msg: "the bucket keeps versions, which this client's release does not support", Fix: "upgrade the client"}

@@ -117,9 +117,6 @@ const (
 // IsFull reports whether the record is a full copy.
 func (s Shard) IsFull() bool { return s.Form == FormFull }
 
-// IsWide reports whether the record is a shard or stub of a wide code.
-func (s Shard) IsWide() bool { return !s.Form.IsPlaceholder() && s.Code.IsWide() }
-
 // Valid reports whether the description is well formed.
 func (s Shard) Valid() bool {
 	if s.IsFull() {

@@ -30,7 +30,6 @@ type NodeReport struct {
 	DenyError   string           `json:"deny_error,omitempty"`      // DenyError says why the deny file is not in force, or is empty.
 	Served      []ServedClass    `json:"served,omitempty"`          // requests from peers that the process has served, by class
 	NotVoting   string           `json:"not_voting,omitempty"`      // why the node is out of quorum (serves no version queries or writes); otherwise empty
-	SealingKey  []byte           `json:"sealing_key,omitempty"`     // public key for sealing secrets that the cluster key can open
 	DirHung     string           `json:"dir_hung,omitempty"`        // DirHung says why the disk of the node's directory is hung, or is empty.
 	ClockOff    time.Duration    `json:"clock_off_ns,omitempty"`    // the node's clock minus its peers' clocks; 0: no known skew
 
@@ -41,7 +40,7 @@ type NodeReport struct {
 	Expiries  []Expiry        `json:"expiries,omitempty"`
 	Directory DirectoryReport `json:"directory,omitzero"`
 
-	SealingKeys   [][]byte `json:"sealing_keys,omitempty"`    // SealingKeys has one SealingKey for each cluster key.
+	SealingKeys   [][]byte `json:"sealing_keys,omitempty"`    // SealingKeys has, for each cluster key, a public key that seals secrets.
 	AuthFileError string   `json:"auth_file_error,omitempty"` // AuthFileError says why the cluster key or certificate file cannot be loaded, or is empty.
 
 	MasterKeys   []KeyFingerprint `json:"master_keys,omitempty"`    // MasterKeys lists the node's master keys, in the order of its file.

@@ -79,10 +79,6 @@ var Restoring = foci.Name{Bucket: Reserved + "restore", Key: "progress"}
 // IsReserved reports whether a bucket is reserved for the cluster's internal use.
 func IsReserved(bucket string) bool { return strings.HasPrefix(bucket, Reserved) }
 
-// Scoped reports whether r lacks read or write access to some unreserved
-// bucket. Requests made with such rights must name their bucket.
-func (r Rights) Scoped() bool { return r.all&(Read|Write) != Read|Write }
-
 // String is the text form: "*=rw,admin", "photos=r,music=rw", or "" for none.
 func (r Rights) String() string {
 	var parts []string

@@ -61,14 +61,6 @@ func TestAllows(t *testing.T) {
 	}
 }
 
-func TestScoped(t *testing.T) {
-	for text, want := range map[string]bool{"": true, "*=r": true, "*=r,photos=w": true, "*=rw": false, "*=rw,admin": false} {
-		if got := parse(t, text).Scoped(); got != want {
-			t.Errorf("%q: %v", text, got)
-		}
-	}
-}
-
 func TestParseRefuses(t *testing.T) {
 	many := strings.Repeat("bucket=r,", MaxBuckets+1)
 	for text, want := range map[string]foci.Kind{
