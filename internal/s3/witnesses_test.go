@@ -50,7 +50,7 @@ func (d *fillableDisk) GetDiskUsage(string) (pebblevfs.DiskUsage, error) {
 }
 
 // newOutage starts a cluster, calls the functions that store its old data, and then starts a server.
-func newOutage(t *testing.T, before ...func(*outage, *testcluster.Cluster)) *outage {
+func newOutage(t *testing.T, before ...func(*outage)) *outage {
 	o := &outage{disk: fillableDisk{FS: testcluster.Unsynced(vfs.OS())}}
 	o.disk.freeMiB.Store(1 << 20)
 	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(6), Groups: 3, Change: func(_ int, cfg *node.Config) {
@@ -62,7 +62,7 @@ func newOutage(t *testing.T, before ...func(*outage, *testcluster.Cluster)) *out
 	t.Cleanup(func() { o.check(c.Close()) })
 	o.peer, o.doomed = c.Nodes[0].Peer(), []foci.NodeID{c.Nodes[4].ID(), c.Nodes[5].ID()}
 	for _, store := range before {
-		store(o, c)
+		store(o)
 	}
 	o.door = newDoorOn(t, c, func(cfg *Config) {
 		cfg.Now = func() time.Time { return time.Now().Add(time.Duration(o.passed.Load())) }
@@ -113,20 +113,25 @@ func (o *outage) storeOn(n foci.Name, op record.Op, content string, groups ...fo
 	o.check(err)
 }
 
-// storeUnwitnessed writes a record directly to the backends of some groups, as a release before 0.7.0 left it.
-func storeUnwitnessed(t *testing.T, c *testcluster.Cluster, n foci.Name, content string, groups ...foci.Group) {
+// storeUnwitnessed leaves a record without a witness in some groups, as releases before 0.7.0 did. It sends a node's
+// repair, which raises no witness.
+func storeUnwitnessed(t *testing.T, p *peer.Peer, n foci.Name, content string, groups ...foci.Group) {
 	r := record.Record{ID: foci.ObjectID(n), Name: n, Payload: []byte(content)}
 	r.Entry = record.Entry{Op: record.OpPut, Size: uint64(len(content)), Version: foci.Version{Time: time.Now().UnixNano(), Nonce: 1}}
 	r.Seal()
-	l := c.Nodes[0].Layout()
-	for _, g := range groups {
-		backend, owner, _ := l.Owner(g, r.ID)
-		at := slices.IndexFunc(c.Nodes, func(n *node.Node) bool { return n.ID() == owner })
-		stored := make(chan error, 1)
-		c.Nodes[at].OwnBackend(backend).Put(&wire.Store{Target: wire.Target{Epoch: l.Epoch}, Record: r}, func(_ bool, err error) { stored <- err })
-		if err := <-stored; err != nil {
-			t.Fatal(err)
-		}
+	cfg, err := p.Config(n.Bucket, r.ID, foci.All, p.Now()+time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg.Plan.Groups = groups
+	w := quorum.NewWriteBack(cfg, r)
+	p.RunAndWait(t.Context(), w, peer.Op{ID: r.ID, Scope: wire.ObjectScope(n), Bucket: n.Bucket, Class: foci.Reg, Deadline: cfg.Deadline})
+	if _, err := w.Result(); err != nil {
+		t.Fatal(err)
+	}
+	name, _ := witness.Of(n)
+	if _, err := client.Hosted(p).Session(client.SessionOptions{}).Stat(t.Context(), name); foci.KindOf(err) != foci.NotFound {
+		t.Fatalf("the witness of %v: %v, want none", n, err)
 	}
 }
 
@@ -197,11 +202,11 @@ func TestWitnessRejectsAnOutdatedReplica(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
 	var intact, early string
-	o, ctx := newOutage(t, func(o *outage, c *testcluster.Cluster) {
+	o, ctx := newOutage(t, func(o *outage) {
 		intact, early = o.name("intact", reserved.Policy), o.name("early", reserved.Policy)
 		for bucket, groups := range map[string][]foci.Group{intact: {1, 2, 3}, early: {2, 3}} {
-			storeUnwitnessed(t, c, reserved.Name(reserved.Marker, bucket), "", 1, 2, 3)
-			storeUnwitnessed(t, c, reserved.Name(reserved.Policy, bucket), policyOf(bucket, denyAllGets), groups...)
+			storeUnwitnessed(t, o.peer, reserved.Name(reserved.Marker, bucket), "", 1, 2, 3)
+			storeUnwitnessed(t, o.peer, reserved.Name(reserved.Policy, bucket), policyOf(bucket, denyAllGets), groups...)
 		}
 	}), t.Context()
 	policy := func(stem string) (string, foci.Name) {

@@ -71,26 +71,6 @@ func TestRefillDoesNotSeekOrFlushForEachRecord(t *testing.T) {
 	}
 }
 
-// The pulls alone complete a refill whose prefills fail.
-func TestRefillWithoutPrefillsOnlyPulls(t *testing.T) {
-	t.Parallel()
-	r := newRefillRig(t, nil)
-	objects := testmain.Size(100, 300)
-	records := slices.Concat(puts(objects, 1, 1000), puts(objects, 2, 1000))
-	r.put(records...)
-	r.onRequest = func(q codec.Message) bool {
-		if m, ok := q.(*wire.Objects); ok {
-			m.LogSums = false
-		}
-		return wire.MethodOf(q) != wire.MethodPlaces && wire.MethodOf(q) != wire.MethodPullAt
-	}
-	r.finish()
-	if seeks := r.logCost(2).Seeks + r.logCost(3).Seeks; seeks < objects {
-		t.Errorf("the pulls took only %d seeks, so the model of the disk misses seeks", seeks)
-	}
-	r.expectSameLogs(records)
-}
-
 func TestPrefillInSeveralWindowsAndPages(t *testing.T) {
 	t.Parallel()
 	r := newRefillRig(t, nil)

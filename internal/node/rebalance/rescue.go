@@ -39,7 +39,7 @@ func (f *Filler) newRescuer(fragments []ring.Fragment, mayHold func(ring.Member,
 func (p *puller) rescue(ctx context.Context, log []*wire.Store) (stores []*wire.Store) {
 	for _, s := range log {
 		r := &s.Record
-		if !r.Shard.Form.IsPlaceholder() || p.rescuer == nil {
+		if !r.Shard.Form.IsPlaceholder() || p.rescuer == nil { // The backend refuses a placeholder that was not requested.
 			stores = append(stores, s)
 			continue
 		}

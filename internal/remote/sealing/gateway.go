@@ -18,7 +18,7 @@ import (
 type gatewayKey struct {
 	Public  []byte `json:"public"`
 	Private []byte `json:"private"` // Private is sealed with the first cluster key.
-	// Copies holds the private key once for each cluster key. Release 0.4.0 neither writes nor reads it.
+	// Copies holds the private key once for each cluster key. Release 0.4.0 did not write it.
 	Copies []sealedCopy `json:"copies,omitempty"`
 }
 

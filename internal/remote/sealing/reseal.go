@@ -17,7 +17,7 @@ const (
 	// keyCheckInterval is how often a Resealer looks for changed cluster keys, and retries after an error.
 	keyCheckInterval = time.Second
 	// resealInterval is how often a Resealer reads the record although its keys are unchanged. A restore
-	// or an older release may have written the record.
+	// may have written the record.
 	resealInterval = 15 * time.Second
 	resealTimeout  = 10 * time.Second
 )
