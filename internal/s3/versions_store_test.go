@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/migrate/versions"
 	"github.com/foci-store/foci/internal/protocol/reserved"
@@ -145,7 +146,7 @@ func TestDeleteObjectsWithManyVersionsOfOneKey(t *testing.T) {
 func TestUnmigratedBucketServesOnlyCurrentVersions(t *testing.T) {
 	t.Parallel()
 	s := newSandbox(t)
-	const id = "0ryk90mcwcdkh0000000000007"
+	id := foci.Version{Time: 1500000000000000000, Nonce: 7}.String()
 	s.putWithMeta(sandboxName("a"), "x", []byte(`{"version":"`+id+`","written":1500000000000000000}`))
 	s.putWithMeta(reserved.Name(reserved.Versioning, sandboxBucket), "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>", nil)
 	if a := s.must("GET", "a", "", ""); a.body != "x" || a.header.Get("Last-Modified") != "Fri, 14 Jul 2017 02:40:00 GMT" {
@@ -179,5 +180,5 @@ func TestUnmigratedBucketServesOnlyCurrentVersions(t *testing.T) {
 		}
 	})
 	s.must("PUT", "a", "", "y")
-	s.wantContent("a", id, "x")
+	s.wantContent("a", "versionId="+id, "x")
 }
