@@ -64,6 +64,9 @@ func (c *cluster) describe(ctx context.Context, m *archive.Description, selected
 		} else if b.FixedReplicas && !b.Removed {
 			s.Replicas = len(l.TargetOf(name).Groups)
 		}
+		if b.Compression.IsOn() && !b.Removed { // A saved setting would make a restore recreate the removed bucket.
+			s.Compression = string(b.Compression)
+		}
 		if s != (archive.BucketSettings{}) {
 			m.Settings[name] = s
 		}

@@ -152,7 +152,7 @@ func (h *providerHandlers) add(w http.ResponseWriter, r *http.Request) error {
 // update changes the provider that a request names, and responds. done starts the notice, as in "Saved the settings of".
 func (h *providerHandlers) update(w http.ResponseWriter, r *http.Request, secrets openid.Secrets, done string, change func(*openid.Provider) error) error {
 	name := r.FormValue("name")
-	if err := h.users.UpdateProvider(r.Context(), name, secrets, change); err != nil {
+	if err := h.providers.Update(r.Context(), name, secrets, change); err != nil {
 		return h.render(w, r, err)
 	}
 	return h.ui.redirect(w, r, providerURL(name), done+" the provider "+name+".")

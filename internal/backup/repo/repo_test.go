@@ -33,6 +33,21 @@ func recordOf(key string, generation int) *record.Record {
 	return r
 }
 
+// saveOld is like save, but leaves out the CRCs and the manifest's copy, as release 0.5.0 does.
+func saveOld(t *testing.T, s Store, w world) *Manifest {
+	t.Helper()
+	m, err := save(t.Context(), s, w)
+	must(t, err)
+	for i := range m.Parts[0].Layers {
+		m.Parts[0].Layers[i].CRC32C = 0
+	}
+	b, err := m.encode()
+	must(t, err)
+	must(t, s.Put(t.Context(), rootPath(m.ID, completeSuffix), b))
+	must(t, s.Delete(t.Context(), rootPath(m.ID, copySuffix)))
+	return m
+}
+
 // save backs up a world as package backup does, with a checkpoint before the commit.
 func save(ctx context.Context, s Store, w world) (*Manifest, error) {
 	m := Manifest{Nodes: []foci.NodeID{{1}}, Parts: NewParts("", 1)}
@@ -231,8 +246,7 @@ func TestRemovedBackupCannotCommit(t *testing.T) {
 func TestDamageIsReportedAndStopsCollection(t *testing.T) {
 	for _, suffix := range []string{".pack", ".cat", completeSuffix} {
 		ctx, s := t.Context(), newMemory()
-		m, err := save(ctx, s, world{"a": 1, "b": 2})
-		must(t, err)
+		m := saveOld(t, s, world{"a": 1, "b": 2})
 		for name, intact := range maps.Clone(s.files) {
 			for at := 0; strings.HasSuffix(name, suffix) && at < len(intact)-1; at++ {
 				s.files[name] = slices.Clone(intact)

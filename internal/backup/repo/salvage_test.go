@@ -15,12 +15,10 @@ func TestDamagedCatalogNeverSelectsOutdatedContent(t *testing.T) {
 	for i := range 12 {
 		want[fmt.Sprint(i)] = 1
 	}
-	_, err := save(ctx, s, want)
-	must(t, err)
+	saveOld(t, s, want)
 	want["0"] = 2
 	delete(want, "1")
-	m, err := save(ctx, s, want)
-	must(t, err)
+	m := saveOld(t, s, want)
 	p := m.Parts[0]
 	if len(p.Layers) != 2 {
 		t.Fatalf("the catalog has %d layers, want 2", len(p.Layers))
@@ -92,12 +90,7 @@ func TestMarkLastsUntilTheFileIsIntact(t *testing.T) {
 func TestFlippedBitInCatalogOrManifestCostsNothing(t *testing.T) {
 	t.Parallel()
 	ctx, s, want := t.Context(), newMemory(), world{"a": 1, "b": 1, "c": 1, "d": 1}
-	old, err := save(ctx, s, want)
-	must(t, err)
-	old.Parts[0].Layers[0].CRC32C = 0
-	s.files[rootPath(old.ID, completeSuffix)], err = old.encode()
-	must(t, err)
-	delete(s.files, rootPath(old.ID, copySuffix))
+	saveOld(t, s, want)
 	want["a"] = 2
 	m, err := save(ctx, s, want)
 	must(t, err)

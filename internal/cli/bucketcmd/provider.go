@@ -102,7 +102,7 @@ After --unblock, the person must log in again and create new keys.
 		flags.warnAboutNames(a)
 		flags.warnAboutAudiences(a, &flags.given)
 		return r.Session(c.Context(), a, func(s *client.Session) error {
-			return account.Users{Session: s}.UpdateProvider(c.Context(), args[0], flags.secrets, func(p *openid.Provider) error {
+			return openid.Store{Session: s}.Update(c.Context(), args[0], flags.secrets, func(p *openid.Provider) error {
 				flags.apply(c, p)
 				return flags.applyBlocks(p)
 			})

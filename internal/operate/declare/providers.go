@@ -235,7 +235,7 @@ func (providers) store(ctx context.Context, p *Plan, e *entry, old, next provide
 		next.copyTo(&definition)
 		return openid.Store{Session: p.session}.Add(ctx, definition, secrets)
 	}
-	return account.Users{Session: p.session}.UpdateProvider(ctx, e.name, secrets, func(present *openid.Provider) error {
+	return openid.Store{Session: p.session}.Update(ctx, e.name, secrets, func(present *openid.Provider) error {
 		withChanges(providerOf(present), old, next).copyTo(present)
 		return nil
 	})
