@@ -84,7 +84,7 @@ func (rs *replicaService) withLockSlot(in *mesh.Incoming, t *wire.Target, id foc
 // admitLocked returns an error if object lock forbids storing a record on b.
 func (rs *replicaService) admitLocked(b *store.Backend, m *wire.Store, setting record.BucketLock, admin bool) (err error) {
 	r := &m.Record
-	a := objectlock.Admission{Store: m, Setting: setting, Admin: admin, Keys: lockKeys{rs.keys}, RemovesReleased: true}
+	a := objectlock.Admission{Store: m, Setting: setting, Admin: admin, Keys: lockKeys{rs.keys}}
 	if err := rs.checkRoom(b, m); err != nil {
 		return err
 	}

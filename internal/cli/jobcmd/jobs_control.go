@@ -59,13 +59,10 @@ lacks. Fetch those changes with foci mirror failback, or give them up with --ove
 	return namedJob(a, c, func(ctx context.Context, jobs job.Store, name string) error {
 		admin := mirror.Admin{Client: jobs.Session.Client(), Destinations: destination.NewStore(jobs.Session)}
 		ended := a.Waiting("checking the destination for newer data")
-		notes, err := admin.Resume(ctx, name, *overwrite)
+		err := admin.Resume(ctx, name, *overwrite)
 		ended()
 		if err != nil {
 			return err
-		}
-		for _, note := range notes {
-			a.Message("%s", note)
 		}
 		s, err := jobs.Status(ctx, name)
 		if err != nil {

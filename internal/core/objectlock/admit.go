@@ -22,8 +22,6 @@ type Admission struct {
 	// NullID is the ID of the null version according to the replica's newest version header, or zero.
 	NullID foci.Version
 	Keys   Keys
-	// RemovesReleased reports that the cluster removes released lock records; see [NewRemove].
-	RemovesReleased bool
 }
 
 // Honest clients can cause these refusals by racing with other clients. Outbid makes them read again.

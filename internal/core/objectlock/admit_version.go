@@ -97,7 +97,7 @@ func (m *Machine) create(now time.Duration, a *Admission, c content, next step) 
 // refuseInsertion returns the step for a record whose version has a released lock record. The version's erasure may already be
 // destroyed. An inserted version would then keep the released record alive, and could never be locked.
 func (m *Machine) refuseInsertion(a *Admission, next step) step {
-	if !a.Store.Adds || !a.RemovesReleased {
+	if !a.Store.Adds {
 		return next
 	}
 	return func(time.Duration) quorum.Out { return m.Fail(ErrDeleted) }

@@ -79,7 +79,7 @@ func TestInsertionWaitsForTheRemoval(t *testing.T) {
 	w.delete(id, false, must)
 	w.settle()
 	admit := func() error {
-		m := NewAdmit(w.config(), Admission{Store: &wire.Store{Record: restated(id, id.Next(), true), Adds: true}, Setting: w.setting, RemovesReleased: true})
+		m := NewAdmit(w.config(), Admission{Store: &wire.Store{Record: restated(id, id.Next(), true), Adds: true}, Setting: w.setting})
 		w.run(m, true, func() {})
 		w.settle()
 		return m.Err()

@@ -77,7 +77,7 @@ func (d *drill) remove() {
 }
 
 func (d *drill) resume(overwrite bool) error {
-	_, err := d.admin.Resume(d.t.Context(), d.name, overwrite)
+	err := d.admin.Resume(d.t.Context(), d.name, overwrite)
 	return err
 }
 

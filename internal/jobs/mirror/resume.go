@@ -15,7 +15,7 @@ import (
 // Resume continues any job, as [job.Store.Resume] does. The destination of a mirror can be ahead of its source after a
 // restore, after the source's bucket was removed, and during a failback. Resume then compares both sides, and fails with
 // Conflict if the destination has changes that the source lacks. With overwrite, the mirror replaces those changes instead.
-func (a Admin) Resume(ctx context.Context, name string, overwrite bool) (notes []string, err error) {
+func (a Admin) Resume(ctx context.Context, name string, overwrite bool) error {
 	jobs := a.jobs()
 	j, err := jobs.Get(ctx, name)
 	switch {
@@ -29,9 +29,9 @@ func (a Admin) Resume(ctx context.Context, name string, overwrite bool) (notes [
 		err = a.refuseNewerData(ctx, j)
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return notes, jobs.ResumeIf(ctx, name, func(present *job.Job) error {
+	return jobs.ResumeIf(ctx, name, func(present *job.Job) error {
 		if j.Kind != job.Mirror || bytes.Equal(j.Spec, present.Spec) {
 			return nil
 		}

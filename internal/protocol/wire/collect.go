@@ -16,18 +16,15 @@ type Upload struct {
 }
 
 // Uploads asks a replica which uploads are not referenced by their objects, so
-// that their chunks can be freed.
+// that their chunks can be freed. The response can become stale at any time.
 type Uploads struct {
 	Target
-	// Refuse makes the replica reject future records whose manifests newly reference such an upload.
-	// Without Refuse, the response can become stale at any time.
-	Refuse  bool
 	Uploads []Upload
 }
 
 // Append appends the binary encoding to b.
 func (u *Uploads) Append(b []byte) []byte {
-	b = codec.AppendU32(codec.AppendBool(u.append(b), u.Refuse), uint32(len(u.Uploads)))
+	b = codec.AppendU32(u.append(b), uint32(len(u.Uploads)))
 	for i := range u.Uploads {
 		o := &u.Uploads[i]
 		b = codec.AppendVersion(append(append(b, o.Object[:]...), o.Upload[:]...), o.Version)
@@ -38,7 +35,6 @@ func (u *Uploads) Append(b []byte) []byte {
 // Decode reads the encoding that Append writes.
 func (u *Uploads) Decode(r *codec.Reader) {
 	u.decode(r)
-	u.Refuse = r.Bool()
 	u.Uploads = make([]Upload, r.Count(MaxUploads, len(foci.ID{})+len(foci.UploadID{})+16))
 	for i := range u.Uploads {
 		o := &u.Uploads[i]

@@ -61,7 +61,7 @@ func samples() []codec.Message {
 		&ObjectsReply{Epoch: 3, Objects: []ObjectSum{{ID: foci.ID{1}, Sum: record.Sum{Lo: 1, Hi: 2}}}, More: true},
 		&Pull{Target: target, From: v, IDs: []foci.ID{{1}, {2}}, Part: PullOutline},
 		&Pulled{Epoch: 3, Logs: []FetchReply{{Name: name, Entries: []FetchedEntry{{Entry: entry, Bytes: 5, Meta: []byte("m")}}, More: true}}},
-		&Uploads{Target: target, Refuse: true, Uploads: []Upload{{Object: foci.ID{1}, Upload: foci.UploadID{2}, Version: foci.Version{Time: 3, Nonce: 4}}}},
+		&Uploads{Target: target, Uploads: []Upload{{Object: foci.ID{1}, Upload: foci.UploadID{2}, Version: foci.Version{Time: 3, Nonce: 4}}}},
 		&Renumber{Target: target, IDs: []foci.ID{{1}}},
 		&Removed{Target: target, Destroy: true, Objects: []Tombstone{{Object: foci.ID{1}, Version: v}}, Of: Erasures},
 		&ObjectLock{Target: target, Name: foci.Name{Bucket: "b", Key: "k"}, Version: v, Action: SetRetention, Lock: record.Lock{Mode: record.Governance, Until: 5}, Bypass: true, Revision: 2},
