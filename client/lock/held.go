@@ -164,10 +164,16 @@ func (h *Held) awaitChange(ctx context.Context, l *lockstate.Lock, lookout *lock
 
 // abandon removes an abandoned entry from a lock in the background. It retries until it succeeds or
 // the session ends, because the lock would otherwise pass to an entry that nobody waits for.
+//
+// abandon writes the lock even if it does not find the entry. The canceled write that adds the entry may
+// still be in flight, and only a new version of the object makes the condition of that write fail.
 func (s *Session) abandon(n foci.Name, id string) {
 	go func() {
 		for s.Err() == nil {
-			_, _, err := s.update(s.ended, n, func(l *lockstate.Lock, _ bool) (bool, error) { return l.Release(id), nil })
+			_, _, err := s.update(s.ended, n, func(l *lockstate.Lock, _ bool) (bool, error) {
+				l.Release(id)
+				return true, nil
+			})
 			if err == nil {
 				return
 			}
