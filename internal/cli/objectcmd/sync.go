@@ -24,7 +24,8 @@ With --encrypt, an object in DST also counts as different unless it is encrypted
 
 With --delete, files that exist only in DST are removed. Nothing is removed once a folder cannot be
 read or a listing fails. Links, devices and files that --include and --exclude do not select are left
-untouched. Local folders are removed only with --empty-folders.
+untouched. Local folders are removed only with --empty-folders. A SRC without any file, such as the
+mount point of an absent disk, is an error and removes nothing.
 
 ` + filterHelp + `
 

@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -8,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/foci-store/foci"
 )
 
 // planSync plans to copy the files that differ and, with Delete, to remove those that exist only
@@ -24,6 +27,9 @@ func (c *Copy) planSync(ctx context.Context, o *Options) error {
 		}
 		if !info.IsDir() {
 			return badArgument("%s is not a folder: use foci cp to copy a file", o.From.Path)
+		}
+		if err := o.refuseEmptyFolder(ctx); err != nil {
+			return err
 		}
 		c.jobs = merge(o.localJobs(o.From.Path, o.To), o.targetObjects(ctx), o.Delete)
 		c.do = o.syncUp
@@ -43,6 +49,37 @@ func (c *Copy) planSync(ctx context.Context, o *Options) error {
 	}
 	c.do = func(ctx context.Context, j job) (int64, error) { return o.syncDown(ctx, root, j) }
 	c.jobs = merge(downloads(jobs), o.targetFiles(), o.Delete)
+	return nil
+}
+
+// refuseEmptyFolder fails with NotFound if a sync would remove objects although the source folder has no file. Such a
+// folder may be the mount point of an absent disk, and the objects may be the only other copy.
+func (o *Options) refuseEmptyFolder(ctx context.Context) error {
+	if !o.Delete {
+		return nil
+	}
+	hasFile := false
+	var unreadable error
+	walk(o.From.Path, "", o.Filter, func(f walkResult) bool {
+		unreadable = cmp.Or(unreadable, f.err)
+		hasFile = f.entry != nil && f.entry.Type().IsRegular() && !o.Filter.Excludes(f.rel)
+		return !hasFile
+	})
+	if hasFile {
+		return nil
+	}
+	for j := range o.targetObjects(ctx) {
+		switch {
+		case j.listingFailed():
+			return j.err
+		case !j.folder:
+			return cmp.Or[error](unreadable, &foci.Error{
+				Kind: foci.NotFound, Op: "sync", Where: o.From.Path,
+				Msg: "the folder has no files, so its disk may be unmounted, and --delete would remove every object of the target",
+				Fix: "mount the disk; to remove the objects, use foci rm -r",
+			})
+		}
+	}
 	return nil
 }
 

@@ -110,6 +110,43 @@ func TestSync(t *testing.T) {
 	}
 }
 
+// A folder without files may be the mount point of an absent disk, so it must not empty the target.
+func TestSyncFromEmptyFolder(t *testing.T) {
+	filter, err := ParseFilter(nil, []string{".DS_Store"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, fill := range map[string]func(dir string){
+		"no entries": func(string) {},
+		"empty folders": func(dir string) {
+			write(t, dir, map[string]string{"disk1/a": "1"})
+			write(t, dir, map[string]string{"disk1/a": "-"})
+		},
+		"excluded file": func(dir string) { write(t, dir, map[string]string{".DS_Store": "1"}) },
+	} {
+		dir, store := t.TempDir(), newMemory()
+		fill(dir)
+		o := Options{Objects: store, From: Place{Path: dir}, To: Place{Remote: true, Bucket: "bkt"}, Sync: true, Delete: true, Filter: filter}
+		_, did := run(t, o)
+		want(t, name+", and an empty target", did)
+
+		store.content[foci.Name{Bucket: "bkt", Key: "photo"}] = "only copy"
+		for _, o.DryRun = range []bool{false, true} {
+			if _, err := New(t.Context(), o); foci.KindOf(err) != foci.NotFound {
+				t.Errorf("%s: the error is %v, want NotFound", name, err)
+			}
+		}
+		o.DryRun, o.Delete = false, false
+		_, did = run(t, o)
+		want(t, name+", without delete", did)
+
+		o.Delete = true
+		write(t, dir, map[string]string{"z/deep/new": "1"})
+		_, did = run(t, o)
+		want(t, name+", and one file", did, "copy new", "remove photo")
+	}
+}
+
 // TestSyncOfWhatCannotBeRead: a folder that cannot be read is not taken for an empty one.
 func TestSyncOfWhatCannotBeRead(t *testing.T) {
 	source := func(yield func(job) bool) {
