@@ -150,7 +150,7 @@ func secondRunWithVersions(s *scenario) {
 
 	s.run(0, "--delete", "--overwrite").counts(summary{Copied: 2, Unchanged: 3, Removed: 1})
 	s.to.has(map[string]string{"written": "2", "erased": "1"})
-	s.run(0, "--delete", "--overwrite", "--quick").counts(summary{Unchanged: 5, Unverified: 1})
+	s.run(1, "--delete", "--overwrite", "--quick").counts(summary{Unchanged: 5, Unverified: 1})
 	if n := len(s.to.dump()); n != 7 { // The key "written" keeps Foci's write, between two copies of the source's version.
 		s.t.Errorf("Foci has %d versions, want 7", n)
 	}

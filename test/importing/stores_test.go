@@ -50,7 +50,7 @@ func foundKeys(s *scenario) {
 	s.run(0).counts(summary{Copied: 6})
 	s.run(0, "--delete").counts(summary{Unchanged: 6})
 	s.to.has(want)
-	s.runFrom(s.bucket+"/"+s.bucket+"/z", 0).lists(importer.Unverified, "", "ends with a slash")
+	s.runFrom(s.bucket+"/"+s.bucket+"/z", 1).lists(importer.Unverified, "", "ends with a slash")
 	s.run(1, "--quick").lists(importer.Unverified, "", "--quick")
 }
 
@@ -88,7 +88,7 @@ func hiddenKeys(s *scenario) {
 	s.from.create(false)
 	s.denySearch()
 	s.from.put("a/old", "old")
-	s.run(0).counts(summary{Copied: 1, Unverified: 1}).lists(importer.Unverified, "", "--hidden-keys")
+	s.run(1).counts(summary{Copied: 1, Unverified: 1}).lists(importer.Unverified, "", "--hidden-keys")
 	s.from.put("a/new", "new")
 	s.from.put("a", "folder")
 	s.run(1, "--delete").counts(summary{Copied: 1, Unchanged: 1, Unverified: 1, Failed: 1}).lists(importer.Failed, "a/old", "stopped listing")

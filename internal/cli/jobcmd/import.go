@@ -3,6 +3,7 @@ package jobcmd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -30,7 +31,7 @@ Run the command again to resume it, or to copy only the changes. Without --overw
 replaces or hides a newer write in Foci. Without --delete, it deletes nothing.
 
 The output lists everything that was not carried over, and with --verbose also each copy. The exit
-status is 1 if data is missing.
+status is 1 if data is missing, or if a bucket is unverified because MinIO may hide some of its keys.
 
   # List the public grants, irreversible locks and problems, and change nothing
   foci import old --dry-run
@@ -124,7 +125,9 @@ func runImport(ctx context.Context, a *command.App, store *s3store.Store, s *cli
 	o.Progress = new(importer.Progress)
 	display := showImport(a, o.Progress)
 	var printErr error
+	mayLackData := false
 	o.Report = func(f importer.Finding) {
+		mayLackData = mayLackData || f.MayLackData()
 		if routine := f.Kind == importer.Copied || f.Kind == importer.Updated; !routine || a.Verbose {
 			printErr = cmp.Or(printErr, display.print(&f))
 		}
@@ -143,6 +146,8 @@ func runImport(ctx context.Context, a *command.App, store *s3store.Store, s *cli
 		return fmt.Errorf("the import is incomplete; run the command again to resume it: %w", context.Cause(ctx))
 	case err == nil && result.Failed > 0:
 		err = command.ErrReported
+	case err == nil && mayLackData:
+		err = errors.New("the import may be incomplete: name the hidden keys of each unverified bucket with --hidden-keys")
 	}
 	return cmp.Or(printErr, err)
 }

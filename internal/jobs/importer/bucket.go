@@ -42,7 +42,8 @@ type bucket struct {
 }
 
 func (b *bucket) report(f Finding) {
-	if f.Bucket = b.from; f.Kind == Failed {
+	f.Bucket = b.from
+	if f.MayLackData() {
 		b.failures.Add(1)
 	}
 	b.Progress.count(f.Kind)

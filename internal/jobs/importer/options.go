@@ -67,6 +67,10 @@ type Finding struct {
 	Message       string           `json:"message,omitempty"`
 }
 
+// MayLackData reports whether Foci lacks, or may lack, data of the source. An [Unverified] finding without a key says that
+// the listing of a bucket may be incomplete.
+func (f *Finding) MayLackData() bool { return f.Kind == Failed || f.Kind == Unverified && f.Key == "" }
+
 // Progress counts the work of a run. It is safe for concurrent use.
 type Progress struct {
 	buckets, unchanged, bytes atomic.Int64
