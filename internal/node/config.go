@@ -2,6 +2,7 @@ package node
 
 import (
 	"log/slog"
+	"net"
 	"net/netip"
 	"time"
 
@@ -49,6 +50,8 @@ type Config struct {
 	Disks map[foci.BackendID]startup.Use
 	// Guard decides where the node may create a disk. Its field HasList comes from the node's identity.
 	Guard diskhealth.Guard
+	// ForeignNode is [mesh.Config.ForeignNode].
+	ForeignNode func(net.Addr)
 	// LostDisks lists the disks that an operator has confirmed as gone for good. They do not count towards the majority
 	// of disks that must store each layout.
 	LostDisks []foci.BackendID

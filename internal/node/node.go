@@ -145,7 +145,7 @@ func (n *Node) serve() error {
 			Auth: n.cfg.Auth, Insecure: n.cfg.Insecure, Limits: n.cfg.Limits,
 			Links: n.cfg.Links, Eager: n.cfg.Eager, Classes: n.cfg.Classes,
 			Channels: n.cfg.Channels, Timing: mesh.Timing{Grace: n.cfg.Grace, Return: n.cfg.Return},
-			Now: n.cfg.Now, Audit: n.cfg.Audit, Invited: n.admitGuests(),
+			Now: n.cfg.Now, Audit: n.cfg.Audit, Invited: n.admitGuests(), ForeignNode: n.cfg.ForeignNode,
 		},
 		Seeds: n.cfg.Seeds, Remembered: n.loadPeers(), Remember: n.savePeers, Layout: &n.layout, Logger: n.log,
 		Stall: n.cfg.Stall, Resends: n.cfg.Resends, MaxHeld: maxHeld(), Forward: n.cfg.Forward,

@@ -67,7 +67,7 @@ func TestPartsOfOneDevice(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			drives := parts(t)
 			h := newHost(t, "a", drives...)
-			h.start(nil, "both count as one disk", "on 1 disk")
+			h.start([]string{"--allow-system-disk"}, "both count as one disk", "on 1 disk") // The keys may be in memory.
 			h.stop(t)
 			for _, drive := range drives {
 				run(t, "find", drive, "-mindepth", "1", "-delete")

@@ -23,11 +23,13 @@ type box struct {
 	t    *testing.T
 	dir  string
 	port int // port is the first of the ports for the mesh, the metrics, S3 and the console.
+	// consent lets the node use its directory on a machine whose temporary files are in memory.
+	consent []string
 }
 
 func newBox(t *testing.T) *box {
 	needSystem(t)
-	return &box{t: t, dir: t.TempDir(), port: testports.Reserve(t, 4)}
+	return &box{t: t, dir: t.TempDir(), port: testports.Reserve(t, 4), consent: []string{"FOCI_ALLOW_SYSTEM_DISK=true"}}
 }
 
 func (b *box) addr(offset int) string { return fmt.Sprint("127.0.0.1:", b.port+offset) }
@@ -37,7 +39,7 @@ func (b *box) home() []string { return []string{"HOME=" + b.dir} }
 
 func (b *box) launch(env ...string) {
 	cmd := exec.Command(binary, "container", "--dir", b.dir)
-	cmd.Env = slices.Concat(b.home(), env)
+	cmd.Env = slices.Concat(b.home(), b.consent, env)
 	b.logged = startLogged(b.t, cmd, filepath.Join(b.t.TempDir(), "log"))
 	p := b.logged
 	b.t.Cleanup(func() {
@@ -112,6 +114,7 @@ func TestSingleContainer(t *testing.T) {
 func TestContainerWithOwnConfig(t *testing.T) {
 	t.Parallel()
 	b := newBox(t)
+	b.consent = nil
 	layout(t, b.dir, "a", b.addr(0))
 	write(t, filepath.Join(b.dir, "foci.toml"), "name = 'a'\nkey = 'cluster.key'\n")
 	b.launch()

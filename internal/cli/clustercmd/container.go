@@ -28,7 +28,7 @@ Environment variables configure the node. With the suffix _FILE, each names a fi
   FOCI_COMPRESS      default compression of new buckets: on, off or all (default: unchanged)
   FOCI_DISKS         directories for the data, one for each disk, such as /disk1,/disk2 (default: the volume)
   FOCI_REDUNDANCY    replicas or code of a new cluster with FOCI_DISKS, such as 3 or 4+2
-  FOCI_ALLOW_SYSTEM_DISK  true allows FOCI_DISKS on the root file system or on the volume's disk
+  FOCI_ALLOW_SYSTEM_DISK  true allows temporary storage, and FOCI_DISKS on the disk of the keys or of /
   FOCI_SETTINGS      further lines for foci.toml; see foci help serve
   FOCI_ADDRESS       host or host:port at which other nodes reach this node (default: the host name)
   FOCI_NODE_NAME     name of a new node (default: the host name)
@@ -41,8 +41,8 @@ Environment variables configure the node. With the suffix _FILE, each names a fi
   FOCI_MACHINE       name of the machine that runs the container (default: from the kernel's boot ID)
   FOCI_ZONE          name of that machine's rack or site
 
-With FOCI_DISKS, the node works as foci serve does with a list of disks. The volume then holds only the
-keys and the node's own state, and must be persistent.
+A new node needs a named volume or a directory of the host at --dir. With FOCI_DISKS, the node works as
+foci serve does with a list of disks, and the volume holds only the keys and the node's own state.
 
 A changed secret replaces the former secret, and a changed access key replaces the former user. A
 restart with unchanged variables leaves users and buckets as an administrator has set them.
@@ -80,8 +80,8 @@ func runContainer(ctx context.Context, a *command.App, dir string) error {
 	if err != nil {
 		return err
 	}
-	defer n.Stop()
-	return serve(ctx, a, &serveFlags{config: n.ConfigFile, placing: n.Placing, prepared: n, started: n.Started})
+	s := &serveFlags{config: n.ConfigFile, placing: n.Placing, prepared: n, started: n.Started}
+	return n.Run(ctx, func(ctx context.Context) error { return serve(ctx, a, s) })
 }
 
 func podCommand(a *command.App) *cobra.Command {
@@ -118,14 +118,17 @@ func runPod(signaled context.Context, a *command.App, dir string) error {
 	running, stop := context.WithCancel(context.WithoutCancel(signaled))
 	defer stop()
 	ended := make(chan error, 2)
-	started := func(_ context.Context, n *node.Node, log *slog.Logger) {
+	started := func(_ context.Context, n *node.Node, log *slog.Logger) error {
 		a.SetGrace(math.MaxInt64) // The kubelet limits the time for draining.
-		p.Started(signaled, n, log)
+		if err := p.Started(signaled, n, log); err != nil {
+			return err
+		}
 		context.AfterFunc(signaled, func() {
 			p.Drain(running)
 			stop()
 			time.AfterFunc(command.ServeGrace, func() { ended <- foci.Errorf(foci.Canceled, "the node did not stop within %v", command.ServeGrace) })
 		})
+		return nil
 	}
 	go func() {
 		ended <- serve(running, a, &serveFlags{config: p.ConfigFile, placing: p.Placing, started: started})

@@ -85,7 +85,7 @@ func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 //
 // Unless prepare is nil, openListeners calls it before the S3 gateway opens. Since prepare may wait for a quorum, the
 // metrics, the probes and the console open first. The console waits if it cannot know the gateway's port in advance.
-func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, creds *auth.Credentials, token *metrics.Token, log *slog.Logger, prepare func()) (f listeners, err error) {
+func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, creds *auth.Credentials, token *metrics.Token, log *slog.Logger, prepare func() error) (f listeners, err error) {
 	n := &instrumentedNode{Node: served}
 	n.rates = limit.NewRates(time.Now, n.throttled.add)
 	n.traffic = new(traffic.Counters)
@@ -108,7 +108,9 @@ func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, c
 				return f, errors.Join(err, f.Close())
 			}
 		}
-		prepare()
+		if err := prepare(); err != nil {
+			return f, errors.Join(err, f.Close())
+		}
 	}
 	if f.stopTasks, err = startTasks(c, served, log); err != nil {
 		return f, errors.Join(err, f.Close())

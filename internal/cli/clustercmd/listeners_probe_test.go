@@ -43,10 +43,11 @@ func TestMetricsAndConsoleOpenFirst(t *testing.T) {
 			t.Errorf("%s: status %d, want %d: %.80s", path, r.StatusCode, status, text)
 		}
 	}
-	f, err := openListeners(config, "", c.Nodes[0], creds, nil, testcluster.Logger(), func() {
+	f, err := openListeners(config, "", c.Nodes[0], creds, nil, testcluster.Logger(), func() error {
 		want(config.Metrics, "/metrics", http.StatusOK)
 		want(config.Console.Listen, "/login", http.StatusOK)
 		want(config.Metrics, "/readyz", http.StatusServiceUnavailable)
+		return nil
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -38,7 +38,7 @@ func serveCommand(a *command.App) *cobra.Command {
 		RunE: func(c *cobra.Command, disks []string) error {
 			if len(disks) > 0 {
 				if a.Interactive() && !s.stopAtEOF {
-					s.disks.AskSystemDisk = func(dir string) error { return askSystemDisk(c.Context(), a, dir) }
+					s.disks.AskSystemDisk = func(dir, where string) error { return askSystemDisk(c.Context(), a, dir, where) }
 				}
 				return serveDisks(c.Context(), a, &s, disks)
 			}
@@ -86,7 +86,7 @@ func (s *serveFlags) addNodeFlags(c *cobra.Command) {
 	f.StringVar(&s.dir, "dir", "", "directory that holds the node's keys, identity and layout")
 	f.StringVar(&s.key, "key", "", "file with the cluster key; members and clients must present a certificate signed with this key")
 	f.StringVar(&s.masterKeyFile, "master-key-file", "", "file with the master keys for encryption at rest; must be outside the data directories")
-	f.BoolVar(&s.disks.AllowsSystemDisk, "allow-system-disk", false, "allow a new data directory on the root file system, in memory, or on the disk that holds the keys")
+	f.BoolVar(&s.disks.AllowsSystemDisk, "allow-system-disk", false, "allow a new data directory on the root file system, on temporary storage, or on the disk that holds the keys")
 }
 
 // serveFlags are the flags of serve.
@@ -110,7 +110,7 @@ type serveFlags struct {
 	hasServed bool // hasServed reports that all listeners have opened.
 	isQuiet   bool // isQuiet discards the node's log.
 	// started, unless it is nil, runs when the node has started, and before the S3 gateway opens.
-	started func(context.Context, *node.Node, *slog.Logger)
+	started func(context.Context, *node.Node, *slog.Logger) error
 }
 
 // settings returns the complete and validated settings.
@@ -236,9 +236,9 @@ func serve(ctx context.Context, a *command.App, s *serveFlags) error {
 	if s.task != nil {
 		return errors.Join(s.task(ctx, n, log), n.Close())
 	}
-	var prepare func()
+	var prepare func() error
 	if s.started != nil {
-		prepare = func() { s.started(ctx, n, log) }
+		prepare = func() error { return s.started(ctx, n, log) }
 	}
 	f, err := openListeners(&c, s.s3IfFree, n, cfg.Auth, token, log, prepare)
 	if err != nil {

@@ -29,7 +29,7 @@ import (
 const serveDisksHelp = `Store data on the given disks, and serve S3 on port 9000 and the console on port 9001. Each DISK is an
 empty directory on its own disk, usually the mount point. The first start creates a cluster, and prints
 where its keys are. A range such as /disk{1...4} names several disks. For a single directory on the system
-disk, the first start asks for confirmation in a terminal.
+disk or in memory, the first start asks for confirmation in a terminal.
 
 The node listens only on loopback until you give --addr, and remembers that address. On a single machine,
 --addr 0.0.0.0 listens on all addresses, and keeps working if DHCP changes them.
@@ -86,9 +86,9 @@ func serveDisks(ctx context.Context, a *command.App, s *serveFlags, disks []stri
 	if s.prepared, err = container.PrepareDisks(ctx, &s.disks, given, hostname, log); err != nil {
 		return err
 	}
-	defer s.prepared.Stop()
 	s.started = s.prepared.Started
-	if err = serve(ctx, a, s); err == nil || s.hasServed {
+	err = s.prepared.Run(ctx, func(ctx context.Context) error { return serve(ctx, a, s) })
+	if err == nil || s.hasServed {
 		return err
 	}
 	if e, ok := errors.AsType[*foci.Error](err); ok && interfaces.Lacks(err) && e.Op == "listen" {
@@ -103,9 +103,9 @@ func serveDisks(ctx context.Context, a *command.App, s *serveFlags, disks []stri
 	return err
 }
 
-func askSystemDisk(ctx context.Context, a *command.App, dir string) error {
-	a.Message("%s is on the system disk; if a disk should be mounted there, answer no", command.Printable(dir))
-	return a.Confirm(ctx, "Foci will keep only one copy of the data, beside the keys; use this only for a trial")
+func askSystemDisk(ctx context.Context, a *command.App, dir, where string) error {
+	a.Message("%s %s; if a disk should be mounted there, answer no", command.Printable(dir), where)
+	return a.Confirm(ctx, "Foci will keep only one copy of the data; use this only for a trial")
 }
 
 func checkKeyPair(cert, key string) error {

@@ -7,10 +7,10 @@
 //  1. Call [PrepareDisks], [PrepareSingle] or [PreparePod]. They carry out the decision of package startup, and put the
 //     cluster key and the layout on the volume. The last two also write [Node.ConfigFile].
 //  2. Pass the node's settings to [Node.Complete] and its configuration to [Node.Apply], start the node, and call [Node.Check].
+//     Except for a pod, do all this within [Node.Run].
 //     Call [Node.Started] before the node's listeners open. The node then adds itself and its new disks to the
 //     layout, and creates the declared users and buckets. For foci survive, call [Node.Survive] instead.
 //  3. When a pod is asked to stop, call [Pod.Drain] while its node still runs.
-//  4. Call [Node.Stop].
 //
 // The settings choose the placement only for a new cluster. A node that joins or restarts follows the layout, because
 // an administrator can switch the placement at any time. Nobody can confirm a node's request, so a node never accepts
@@ -18,7 +18,7 @@
 //
 // # Goroutines
 //
-// [Node.Started] starts one goroutine for each background task, and [Node.Stop] waits for them. The inspection of
+// [Node.Started] starts one goroutine for each background task, and [Node.Run] or [Pod.Drain] waits for them. The inspection of
 // each named disk has its own goroutine, which a hung disk can block forever.
 //
 // # Locks

@@ -73,18 +73,19 @@ type environment struct {
 	secret   *invite.Secret
 	cluster  string
 
-	// The fields below concern only a node with named disks.
-	disks            []string
-	redundancy       capacity.Redundancy
 	allowsSystemDisk bool
 	volumeOf         func(path string) hardware.Volume
-	hasFlags         bool   // hasFlags reports that the settings come from foci serve or foci survive.
-	keyFile          string // keyFile is the file from which keys was read.
-	givenAddresses   []settings.Address
-	addresses        []settings.Address // addresses is the result of [machine.chooseAddresses].
-	confirm          func(*Loss) error  // confirm is [Flags.Confirm].
-	askSystemDisk    func(string) error // askSystemDisk is [Flags.AskSystemDisk].
-	fstabPath        string
+
+	// The fields below concern only a node with named disks.
+	disks          []string
+	redundancy     capacity.Redundancy
+	hasFlags       bool   // hasFlags reports that the settings come from foci serve or foci survive.
+	keyFile        string // keyFile is the file from which keys was read.
+	givenAddresses []settings.Address
+	addresses      []settings.Address            // addresses is the result of [machine.chooseAddresses].
+	confirm        func(*Loss) error             // confirm is [Flags.Confirm].
+	askSystemDisk  func(dir, where string) error // askSystemDisk is [Flags.AskSystemDisk].
+	fstabPath      string
 }
 
 func newEnvironment() *environment {
@@ -203,8 +204,8 @@ func (e *environment) checkJoin() error {
 // checkDisks refuses the variables that have no effect without FOCI_DISKS, or with it.
 func (e *environment) checkDisks() error {
 	switch {
-	case e.disks == nil && (e.redundancy.Replicas > 0 || e.allowsSystemDisk):
-		return foci.Errorf(foci.Invalid, "%s and %s need %s", envRedundancy, envAllowSystemDisk, envDisks)
+	case e.disks == nil && e.redundancy.Replicas > 0:
+		return foci.Errorf(foci.Invalid, "%s needs %s", envRedundancy, envDisks)
 	case e.disks != nil && (e.group != 0 || e.settings["backend"] != nil):
 		return foci.Errorf(foci.Invalid, "%s cannot be combined with %s or with [[backend]]", envDisks, envGroup)
 	}

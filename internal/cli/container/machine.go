@@ -153,8 +153,9 @@ func (m *machine) declaration() (*provision.Declaration, error) {
 	return &d, nil
 }
 
-// Apply passes the start's decisions about the disks to the node.
+// Apply passes the start's decisions to the node.
 func (n *Node) Apply(cfg *node.Config) {
+	cfg.ForeignNode = n.probation.noteCall
 	m := n.machine
 	if m == nil {
 		return

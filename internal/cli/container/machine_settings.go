@@ -60,8 +60,8 @@ type Flags struct {
 	Redundancy       string
 	AllowsSystemDisk bool
 	// AskSystemDisk is nil unless an operator can answer a prompt. It returns an error unless the operator accepts that a
-	// new cluster stores its data in dir, which is on the system disk.
-	AskSystemDisk func(dir string) error
+	// new cluster stores its data in dir. The argument where describes dir, as in "is on the system disk".
+	AskSystemDisk func(dir, where string) error
 	// Confirm is nil except for foci survive. It returns an error unless the operator accepts the loss.
 	Confirm func(*Loss) error
 }

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foci-store/foci/internal/base/mounts"
 	"github.com/foci-store/foci/internal/cli/contexts"
 	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/cluster/capacity"
@@ -237,23 +236,5 @@ func TestRestoredMemberAvoidsLoopback(t *testing.T) {
 	}
 	if got := reachableAddresses(l, &l.Nodes[0]); !slices.Equal(got, []route.Address{want}) {
 		t.Errorf("got %v, want %v", got, want)
-	}
-}
-
-func TestContainerNeedsAPersistentVolume(t *testing.T) {
-	for name, test := range map[string]struct {
-		mount        mounts.Entry
-		isPersistent bool
-	}{
-		"none":      {mount: mounts.Entry{Root: "/", Type: "overlay"}},
-		"tmpfs":     {mount: mounts.Entry{Root: "/", Type: "tmpfs"}},
-		"anonymous": {mount: mounts.Entry{Root: "/var/lib/docker/volumes/" + strings.Repeat("3f", 32) + "/_data", Type: "ext4"}},
-		"named":     {mounts.Entry{Root: "/var/lib/docker/volumes/foci_keys/_data", Type: "ext4"}, true},
-	} {
-		v, e := hardware.Volume{Mount: test.mount}, newEnvironment()
-		v.IsInMemory, e.volumeOf = test.mount.Type == "tmpfs", func(string) hardware.Volume { return v }
-		if err := e.checkPersistent("/data"); (err == nil) != test.isPersistent {
-			t.Errorf("%s: the error is %v", name, err)
-		}
 	}
 }

@@ -50,6 +50,8 @@ type Node struct {
 	// upkeep, unless it is nil, runs when the node has started, and then periodically.
 	upkeep func(context.Context)
 
+	probation probation
+
 	served    *node.Node // served is nil until the node has started.
 	stopTasks context.CancelFunc
 	tasks     sync.WaitGroup
@@ -57,10 +59,14 @@ type Node struct {
 
 // Started starts the background tasks. It returns when the node is in the layout and the declared users and buckets exist,
 // so that the first S3 request finds them. If the cluster is not ready for that, Started returns after a minute.
-func (n *Node) Started(ctx context.Context, served *node.Node, log *slog.Logger) {
+// It fails if the node must not serve.
+func (n *Node) Started(ctx context.Context, served *node.Node, log *slog.Logger) error {
 	n.served, n.log = served, event.Of(log, event.Role)
 	ctx, n.stopTasks = context.WithCancel(ctx)
-	if err := n.vol.update(func(s *volumeState) { s.Blank = "" }); err != nil {
+	if err := n.beginProbation(ctx); err != nil {
+		return err
+	}
+	if err := n.vol.update(func(s *volumeState) { s.Blank, s.New = "", false }); err != nil {
 		n.log.Warn("cannot save the state of the volume", "err", err)
 	}
 	placed, markPlaced := context.WithTimeout(ctx, startupWait)
@@ -88,10 +94,11 @@ func (n *Node) Started(ctx context.Context, served *node.Node, log *slog.Logger)
 	})
 	<-placed.Done()
 	<-applied.Done()
+	return nil
 }
 
-// Stop ends the background tasks. It must not run at the same time as [Node.Started].
-func (n *Node) Stop() {
+// stop ends the background tasks. It must not run at the same time as [Node.Started].
+func (n *Node) stop() {
 	if n.stopTasks != nil {
 		n.stopTasks()
 	}

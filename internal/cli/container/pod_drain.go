@@ -22,7 +22,7 @@ import (
 //
 // Drain ends the background tasks, and must not run at the same time as [Node.Started].
 func (p *Pod) Drain(ctx context.Context) {
-	p.Stop()
+	p.stop()
 	if p.served == nil || p.served.Layout() == nil {
 		return
 	}

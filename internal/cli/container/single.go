@@ -10,7 +10,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 
@@ -93,30 +92,11 @@ func PrepareSingle(ctx context.Context, dir, hostname string, getenv func(string
 
 // prepareBesideVolume prepares a container whose volume holds only the keys and the node's own state.
 func (n *Node) prepareBesideVolume(ctx context.Context, e *environment, hostname string) (err error) {
-	if err := e.checkPersistent(n.vol.dir); err != nil {
-		return err
-	}
 	if _, n.config, err = encodeConfig(e.config(hostname)); err != nil {
 		return err
 	}
 	n.disks = 0
 	return n.prepareMachine(ctx, e, hostname)
-}
-
-// anonymousVolume matches the directory of a volume that Docker or Podman has created for a container without being asked.
-var anonymousVolume = regexp.MustCompile(`/volumes/[0-9a-f]{64}/_data$`)
-
-// checkPersistent refuses a container's volume that would vanish with the container, together with the only cluster key.
-func (e *environment) checkPersistent(dir string) error {
-	v := e.volumeOf(dir)
-	isVolatile := v.IsInMemory || v.Mount.Type == "overlay" || v.Mount.Type == "fuse.fuse-overlayfs"
-	if !anonymousVolume.MatchString(v.Mount.Root) && (!isVolatile || e.allowsSystemDisk) {
-		return nil
-	}
-	return &foci.Error{
-		Kind: foci.Invalid, Where: dir, Msg: "is not a persistent volume, so the cluster key would be lost with the container",
-		Fix: "mount a named volume or a directory of the host there, on another disk than the data",
-	}
 }
 
 // single is a container that keeps its data on its volume.

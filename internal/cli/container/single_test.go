@@ -46,7 +46,9 @@ func prepare(t *testing.T, dir, hostname string, env ...string) (*Node, error) {
 	for _, name := range []string{"HOME", "XDG_CONFIG_HOME", "AppData"} {
 		t.Setenv(name, t.TempDir())
 	}
-	return PrepareSingle(t.Context(), dir, hostname, getenv(append([]string{"FOCI_ACCESS_KEY=admin", "FOCI_SECRET_KEY=top-secret"}, env...)...), quiet)
+	// The directories of tests may be in memory.
+	usual := []string{"FOCI_ACCESS_KEY=admin", "FOCI_SECRET_KEY=top-secret", "FOCI_ALLOW_SYSTEM_DISK=true"}
+	return PrepareSingle(t.Context(), dir, hostname, getenv(append(usual, env...)...), quiet)
 }
 
 func keyText(b byte) string { return string(auth.Key{b}.Text()) }
@@ -90,7 +92,7 @@ func TestRefusedVariables(t *testing.T) {
 		"FOCI_DISK_LIMIT=1GB|FOCI_GROUP=1":                 "needs automatic placement",
 		"FOCI_DISKS=disk1":                                 "absolute paths",
 		"FOCI_DISKS=/disk1|FOCI_GROUP=1":                   "cannot be combined",
-		"FOCI_REDUNDANCY=4+2":                              "need FOCI_DISKS",
+		"FOCI_REDUNDANCY=4+2":                              "needs FOCI_DISKS",
 		"FOCI_ALLOW_SYSTEM_DISK=maybe":                     "want true or false",
 		"FOCI_JOIN_SECRET=top-secret":                      "does not begin with",
 		"FOCI_ADDRESS=0.0.0.0":                             "FOCI_ADDRESS",

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"net"
 	"slices"
 	"strings"
 
@@ -62,6 +63,10 @@ func (s *starter) run(ctx context.Context) (*startup.Plan, error) {
 		var err error
 		switch p.Action {
 		case startup.Start:
+			if p.Warning != nil {
+				s.log.Warn("the node's directory is not persistent", "why", p.Warning)
+			}
+			s.probation = probation{plan: &p, facts: &s.facts, calls: make(chan net.Addr, 1)}
 			return &p, nil
 		case startup.Refuse:
 			err = p.Refusal
@@ -104,6 +109,8 @@ func (s *starter) write(w startup.Write, p *startup.Plan) error {
 		return s.vol.update(func(v *volumeState) { v.Namesakes = strings.TrimSpace(v.Namesakes + " " + p.Name) })
 	case startup.NoteFounding:
 		return s.noteFounding()
+	case startup.NoteNew:
+		return s.vol.update(func(v *volumeState) { v.New = true })
 	case startup.NoteJoining: // The first user of a cluster that this directory once founded must not appear in the joined cluster.
 		return s.vol.update(func(v *volumeState) { v.Founded, v.Member, v.AccessKey, v.SecretKey = false, false, "", "" })
 	case startup.SaveKeys:

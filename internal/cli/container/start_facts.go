@@ -8,9 +8,11 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/diskhealth"
+	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/core/startup"
 	"github.com/foci-store/foci/internal/node/identity"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/hardware"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
@@ -22,7 +24,8 @@ func (e *environment) request(hostname string) startup.Request {
 		Kind: startup.Container, Cluster: e.cluster, Name: e.name, DefaultName: nameFrom(hostname),
 		Keys: identity.MarkKeys(e.keys), HasKeyFlag: e.hasFlags, Joins: e.join != nil, HasFirstUser: e.declared.Root != nil,
 		Code: e.redundancy.String(), Shards: e.redundancy.Code.Shards(), Survives: e.confirm != nil,
-		Guard: diskhealth.Guard{HasList: true, AllowsSystemDisk: e.allowsSystemDisk, Setting: e.term(envAllowSystemDisk)},
+		MayHavePeers: e.address != route.Address{},
+		Guard:        diskhealth.Guard{HasList: true, AllowsSystemDisk: e.allowsSystemDisk, Setting: e.term(envAllowSystemDisk)},
 		Terms: startup.Terms{
 			Join: e.term(envJoin), Secret: e.term(envJoinSecret), Key: e.term(envClusterKey), Name: e.term(envNodeName),
 			Redundancy: e.term(envRedundancy), FirstUser: envAccessKey + " and " + envSecretKey,
@@ -43,8 +46,15 @@ func (s *starter) readHome() error {
 	h := startup.Home{
 		Path: s.vol.dir, LastKeys: strings.Fields(state.GivenKeys), Paths: map[foci.BackendID]string{},
 		IsFounder: state.Founded, IsMember: state.Member, Invitation: state.Invitation, Cluster: state.Cluster,
-		Namesakes: strings.Fields(state.Namesakes),
+		Namesakes: strings.Fields(state.Namesakes), IsNew: state.New,
 	}
+	home := s.env.volumeOf(s.vol.dir)
+	h.Place = new(hardware.Keys).Place(&home)
+	caller, err := readOptional(s.vol.path(startup.ForeignNodeFile))
+	if err != nil {
+		return err
+	}
+	h.ForeignNode = strings.TrimSpace(string(caller))
 	s.keys[startup.StoredKeys], h.KeysErr = readKeys(s.vol.dir)
 	h.Keys = identity.MarkKeys(s.keys[startup.StoredKeys])
 	l, err := s.vol.layout()

@@ -1,13 +1,15 @@
 package container
 
 import (
+	"cmp"
+
 	"github.com/foci-store/foci/internal/base/mounts"
 	"github.com/foci-store/foci/internal/core/startup"
 	"github.com/foci-store/foci/internal/storage/hardware"
 )
 
-// This file lets an operator accept one directory on the system disk at a prompt. The mount point of an absent disk looks
-// like any other directory on the system disk, so the answer covers only the directory that the prompt has named.
+// This file lets an operator accept one directory on the system disk, or on temporary storage, at a prompt. The mount point
+// of an absent disk looks like any other such directory, so the answer covers only the directory that the prompt has named.
 
 // settleSystemDisk passes the accepted directory to the guard. It first prompts the operator if only the
 // guard prevents the creation of a cluster.
@@ -20,7 +22,7 @@ func (m *machine) settleSystemDisk() error {
 		}
 	}
 	if dir := m.facts.Dirs[0]; m.env.askSystemDisk != nil && !guard.Allows(dir.Path) && m.isFoundedOn(dir) {
-		if err := m.env.askSystemDisk(dir.Path); err != nil {
+		if err := m.env.askSystemDisk(dir.Path, cmp.Or(dir.Place.Temporary(), "is on the system disk")); err != nil {
 			return err
 		}
 		guard.AcceptedDir = dir.Path
@@ -38,10 +40,11 @@ func (m *machine) isFoundedOn(dir *startup.Dir) bool {
 	return startup.Decide(&accepting).Action == startup.Found
 }
 
-// isOnSystemDisk reports whether a directory is on the disk of the root directory or of the keys, and whether /etc/fstab
-// agrees that the directory belongs there.
+// isOnSystemDisk reports whether a directory is temporary or on the disk of the root directory or of the keys, and whether
+// /etc/fstab agrees that the directory belongs there.
 func (e *environment) isOnSystemDisk(dir *startup.Dir) bool {
-	if p := dir.Place; dir.IsUnreadable || p.IsInMemory || !p.IsOnRoot && !p.IsWithKeys && !p.SharesKeyDevice {
+	p := dir.Place
+	if dir.IsUnreadable || p.IsOwnTmpfs() || p.Temporary() == "" && !p.IsOnRoot && !p.IsWithKeys && !p.SharesKeyDevice {
 		return false
 	}
 	text, err := readOptional(e.fstabPath)

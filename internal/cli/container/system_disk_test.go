@@ -7,14 +7,17 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/storage/hardware"
 )
 
 // laptop is a machine whose operator answers the prompt about the system disk.
 type laptop struct {
 	firstStart
-	fstab  string // fstab is the content of /etc/fstab, in which $ stands for the machine's directory.
-	answer error
-	asked  int
+	fstab      string // fstab is the content of /etc/fstab, in which $ stands for the machine's directory.
+	answer     error
+	asked      int
+	where      string // where is the description of the directory in the last prompt.
+	isInMemory bool   // isInMemory makes each directory devN a tmpfs.
 }
 
 func (l *laptop) start(t *testing.T, disks string) error {
@@ -22,7 +25,15 @@ func (l *laptop) start(t *testing.T, disks string) error {
 	must(t, os.WriteFile(path, []byte(strings.ReplaceAll(l.fstab, "$", l.root)), 0o600))
 	l.change = func(e *environment) {
 		e.fstabPath = path
-		e.askSystemDisk = func(string) error {
+		e.volumeOf = func(path string) hardware.Volume {
+			v := volumeOf(path)
+			if at := devicePattern.FindStringSubmatchIndex(v.Path); at != nil && l.isInMemory {
+				v.IsInMemory, v.Mount.Point = true, v.Path[:at[3]]
+			}
+			return v
+		}
+		e.askSystemDisk = func(_, where string) error {
+			l.where = where
 			l.asked++
 			return l.answer
 		}
@@ -63,5 +74,19 @@ func TestNoPromptForAnExpectedDisk(t *testing.T) {
 		if wantError(t, name, l.start(t, test.disks), "--allow-system-disk"); l.asked > 0 {
 			t.Errorf("%s: the operator was asked", name)
 		}
+	}
+}
+
+func TestPromptForADirectoryInMemory(t *testing.T) {
+	l := &laptop{firstStart: firstStart{root: t.TempDir()}, isInMemory: true}
+	l.answer = foci.Errorf(foci.Canceled, "nothing was changed")
+	wantError(t, "no", l.start(t, "dev1/data"), "nothing was changed")
+	l.answer = nil
+	must(t, l.start(t, "dev1/data"))
+	must(t, l.start(t, "dev1/data"))
+	l.root = t.TempDir()
+	must(t, l.start(t, "dev1")) // This tmpfs is mounted at the named directory.
+	if l.asked != 2 || !strings.Contains(l.where, "in memory") {
+		t.Errorf("the operator was asked %d times about a directory that %s, want twice", l.asked, l.where)
 	}
 }

@@ -68,6 +68,8 @@ type volumeState struct {
 	SystemDisk string `json:"system_disk,omitempty"`
 	// Founded reports that the node has generated the cluster key for its named disks.
 	Founded bool `json:"founded,omitempty"`
+	// New reports that the node has created a cluster, which has not served yet.
+	New bool `json:"new,omitempty"`
 	// Invitation is the ID of the secret that the node has exchanged for the key of the cluster named Cluster.
 	Invitation string `json:"invitation,omitempty"`
 	Cluster    string `json:"cluster,omitempty"`

@@ -45,7 +45,7 @@ has one of these kinds:
   in doubt            a backend cannot confirm objects that it received in a refill or a move
   disk                a disk is full, nearly full, hung or failed, or holds damaged records
   shared disk         several data directories lie on one physical disk or pool
-  storage             a disk is in memory, is a RAID or pool, or cannot be examined (a note)
+  storage             a disk is temporary, is a RAID or pool, or cannot be examined
   healing             a rebuild or the automatic placement is stuck, or a backend is vacant
   no rebuild          the other disks lack the room to rebuild a disk, if that disk should fail
   certificate         a certificate of a node, of S3, of the console or of an authority expires soon

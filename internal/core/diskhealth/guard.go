@@ -5,6 +5,8 @@ import "github.com/foci-store/foci"
 // Place describes the file system on which an empty or absent directory lies.
 type Place struct {
 	IsInMemory bool
+	// IsOverlay and IsAnonymous report a container's own files and its anonymous volume. Both are lost with the container.
+	IsOverlay, IsAnonymous bool
 	// Depth is the number of path elements between the mount point and the directory.
 	Depth int
 	// IsPartial reports that the mount shows only a part of its file system, as a bind mount of a directory does.
@@ -18,6 +20,22 @@ type Place struct {
 	SharesKeyDevice bool
 }
 
+// Temporary says which event destroys the files in the place. It returns "" for durable storage.
+func (p Place) Temporary() string {
+	switch {
+	case p.IsAnonymous:
+		return "is on an anonymous volume, which is lost with the container"
+	case p.IsOverlay:
+		return "is on an overlay file system, which is lost with the container"
+	case p.IsInMemory:
+		return "is in memory, which a reboot erases"
+	}
+	return ""
+}
+
+// IsOwnTmpfs reports whether a tmpfs is mounted at the directory itself, which only an operator's choice explains.
+func (p Place) IsOwnTmpfs() bool { return p.IsInMemory && p.Depth == 0 && !p.IsPartial }
+
 // Guard decides whether a node may create a disk in a directory. The directory may be the mount point of a disk that is not
 // mounted. Data that is stored there would fill the system disk, lie beside the keys, or vanish at the next reboot.
 type Guard struct {
@@ -26,18 +44,17 @@ type Guard struct {
 	// AllowsSystemDisk reports that the operator has turned the guard off. Setting names the flag or variable for that.
 	AllowsSystemDisk bool
 	Setting          string
-	// AcceptedDir is the one directory on the system disk to which the operator has agreed at a prompt, or is empty.
+	// AcceptedDir is the one directory to which the operator has agreed at a prompt, or is empty.
 	AcceptedDir string
 }
 
-// Allows reports whether the operator has accepted that the data in dir lies on the system disk.
+// Allows reports whether the operator has accepted that the data in dir lies on the system disk or on temporary storage.
 func (g Guard) Allows(dir string) bool {
 	return g.AllowsSystemDisk || dir != "" && dir == g.AcceptedDir
 }
 
 // Check returns an error unless the node may create a disk in dir. A replacement takes the path of a lost disk. It may share
-// a physical disk with a key, because its predecessor did. With a list of disks, a replacement must not lie below a
-// tmpfs, because its predecessor may have been mounted there.
+// a physical disk with a key, because its predecessor did. For the same reason, it may lie on a container's storage.
 func (g Guard) Check(dir string, p Place, isReplacement bool) error {
 	const stolen = ", and a stolen data disk must not hold a key"
 	e := &foci.Error{Kind: foci.Invalid, Where: dir}
@@ -50,9 +67,15 @@ func (g Guard) Check(dir string, p Place, isReplacement bool) error {
 		e.Fix = "mount the disk; to store data on the root file system, give " + g.Setting
 	case g.HasList && p.IsWithKeys:
 		e.Msg, e.Fix = "the directory is on the same disk as the node's keys"+stolen, keysApart
-	case p.IsInMemory && !g.isChosen(p, isReplacement):
+	case g.HasList && (p.IsAnonymous || p.IsOverlay) && !isReplacement:
+		e.Msg = "the directory " + p.Temporary()
+		e.Fix = "mount a disk or a named volume there; to accept the risk, give " + g.Setting
+	case p.IsInMemory && !g.isChosen(p):
 		e.Msg = "the directory is in memory, so its disk may be unmounted, and a reboot would destroy the data"
 		e.Fix = "mount the disk; to store data in memory, mount a tmpfs exactly at this directory"
+		if g.HasList {
+			e.Fix += ", or give " + g.Setting
+		}
 	case g.HasList && p.SharesKeyDevice && !isReplacement:
 		e.Msg, e.Fix = "the directory is on the same physical disk as the node's keys"+stolen, keysApart
 	default:
@@ -61,11 +84,11 @@ func (g Guard) Check(dir string, p Place, isReplacement bool) error {
 	return e
 }
 
-// isChosen reports whether the operator has deliberately put a directory in memory. A backend may lie directly below its
-// disk's mount point. The backend of a node without a list may also lie in the node's own directory.
-func (g Guard) isChosen(p Place, isReplacement bool) bool {
+// isChosen reports whether the operator has deliberately put a directory in memory. The backend of a node without a list
+// may also lie directly below its disk's mount point, or in the node's own directory.
+func (g Guard) isChosen(p Place) bool {
 	if g.HasList {
-		return !p.IsPartial && (p.Depth == 0 || p.Depth == 1 && !p.HoldsMountPoints && !isReplacement)
+		return p.IsOwnTmpfs()
 	}
 	return p.IsWithKeys || p.Depth == 0 || p.Depth == 1 && !p.HoldsMountPoints
 }

@@ -3,6 +3,7 @@
 //
 // The "home" is the node's own directory. A "copy" is the layout that a node also stores on each of its disks. "Rivals" are
 // directories with the same disk's label. A "namesake" is a member of the cluster that has the name of a starting node.
+// A "foreign node" has another cluster key, and expects a member of its own cluster at the node's address.
 //
 // [Decide] maintains these invariants:
 //
@@ -15,10 +16,13 @@
 //  6. A refusal changes no disk, layout or keeper.
 //  7. After a crash between any two writes, the next start makes the same decision.
 //  8. A node with a layout in its home starts without a response from any other node.
+//  9. A new node gets a home on temporary storage only with the operator's consent.
+//  10. A node that has stopped for a foreign node does not start again until the operator intervenes.
 //
 // The package has no state, goroutines or locks. The caller must:
 //
 //  1. Lock the home, and gather the [Facts] without writing anything.
 //  2. Call [Decide], and perform the plan's [Plan.Writes] in order.
 //  3. If the plan's action is neither [Start] nor [Refuse], perform the action, add its result to the facts, and repeat step 2.
+//  4. If [Plan.IsNew] is set, wait for [Plan.Hold] before serving clients, and ask [Plan.Yields] about each call of a foreign node.
 package startup

@@ -45,6 +45,9 @@ type Request struct {
 	Joins      bool
 	Invitation string // Invitation identifies the secret from foci invite, or is empty.
 
+	// MayHavePeers reports that a container has been given the address that only a cluster of several nodes needs.
+	MayHavePeers bool
+
 	HasFirstUser bool
 	Code         string // Code is the erasure code of a new cluster, which needs Shards disks.
 	Shards       int
@@ -67,6 +70,7 @@ func (k Keys) shares(other Keys) bool {
 // Home describes the node's own directory.
 type Home struct {
 	Path     string
+	Place    diskhealth.Place
 	Keys     Keys
 	KeysErr  error // KeysErr says why the key file cannot be used.
 	LastKeys Keys  // LastKeys holds the keys that the previous start was given.
@@ -85,6 +89,11 @@ type Home struct {
 	Invitation string // Invitation identifies the secret that has yielded the keys of the cluster named Cluster.
 	Cluster    string
 	Namesakes  []string // Namesakes holds the names under which other nodes were seen running.
+
+	IsNew bool // IsNew reports that the node has created a cluster, which has not served yet.
+	// ForeignNode is the address of the foreign node for which the node has stopped, or is empty. The file
+	// [ForeignNodeFile] holds that address.
+	ForeignNode string
 }
 
 // Dir describes a directory that may hold a disk.

@@ -2,6 +2,7 @@ package startup
 
 import (
 	"errors"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/mutant"
@@ -26,6 +27,7 @@ type Write uint8
 const (
 	NoteNamesake Write = iota // Add the node's name to [Home.Namesakes].
 	NoteFounding              // Set [Home.IsFounder], and generate the first user.
+	NoteNew                   // Set [Home.IsNew].
 	NoteJoining               // Forget any cluster that the home has founded or belonged to.
 	SaveKeys
 	SaveIdentity // Store the node's ID, and the paths of [Plan.Disks].
@@ -54,6 +56,13 @@ type Plan struct {
 	Keys          KeySource
 	Cluster, Name string // Cluster is empty for the default name.
 	Layout        *Layout
+
+	// IsNew reports that the cluster has never served, and may thus stand in the place of a node that has lost its data.
+	IsNew bool
+	// Hold is how long the node waits for foreign nodes before it serves clients.
+	Hold time.Duration
+	// Warning says that the home of an existing node is on temporary storage, or is nil.
+	Warning error
 
 	// The fields below concern only named disks.
 
@@ -96,7 +105,7 @@ var errPending = errors.New("the decision needs more facts")
 func Decide(f *Facts) Plan {
 	d := &decision{Facts: f, troubles: map[*Dir]error{}, disputes: map[foci.BackendID]error{}}
 	d.plan.Cluster, d.plan.Node = f.Request.Cluster, f.Home.Node
-	for _, step := range []func() error{d.screenDirs, d.findKeys, d.findLayout, d.adoptNames, d.assignDisks} {
+	for _, step := range []func() error{d.checkForeignNode, d.screenDirs, d.checkHome, d.findKeys, d.findLayout, d.adoptNames, d.assignDisks} {
 		switch err := step(); {
 		case errors.Is(err, errPending):
 			return d.plan
@@ -106,6 +115,7 @@ func Decide(f *Facts) Plan {
 			return Plan{Action: Refuse, Refusal: err}
 		}
 	}
+	d.planProbation()
 	d.listWrites()
 	return d.plan
 }

@@ -16,13 +16,13 @@ import (
 // The kinds of findings about the physical disks.
 const (
 	SharedDisk Kind = "shared disk" // several file systems lie on one physical disk or pool
-	Storage    Kind = "storage"     // a disk is in memory, is a pool, or cannot be examined
+	Storage    Kind = "storage"     // a disk is temporary, is a pool, or cannot be examined
 )
 
 // Hardware finds the disks that fail together although the planner takes them for separate disks. It adds notes on
 // the disks about which Foci can promise nothing.
 func Hardware(l *layout.Snapshot, nodes []client.NodeStatus) []Finding {
-	var inMemory, pools, unchecked []string
+	var anonymous, overlays, inMemory, pools, unchecked []string
 	names, fileSystems := map[foci.BackendID]string{}, map[foci.BackendID]uint64{}
 	for _, n := range topology.ByDisk(l.IsAutomatic(), nodes) {
 		if n.Node == nil {
@@ -34,6 +34,10 @@ func Hardware(l *layout.Snapshot, nodes []client.NodeStatus) []Finding {
 			names[b.ID], fileSystems[b.ID] = name, h.FileSystem
 			differs := func(other client.BackendReport) bool { return other.Hardware.FileSystem != h.FileSystem }
 			switch {
+			case h.IsAnonymous:
+				anonymous = append(anonymous, name)
+			case h.IsOverlay:
+				overlays = append(overlays, name)
 			case h.IsInMemory:
 				inMemory = append(inMemory, name)
 			case h.IsPool:
@@ -49,6 +53,14 @@ func Hardware(l *layout.Snapshot, nodes []client.NodeStatus) []Finding {
 			found = append(found, Finding{Kind: Storage, Thing: listDisks(disks), Why: why, Remedy: remedy, Note: true})
 		}
 	}
+	const moveData = "stop the container, copy the directory to a named volume, and mount that volume in its place"
+	for _, name := range anonymous {
+		found = append(found, Finding{
+			Kind: Storage, Thing: name, Why: "the data is on an anonymous volume, which is lost with the container",
+			Remedy: moveData, Risks: []string{name + " is lost with its container"},
+		})
+	}
+	note(overlays, "the data is on an overlay file system, which is lost with the container", moveData)
 	note(inMemory, "the data is in memory (tmpfs), and a reboot destroys it", "use such a disk only for tests")
 	note(pools, "a RAID or pool counts as one disk, because its redundancy is unknown", "watch its health with its own tools")
 	note(unchecked, "Foci could not check that these directories are on separate physical disks", "compare them with lsblk on the host")

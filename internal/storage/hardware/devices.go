@@ -18,10 +18,15 @@ const maxStack = 16
 // zvol matches a block device in a ZFS pool, which /sys does not name.
 var zvol = regexp.MustCompile(`^zd\d+$`)
 
+// anonymousVolume matches the directory of a volume that Docker, Podman or containerd has created without being asked.
+var anonymousVolume = regexp.MustCompile(`/volumes/[0-9a-f]{64}(/_data)?$`)
+
 // describe sets the fields that follow from the mount. The argument sys is the content of /sys.
 func (v *Volume) describe(sys fs.FS) {
 	var names []string
 	v.Space = v.FileSystem
+	v.IsOverlay = v.Mount.Type == "overlay" || v.Mount.Type == "fuse.fuse-overlayfs"
+	v.IsAnonymous = anonymousVolume.MatchString(v.Mount.Root)
 	switch m := &v.Mount; m.Type {
 	case "tmpfs", "ramfs", "devtmpfs", "rootfs":
 		names, v.IsInMemory = []string{m.Type + " " + m.Device}, true

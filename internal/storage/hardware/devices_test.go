@@ -82,6 +82,25 @@ func TestDevicesBelowAMount(t *testing.T) {
 	}
 }
 
+func TestStorageOfContainers(t *testing.T) {
+	id := strings.Repeat("3f", 32)
+	for mount, want := range map[[2]string]string{
+		{"overlay", "/"}:                                           "overlay",
+		{"fuse.fuse-overlayfs", "/"}:                               "overlay",
+		{"ext4", "/var/lib/docker/volumes/" + id + "/_data"}:       "anonymous",
+		{"xfs", "/containerd/containers/" + id + "/volumes/" + id}: "anonymous",
+		{"ext4", "/var/lib/docker/volumes/foci_keys/_data"}:        "",
+		{"ext4", "/srv/" + id}:                                     "",
+	} {
+		var v Volume
+		v.Mount.Type, v.Mount.Root = mount[0], mount[1]
+		v.describe(sys())
+		if p := new(Keys).Place(&v); p.IsOverlay != (want == "overlay") || p.IsAnonymous != (want == "anonymous") {
+			t.Errorf("%v: got %+v, want %q", mount, p, want)
+		}
+	}
+}
+
 func TestSharedSpaceDiffersFromSharedDevices(t *testing.T) {
 	for _, test := range []struct {
 		a, b                      string

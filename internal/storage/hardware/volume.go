@@ -90,7 +90,7 @@ func FindKeys(of func(path string) Volume, paths ...string) Keys {
 // Place returns the facts that [diskhealth.Guard] needs about a volume.
 func (k *Keys) Place(v *Volume) diskhealth.Place {
 	p := diskhealth.Place{IsInMemory: v.IsInMemory, IsPartial: cmp.Or(v.Mount.Root, "/") != "/", IsOnRoot: v.isOn(&k.Root)}
-	p.HoldsMountPoints = v.holdsMountPoints
+	p.IsOverlay, p.IsAnonymous, p.HoldsMountPoints = v.IsOverlay, v.IsAnonymous, v.holdsMountPoints
 	if rest, err := filepath.Rel(v.Mount.Point, v.Path); err == nil && rest != "." {
 		p.Depth = 1 + strings.Count(rest, string(filepath.Separator))
 	}

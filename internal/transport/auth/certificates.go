@@ -24,6 +24,7 @@ type certSet struct {
 	signer      *Authority // nil if this process cannot sign certificates
 	listen      *tls.Config
 	dial        *tls.Config
+	dialMember  *tls.Config // dialMember is like dial, and offers memberProtocol.
 }
 
 // parse parses the PEM contents of the certificate, key and CA files.
@@ -81,7 +82,14 @@ func (c *Certificates) configure(l *certSet) {
 		_, err := c.check(c.cur.Load(), s.PeerCertificates, x509.ExtKeyUsageServerAuth, c.now())
 		return err
 	}
+	l.dialMember = l.dial.Clone()
+	l.dialMember.NextProtos = []string{memberProtocol}
+	l.listen.NextProtos = l.dialMember.NextProtos
 }
+
+// memberProtocol is the ALPN name by which a node says that it expects a member of its own cluster. A node with another
+// key learns nothing else about the caller, because the caller ends the handshake before it shows its certificate.
+const memberProtocol = "foci-member"
 
 // maxChain is the longest certificate chain that a peer may present, including
 // intermediates. It limits the signature checks that an unauthenticated peer

@@ -3,6 +3,7 @@ package auth
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"log/slog"
 	"net"
 	"sync"
@@ -157,6 +158,21 @@ type Conn struct {
 // certificate.
 func (c *Certificates) Dial(conn net.Conn) Conn {
 	return Conn{tls.Client(conn, c.current().dial), c, x509.ExtKeyUsageServerAuth}
+}
+
+// DialMember is like Dial, for a node that expects a certain member of its cluster.
+func (c *Certificates) DialMember(conn net.Conn) Conn {
+	return Conn{tls.Client(conn, c.current().dialMember), c, x509.ExtKeyUsageServerAuth}
+}
+
+// IsRejectedAsMember reports whether the handshake of an accepted connection has failed with err because the caller
+// has used [Certificates.DialMember], and distrusts this node's certificate. Nothing proves who the caller is.
+func (c Conn) IsRejectedAsMember(err error) bool {
+	// Package tls has no exported type for a received alert.
+	alert, ok := errors.AsType[*net.OpError](err)
+	const badCertificate = tls.AlertError(42)
+	return ok && alert.Op == "remote error" && alert.Err.Error() == badCertificate.Error() &&
+		c.ConnectionState().NegotiatedProtocol == memberProtocol
 }
 
 // Accept returns the server side of TLS on conn. Its handshake accepts any

@@ -20,7 +20,7 @@ type Target struct {
 
 // Dial runs the dialling side of a handshake on a connection.
 func (e *Endpoint) Dial(conn net.Conn, to Target) (*Opened, error) {
-	conn, cert, err := e.dialTLS(conn)
+	conn, cert, err := e.dialTLS(conn, to)
 	if err != nil {
 		return nil, err
 	}

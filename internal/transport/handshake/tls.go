@@ -25,14 +25,22 @@ const InvitedFirst = 'J'
 // ErrInvited is the result of [Endpoint.Accept] after [Config.Invited] has served the connection.
 var ErrInvited = errors.New("the connection has served an invitation")
 
+// ErrForeignNode is the result of [Endpoint.Accept] for a caller that claims to be a data node, expects a member of its
+// cluster at this address, and distrusts this node's certificate. The claim is not authenticated.
+var ErrForeignNode = foci.Errorf(foci.Denied, "a node with another cluster key expects a member of its cluster at this address")
+
 // dialTLS runs the dialling side of TLS if this process has a certificate. It returns the peer's
 // certificate, or nil without TLS.
-func (e *Endpoint) dialTLS(conn net.Conn) (net.Conn, *auth.PeerCertificate, error) {
+func (e *Endpoint) dialTLS(conn net.Conn, to Target) (net.Conn, *auth.PeerCertificate, error) {
 	certs := e.cfg.Auth.Certificates()
 	if certs == nil {
 		return conn, nil, nil
 	}
-	c := certs.Dial(frame.UnderTLS(conn))
+	dial := certs.Dial
+	if e.cfg.Role == foci.RoleData && !to.Node.IsZero() {
+		dial = certs.DialMember
+	}
+	c := dial(frame.UnderTLS(conn))
 	err := c.Handshake()
 	var plain tls.RecordHeaderError
 	var alert tls.AlertError
@@ -185,6 +193,8 @@ func (e *Endpoint) acceptTLS(conn net.Conn) (net.Conn, *auth.PeerCertificate, er
 	c := certs.Accept(s)
 	cert, tlsOK, err := s.handshake(c)
 	switch {
+	case !tlsOK && c.IsRejectedAsMember(err):
+		return conn, nil, ErrForeignNode
 	case !tlsOK:
 		return conn, nil, foci.Errorf(foci.Denied, "TLS: %w", err)
 	case err != nil:

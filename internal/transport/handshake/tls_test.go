@@ -1,9 +1,11 @@
 package handshake
 
 import (
+	"errors"
 	"net"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -71,5 +73,56 @@ func TestEvictedHandshakeEnds(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// Only a data node that misses a certain member counts as a foreign node. A client or a joining node with a wrong key
+// must not stop a new cluster, and neither must a member whose handshake fails for another reason.
+func TestForeignNode(t *testing.T) {
+	endpoint := func(key byte, id foci.NodeID, role foci.Role) *Endpoint {
+		creds, err := auth.WithKey(auth.Key{key}).For("test", id, role)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return New(Config{Auth: creds, Node: id, Role: role, Unauthenticated: 16})
+	}
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	own, caller, lost := foci.NodeID{1}, foci.NodeID{2}, foci.NodeID{3}
+	for name, test := range map[string]struct {
+		from      *Endpoint
+		expects   foci.NodeID
+		hangsUp   bool
+		isForeign bool
+	}{
+		"former peer":      {from: endpoint(2, caller, foci.RoleData), expects: lost, isForeign: true},
+		"seed":             {from: endpoint(2, caller, foci.RoleData)},
+		"client":           {from: endpoint(2, foci.NodeID{}, foci.RoleTransport), expects: lost},
+		"impatient member": {from: endpoint(1, caller, foci.RoleData), expects: own, hangsUp: true},
+	} {
+		go func() {
+			conn, err := net.Dial("tcp", listener.Addr().String())
+			if err != nil {
+				return
+			}
+			t.Cleanup(func() { _ = conn.Close() })
+			if test.hangsUp {
+				_ = conn.SetReadDeadline(time.Unix(1, 0))
+				defer conn.Close()
+			}
+			_, _ = test.from.Dial(conn, Target{Node: test.expects})
+		}()
+		conn, err := listener.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = endpoint(1, own, foci.RoleData).Accept(conn, 0)
+		if err == nil || errors.Is(err, ErrForeignNode) != test.isForeign {
+			t.Errorf("%s: the error is %v", name, err)
+		}
+		_ = conn.Close()
 	}
 }

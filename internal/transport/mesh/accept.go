@@ -23,6 +23,9 @@ func (m *Mesh) accept(conn net.Conn, table foci.Table, unregister func()) {
 		ch.Run()
 		return
 	}
+	if errors.Is(err, handshake.ErrForeignNode) && m.cfg.ForeignNode != nil {
+		m.cfg.ForeignNode(conn.RemoteAddr())
+	}
 	if !errors.Is(err, handshake.ErrInvited) {
 		m.refused(conn.RemoteAddr(), err)
 		m.auditRefusal(conn.RemoteAddr(), err)

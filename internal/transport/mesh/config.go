@@ -43,6 +43,8 @@ type Config struct {
 
 	// Invited is [handshake.Config.Invited].
 	Invited func(net.Conn) error
+	// ForeignNode, unless it is nil, gets the caller's address after each [handshake.ErrForeignNode]. It must not block.
+	ForeignNode func(net.Addr)
 	// Now returns the wall clock in nanoseconds since 1970. If Now is nil, the system clock is used.
 	Now func() int64
 

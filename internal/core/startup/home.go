@@ -1,0 +1,39 @@
+package startup
+
+import (
+	"slices"
+
+	"github.com/foci-store/foci"
+)
+
+// checkHome refuses to set up a node whose home is on temporary storage. The home has the only cluster key, and in a
+// container without a list of disks also the data. An existing node starts with a warning, because a refusal saves nothing.
+func (d *decision) checkHome() error {
+	r, h := &d.Request, &d.Home
+	why := h.Place.Temporary()
+	if why == "" || r.Kind == Pod {
+		return nil
+	}
+	err := &foci.Error{Kind: foci.Invalid, Where: h.Path, Msg: "holds all data and the cluster key, but " + why}
+	err.Fix = "mount a named volume or a directory of the host there"
+	isAccepted := r.Guard.AllowsSystemDisk || h.Place.IsOwnTmpfs()
+	if r.Kind == NamedDisks {
+		isDurable := func(dir *Dir) bool { return dir.IsNamed && dir.Place.Temporary() == "" }
+		if !slices.ContainsFunc(d.Dirs, isDurable) { // No data outlasts the key.
+			return nil
+		}
+		err.Msg, err.Fix = "holds the cluster key, but "+why, "keep this directory on a named volume or on a disk, apart from the data"
+		// Operators give the consent for their data disks, and an anonymous volume is nobody's choice.
+		isAccepted = (r.Guard.AllowsSystemDisk || r.Guard.AcceptedDir != "") && !h.Place.IsAnonymous
+	}
+	switch {
+	case isAccepted:
+		return nil
+	case h.HoldsData || d.holdsData():
+		d.plan.Warning = err
+		return nil
+	case r.Kind == Container || !h.Place.IsAnonymous:
+		err.Fix += "; to accept the risk, give " + r.Guard.Setting
+	}
+	return err
+}

@@ -1,0 +1,69 @@
+package startup
+
+import (
+	"fmt"
+	"path"
+	"time"
+
+	"github.com/foci-store/foci"
+)
+
+// The first node of a cluster has no setting that names its peers. If that node loses its home and its data, its next
+// start looks like the first start of a new cluster. Only the calls of its former peers show the difference.
+//
+// The node has lost the key, so it cannot authenticate those calls, and anybody can imitate them. It therefore stops for
+// them only while its own cluster is on probation: during the first minutes of its first run, and while it has no peer.
+
+const (
+	// Probation is how long a new cluster stops for a foreign node. It lets the former peers boot after a power failure.
+	Probation = 10 * time.Minute
+	// redialWait exceeds the longest pause between two calls of a running peer.
+	redialWait = 12 * time.Second
+
+	// ForeignNodeFile is the file in the home that holds [Home.ForeignNode].
+	ForeignNodeFile = "foreign-node"
+)
+
+// planProbation marks the first run of a new cluster. A first run that has ended before it served does not count.
+func (d *decision) planProbation() {
+	p := &d.plan
+	isFounded := d.Request.Kind != Pod && d.Founded != nil
+	if isFounded {
+		p.Writes = append(p.Writes, NoteNew)
+	}
+	p.IsNew = isFounded || d.Home.IsNew && d.Home.Layout != nil && len(p.Layout.Nodes) == 1
+	if p.IsNew && d.Request.MayHavePeers {
+		p.Hold = redialWait
+	}
+}
+
+// Yields reports whether the node stops for the call of a foreign node. The node has run for the given time since this
+// plan, and its layout has the given number of nodes.
+func (p *Plan) Yields(ran time.Duration, nodes int) bool {
+	return p.IsNew && ran < Probation && nodes == 1
+}
+
+// checkForeignNode keeps a restart policy from bringing the empty cluster back.
+func (d *decision) checkForeignNode() error {
+	if d.Home.ForeignNode == "" {
+		return nil
+	}
+	return d.ExplainStop(d.Home.ForeignNode)
+}
+
+// ExplainStop says why the node has stopped for the foreign node at an address, and how the node can rejoin.
+func (f *Facts) ExplainStop(address string) error {
+	t, storage := f.Request.Terms, "a new, empty volume"
+	if f.Request.Kind == NamedDisks {
+		storage = "new, empty directories for its keys and its data"
+	}
+	return &foci.Error{
+		Kind: foci.Denied, Where: f.Home.Path,
+		Msg: fmt.Sprintf("this node has created a new cluster, but the node at %s expects a member of another cluster here, "+
+			"so this node has probably lost its data", foci.Clip(address)),
+		Fix: fmt.Sprintf("to rejoin, start the node with %s, and set %s to another node's address, %s to that node's cluster.key, "+
+			"and %s to its former name in foci node ls; objects that clients have written to the new cluster stay behind; "+
+			"to keep the new cluster instead, remove the file %s",
+			storage, t.Join, t.Key, t.Name, path.Join(f.Home.Path, ForeignNodeFile)),
+	}
+}
