@@ -57,7 +57,8 @@ func TestFirstContainerLosesItsVolume(t *testing.T) {
 	second.start("FOCI_NODE_NAME=b", "FOCI_JOIN="+first.addr(0), "FOCI_CLUSTER_KEY_FILE="+filepath.Join(first.dir, "cluster.key"))
 	first.kill()
 	first.dir = t.TempDir()
-	first.launch(append(keys, first.settings(), "FOCI_ADDRESS="+first.addr(0))...)
+	listeners, _, _ := strings.Cut(first.settings(), "\n[[address]]")
+	first.launch(append(keys, listeners, "FOCI_ADDRESS="+first.addr(0))...)
 	first.wait(t, false)
 	for _, want := range []string{"waits before it serves", "to rejoin", "FOCI_JOIN"} {
 		check(t, contains(first.output(), want))
