@@ -162,7 +162,7 @@ func TestReplacedMachineCrashesAfterItsRenewal(t *testing.T) {
 		WriteRefusal: func() error { return nil },
 	})
 	if err == nil {
-		err = dir.Rebirth(datadir.Origin{Epoch: c.Layout.Epoch, RecordsFormer: true})
+		err = dir.Rebirth(datadir.Origin{Epoch: c.Layout.Epoch})
 	}
 	if err != nil {
 		t.Fatal(err)

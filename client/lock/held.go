@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -169,14 +170,13 @@ func (h *Held) awaitChange(ctx context.Context, l *lockstate.Lock, lookout *lock
 // still be in flight, and only a new version of the object makes the condition of that write fail.
 func (s *Session) abandon(n foci.Name, id string) {
 	go func() {
-		for s.Err() == nil {
-			_, _, err := s.update(s.ended, n, func(l *lockstate.Lock, _ bool) (bool, error) {
-				l.Release(id)
-				return true, nil
-			})
+		for mayWrite := true; s.Err() == nil; {
+			_, _, err := s.update(s.ended, n, func(l *lockstate.Lock, _ bool) (bool, error) { return l.Release(id) || mayWrite, nil })
 			if err == nil {
 				return
 			}
+			// Replicas that refuse this write for good have refused the write of the entry too.
+			mayWrite = !slices.Contains([]foci.Kind{foci.Denied, foci.Invalid, foci.TooLarge}, foci.KindOf(err))
 			select {
 			case <-time.After(minCheckInterval):
 			case <-s.ended.Done():

@@ -296,10 +296,7 @@ func (b *updating) edit(ctx context.Context, retire bool, find func(*repo.Manife
 func (e *partEditor) flush(ctx context.Context) error {
 	p, err := e.Flush(ctx)
 	if err == nil {
-		e.backup.draft.Update(func(m *repo.Manifest) {
-			*e.find(m) = p
-			// A checkpoint needs the mark too, because the next backup may continue from the checkpoint.
-		})
+		e.backup.draft.Update(func(m *repo.Manifest) { *e.find(m) = p })
 	}
 	return err
 }

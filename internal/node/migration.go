@@ -27,13 +27,28 @@ func (e *env) isUnmigrated() bool {
 	return l != nil && l.Unmigrated != nil
 }
 
-// admitsData fails a data request while the layout is unmigrated.
-func (e *env) admitsData(in *mesh.Incoming) bool {
-	if e.isUnmigrated() {
-		in.Fail(layout.ErrUnmigrated)
-		return false
+// migrationError returns why the node refuses writes, or nil if its layout is migrated.
+func (ls *layoutService) migrationError() error {
+	if !ls.isUnmigrated() {
+		return nil
 	}
-	return true
+	if !ls.mayLead() {
+		return &foci.Error{
+			Kind: foci.NotReady, Msg: "the upgrade has not finished, because this node cannot save the migrated layout", Err: ls.stuckError(),
+			Fix: "free space on the node's disks; the upgrade then continues",
+		}
+	}
+	return layout.ErrUnmigrated
+}
+
+// admitsWrite fails a request while the layout is unmigrated. Reads need no such check, because they store no new
+// format. They must also keep working if a full disk delays the migration.
+func (ls *layoutService) admitsWrite(in *mesh.Incoming) bool {
+	err := ls.migrationError()
+	if err != nil {
+		in.Fail(err)
+	}
+	return err == nil
 }
 
 // migrate makes one attempt to commit a migrated layout. It also succeeds if another node has committed such a layout.
@@ -60,22 +75,25 @@ func (ls *layoutService) migrateIfSoleKeeper() {
 	}
 }
 
-// awaitMigration returns true when the node has no unmigrated layout, and false if ctx ends first. Meanwhile, a keeper
+// awaitMigration returns true when the node has a migrated layout, and false if ctx ends first. Meanwhile, a keeper
 // proposes the migration. The other nodes receive the committed layout from their peers.
 func (ls *layoutService) awaitMigration(ctx context.Context) bool {
 	logged := ""
-	for ls.isUnmigrated() {
+	for {
 		ls.retryUnsaved()
-		if slices.Contains(ls.layout.Load().KeeperIDs(), ls.self) {
+		l := ls.layout.Load()
+		if l != nil && l.Unmigrated == nil {
+			return true
+		}
+		if l != nil && slices.Contains(l.KeeperIDs(), ls.self) {
 			err := ls.migrate(ctx)
 			if err != nil && ctx.Err() == nil && err.Error() != logged {
 				logged = err.Error()
-				event.Of(ls.log, event.Layout).Warn("the node serves no data until a majority of the keepers runs this release", "err", err)
+				event.Of(ls.log, event.Layout).Warn("the node refuses writes until the keepers have migrated the layout", "err", err)
 			}
 		}
-		if ls.isUnmigrated() && !wait.For(ctx, migrateEvery) {
+		if !wait.For(ctx, migrateEvery) {
 			return false
 		}
 	}
-	return true
 }

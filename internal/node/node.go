@@ -233,22 +233,24 @@ func (n *Node) Close() error {
 // mesh member serves.
 func (n *Node) handlers() []serve.Handler {
 	rs := n.replicas
-	data := serve.When(n.admitsData,
+	writes := serve.When(n.layouts.admitsWrite,
+		serve.On(asyncIfLocal(rs.put)), serve.On(rs.prepare), // put.go
+		serve.On(rs.hint), serve.On(rs.unreferenced), serve.On(rs.removed), serve.On(rs.renumber), // repair.go
+		serve.On(asyncIfLocal(rs.objectLock)), // object_lock.go
+		serve.On(rs.referenced),               // heads.go
+	)
+	return append(writes,
 		serve.On(asyncIfLocal(rs.query)), serve.On(rs.fetch), serve.On(rs.list), serve.On(rs.buckets), serve.On(asyncIfLocal(rs.await)), // get.go
-		serve.On(rs.versionSet),                                                               // version_set.go
-		serve.On(asyncIfLocal(rs.put)), serve.On(asyncIfLocal(rs.have)), serve.On(rs.prepare), // put.go
-		serve.On(rs.hint), serve.On(rs.sums), serve.On(rs.objects), serve.On(rs.pull), serve.On(rs.unreferenced), serve.On(rs.removed), serve.On(rs.renumber), // repair.go
+		serve.On(rs.versionSet),                                    // version_set.go
+		serve.On(asyncIfLocal(rs.have)),                            // put.go
+		serve.On(rs.sums), serve.On(rs.objects), serve.On(rs.pull), // repair.go
 		serve.On(rs.places), serve.On(rs.pullAt), // prefill.go
 		serve.On(rs.inspect),                      // coded.go
 		serve.On(rs.changes), serve.On(rs.locate), // changes.go
-		serve.On(rs.usage),                    // usage.go
-		serve.On(asyncIfLocal(rs.objectLock)), // object_lock.go
-		serve.On(rs.backupKey),                // backup_key.go
-		serve.On(rs.openSecret),               // open_secret.go
-		serve.On(n.share),                     // share.go
-		serve.On(rs.referenced),               // heads.go
-	)
-	return append(data,
+		serve.On(rs.usage),      // usage.go
+		serve.On(rs.backupKey),  // backup_key.go
+		serve.On(rs.openSecret), // open_secret.go
+		serve.On(n.share),       // share.go
 		serve.Unwrap(wire.MethodDistribute, pathfinder.UnwrapDistribute), serve.On(n.forwardCopy), // forwarding.go
 		serve.On(n.layouts.serveKeeper), serve.On(n.layouts.change), // keeper_calls.go, layouts.go
 		serve.On(func(in *mesh.Incoming, m *wire.Generations) { n.backends.detector.Serve(in, m) }),

@@ -60,7 +60,7 @@ func (r *readiness) unready(describe func() report.NodeReport) string {
 		return "no layout yet"
 	}
 	if r.isUnmigrated() {
-		return "waiting for the upgrade of the other nodes"
+		return "the upgrade has not finished"
 	}
 	reaches, compared := r.reachesQuorum(), r.hasCompared()
 	s := describe()

@@ -34,8 +34,8 @@ func (ad *adminService) describe(s *report.NodeReport) {
 	if a := ad.guard.skew.Load(); a != nil {
 		s.NotVoting, s.ClockOff = a.Err().Error(), a.Off
 	}
-	if ad.isUnmigrated() {
-		s.NotVoting = layout.ErrUnmigrated.Error()
+	if err := ad.layouts.migrationError(); err != nil {
+		s.NotVoting = err.Error()
 	}
 	if err := ad.guard.divergence(); err != nil {
 		s.NotVoting, s.DiskEpoch = err.Error(), ad.guard.missingEpoch()

@@ -263,7 +263,7 @@ func TestWebsiteConfiguration(t *testing.T) {
 	s.want(s.do("GET", path, ""), 200, siteDocuments)
 	want := &s3xml.Website{IndexSuffix: "index.html", ErrorKey: "error.html"}
 	for _, suffix := range []string{"", "a/b", "a\x01"} {
-		if err := bucketadmin.CheckWebsite(s.s.s, &s3xml.Website{IndexSuffix: suffix}); foci.KindOf(err) != foci.Invalid {
+		if err := bucketadmin.CheckWebsite(&s3xml.Website{IndexSuffix: suffix}); foci.KindOf(err) != foci.Invalid {
 			t.Errorf("the suffix %q: got %v", suffix, err)
 		}
 	}

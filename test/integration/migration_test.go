@@ -4,12 +4,17 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/node/identity"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -22,9 +27,9 @@ import (
 var beforeUpgrade = foci.Name{Bucket: "photos", Key: "before"}
 
 // stoppedOldCluster returns a stopped cluster whose nodes all have the object beforeUpgrade, and a layout of release 0.8.0.
-func stoppedOldCluster(t *testing.T, count int) *testcluster.Cluster {
+func stoppedOldCluster(t *testing.T, cfg testcluster.Config) *testcluster.Cluster {
 	t.Helper()
-	c := startCluster(t, nodes(count))
+	c := startCluster(t, cfg)
 	cl := dial(t, client.Config{Remotes: c.Addrs})
 	s := cl.Session(client.SessionOptions{Ack: foci.All})
 	checked(s.Put(t.Context(), beforeUpgrade, strings.NewReader("x"), 1, client.PutOptions{}))(t)
@@ -48,15 +53,16 @@ func awaitMigrated(t *testing.T, c *testcluster.Cluster, i int) {
 
 func TestLayoutMigratesWithAMajorityOfTheKeepers(t *testing.T) {
 	t.Parallel()
-	c := stoppedOldCluster(t, 3)
+	c := stoppedOldCluster(t, nodes(3))
 	check(t, c.Start(0))
-	s := dial(t, client.Config{Remotes: c.Addrs[:1]}).Session(client.SessionOptions{Read: foci.One})
-	testwait.True(t, patience, "a read names the unfinished upgrade", func() bool {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second) // The read waits for the other replicas until its deadline.
+	s := dial(t, client.Config{Remotes: c.Addrs[:1]}).Session(client.SessionOptions{Read: foci.One, Ack: foci.One})
+	checked(s.Stat(t.Context(), beforeUpgrade))(t)
+	testwait.True(t, patience, "a write names the unfinished upgrade", func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second) // The write waits for the other replicas until its deadline.
 		defer cancel()
-		_, err := s.Stat(ctx, beforeUpgrade)
+		_, err := s.Remove(ctx, foci.Name{Bucket: "photos", Key: "other"})
 		if err == nil {
-			t.Fatal("the node has served a read before the migration")
+			t.Fatal("the node has accepted a write before the migration")
 		}
 		return strings.Contains(err.Error(), "the upgrade has not finished")
 	})
@@ -75,17 +81,41 @@ func TestLayoutMigratesWithAMajorityOfTheKeepers(t *testing.T) {
 
 func TestSingleNodeMigratesDuringItsStart(t *testing.T) {
 	t.Parallel()
-	c := stoppedOldCluster(t, 1)
+	c := stoppedOldCluster(t, nodes(1))
 	check(t, c.Start(0))
 	if c.Nodes[0].Layout().Unmigrated != nil {
 		t.Error("the start has returned before the migration")
 	}
 }
 
+func TestFullDiskDelaysOnlyTheWrites(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	var isFull atomic.Bool
+	cfg := nodes(1)
+	cfg.Change = func(_ int, c *node.Config) {
+		c.FS = vfs.WithErrors(c.FS, func(op vfs.Op) error {
+			if isFull.Load() && op.Kind == errorfs.OpFileWrite && strings.Contains(op.Path, identity.LayoutFile) {
+				return syscall.ENOSPC
+			}
+			return nil
+		})
+	}
+	c := stoppedOldCluster(t, cfg)
+	isFull.Store(true)
+	check(t, c.Start(0))
+	s := dial(t, client.Config{Remotes: c.Addrs}).Session(client.SessionOptions{})
+	checked(s.Stat(t.Context(), beforeUpgrade))(t)
+	testwait.True(t, patience, "the node asks for space", func() bool { return strings.Contains(c.Nodes[0].Status().NotVoting, "free space") })
+	isFull.Store(false)
+	awaitMigrated(t, c, 0)
+	checked(s.Remove(t.Context(), beforeUpgrade))(t)
+}
+
 func TestKeepersAreRecoveredBeforeTheMigration(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := stoppedOldCluster(t, 3)
+	c := stoppedOldCluster(t, nodes(3))
 	check(t, c.Start(0))
 	cl := dial(t, client.Config{Remotes: c.Addrs[:1]})
 	checked(cl.RecoverLayout(t.Context(), foci.NodeID{}, false, "two nodes are lost"))(t)

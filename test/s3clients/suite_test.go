@@ -153,7 +153,7 @@ rights=
 case "$*" in
   *create-user*)
     echo "$secret" | "$FOCI" user add "$name" --rights "$rights" --secret - ||
-      echo "$secret" | "$FOCI" user key "$name" --only --secret - ;;
+      echo "$secret" | "$FOCI" user rotate-secret "$name" --only --secret - ;;
   *) echo XAdminMethodNotSupported ;;
 esac
 `

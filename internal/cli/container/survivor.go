@@ -128,6 +128,9 @@ func (m *machine) takeOverKeepers(ctx context.Context, cl *client.Client) error 
 // resumeHealing ends every pause of healing, because healing carries out the removal.
 func (m *machine) resumeHealing(ctx context.Context, cl *client.Client) error {
 	l := m.served.Layout()
+	if l.Unmigrated != nil { // The migration decides whether healing is on.
+		return layout.ErrUnmigrated
+	}
 	if !l.HealingPolicy().Enabled {
 		m.log.Warn("healing is turned on, because it removes the lost copy")
 		if _, err := cl.Admin().SetHealing(ctx, client.HealingChange{Enabled: new(true), Why: survivalBy}); err != nil {

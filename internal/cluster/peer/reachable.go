@@ -48,3 +48,18 @@ func (r *reachabilityLog) observe(e *mesh.PeerEvent, name string) {
 	}
 	r.peers[e.Peer.Node] = peerStatus{e.Up, known && last.up && !e.Up || last.lost && !e.Up, time.Now()}
 }
+
+// IsFirstUp reports whether a node is in the layout, and no node that precedes it is up. It lets one node take on work
+// that is wasteful, but harmless, if two nodes do it.
+func (p *Peer) IsFirstUp(self foci.NodeID) bool {
+	l := p.Layout()
+	if l == nil {
+		return false
+	}
+	for i := range l.Nodes {
+		if id := l.Nodes[i].ID; id == self || p.Paths().IsUp(id) {
+			return id == self
+		}
+	}
+	return false
+}

@@ -37,7 +37,7 @@ type PeerKind uint8
 
 // The kinds of peers.
 const (
-	PlainPeer      PeerKind = iota // the node cannot forward, for example because its protocol is too old
+	PlainPeer      PeerKind = iota // the node cannot forward, for example because its link is down
 	ForwardingPeer                 // the node can forward
 	LoopbackPeer                   // the node can forward, but sending to it uses no network link
 	SelfPeer                       // the node is this process

@@ -47,8 +47,6 @@ type CreateOptions struct {
 	Grace time.Duration
 	// Mode has the permission bits of the root directory, and UID and GID are its owner.
 	Mode, UID, GID uint32
-	// Format must be 0 or 2.
-	Format int
 }
 
 // Create makes a bucket and formats it as an empty file system. It requires administrator rights. An
@@ -123,8 +121,6 @@ func (o *CreateOptions) validate() error {
 		return foci.Errorf(foci.Invalid, "quota of %d bytes and %d objects: a limit cannot be negative", o.Quota.Bytes, o.Quota.Objects)
 	case o.TTL != 0 && o.TTL < MinTTL:
 		return foci.Errorf(foci.Invalid, "lease TTL %v: want at least %v, or 0 for the default of %v", o.TTL, MinTTL, DefaultTTL)
-	case o.Format != 0 && o.Format != fsformat.Format2:
-		return foci.Errorf(foci.Invalid, "file system format %d: want 2", o.Format)
 	case o.Grace < 0:
 		return foci.Errorf(foci.Invalid, "trash grace period %v: want more than 0, or 0 for the default of %v", o.Grace, DefaultGrace)
 	}

@@ -51,25 +51,10 @@ func NewMigrator(c *client.Client, log *slog.Logger) *Migrator {
 // does the work.
 func (m *Migrator) Run(ctx context.Context, self foci.NodeID) {
 	for wait.For(ctx, checkInterval) {
-		if m.isFirst(self) {
+		if peer.Of(m.client).IsFirstUp(self) {
 			m.check(ctx, time.Now)
 		}
 	}
-}
-
-// isFirst reports whether self is in the layout, and no node that precedes self is up.
-func (m *Migrator) isFirst(self foci.NodeID) bool {
-	p := peer.Of(m.client)
-	l := p.Layout()
-	if l == nil {
-		return false
-	}
-	for i := range l.Nodes {
-		if id := l.Nodes[i].ID; id == self || p.Paths().IsUp(id) {
-			return id == self
-		}
-	}
-	return false
 }
 
 // check makes one attempt for each file system that may need an upgrade.
@@ -87,12 +72,13 @@ func (m *Migrator) check(ctx context.Context, now func() time.Time) {
 		switch {
 		case ctx.Err() != nil:
 			return
-		case errors.Is(err, volume.ErrNotFormatted):
-			// A creation, a restore or a removal is unfinished. Only a restore needs another attempt, and leaves no mark.
-			m.states[name] = state{isDone: true}
+		case errors.Is(err, volume.ErrNotFormatted) && b.FileSystemFormat == 0:
+			// A restore or a removal is unfinished. The bucket has no mark, so the next check looks at it again.
+			m.states[name] = state{}
 		case err != nil:
 			// Most file systems need no upgrade, so the outage at the start of a cluster is not worth a warning.
-			if s.failures > 0 && foci.KindOf(err) != foci.NoQuorum {
+			// Neither is a marked bucket without a superblock, which a restore may still fill with format 1.
+			if s.failures > 0 && foci.KindOf(err) != foci.NoQuorum && !errors.Is(err, volume.ErrNotFormatted) {
 				m.log.Warn("cannot upgrade a file system yet; will retry", "bucket", name, "err", err)
 			}
 			m.states[name] = state{failures: s.failures + 1, retryAt: now().Add(retries.Delay(s.failures))}

@@ -85,7 +85,9 @@ func countInodes(ctx context.Context, c *client.Client, bucket string) error {
 		return nil
 	}
 	err = fscopy.CountInodes(ctx, c, bucket, freezing)
-	if errors.Is(err, volume.ErrReplica) { // Only the mirror may write to its destination.
+	// Only the mirror may write to its destination. A damaged directory stays unreadable until an administrator repairs
+	// it, and each further attempt would pause the mounts. A file system works without the count.
+	if errors.Is(err, volume.ErrReplica) || foci.KindOf(err) == foci.Corrupt {
 		return nil
 	}
 	return err

@@ -1,6 +1,6 @@
 // Package layouts converts the layout of an earlier release to the current format.
 //
-// A node with such a layout runs its mesh and its keeper, but refuses data requests. It proposes the result of [Next]
+// A node with such a layout runs its mesh and its keeper, but refuses writes. It proposes the result of [Next]
 // until the keepers have committed a migrated layout. The migration is an ordinary layout change, so it resumes after a
 // crash, and reaches a node that was down. It is never applied only in memory, because the committed layout
 // also keeps old binaries from starting.

@@ -37,14 +37,12 @@ func (m Migrator) Bucket(ctx context.Context, bucket string) error {
 	if err := restoring.Refuse(ctx, m.Session); err != nil {
 		return err
 	}
-	eg, keyCtx := errgroup.WithContext(ctx)
+	var eg errgroup.Group // A key that keeps failing must not hold up the other keys.
 	eg.SetLimit(parallelKeys)
-	err := m.unmigrated(keyCtx, bucket, func(key string) {
-		eg.Go(func() error { return m.key(keyCtx, foci.Name{Bucket: bucket, Key: key}) })
+	err := m.unmigrated(ctx, bucket, func(key string) {
+		eg.Go(func() error { return m.key(ctx, foci.Name{Bucket: bucket, Key: key}) })
 	})
-	if failed := eg.Wait(); failed != nil {
-		err = failed // this error also ended the search
-	}
+	err = errors.Join(eg.Wait(), err)
 	switch {
 	case !m.Session.Client().Bucket(bucket).Migrating: // another process has finished the bucket
 		return nil
@@ -100,7 +98,7 @@ func (m Migrator) Run(ctx context.Context, self foci.NodeID, log *slog.Logger) {
 	logged := "" // logged is the last error, which is not logged again.
 	for delay := checkEvery; wait.For(ctx, delay); {
 		delay = checkEvery
-		if !m.isFirst(self) {
+		if !m.peer().IsFirstUp(self) {
 			continue
 		}
 		var err error
@@ -118,20 +116,6 @@ func (m Migrator) Run(ctx context.Context, self foci.NodeID, log *slog.Logger) {
 			log.Warn("the versions of an earlier release are not migrated yet; will retry", "err", err)
 		}
 	}
-}
-
-// isFirst reports whether no node that precedes self in the layout is up.
-func (m Migrator) isFirst(self foci.NodeID) bool {
-	l := m.peer().Layout()
-	if l == nil {
-		return false
-	}
-	for i := range l.Nodes {
-		if id := l.Nodes[i].ID; id == self || m.peer().Paths().IsUp(id) {
-			return id == self
-		}
-	}
-	return false
 }
 
 // beginAll starts the migration of every bucket whose versioning state an earlier release has set.

@@ -3,6 +3,7 @@ package versions
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -110,6 +111,12 @@ func (m Migrator) move(ctx context.Context, e *oldversions.Entry) error {
 	duplicate, err := m.chooseID(ctx, e, &v)
 	if err == nil && !duplicate {
 		err = m.copy(ctx, e, &v)
+	}
+	if kind := foci.KindOf(err); kind == foci.Corrupt || kind == foci.Gone || kind == foci.TooLarge {
+		return &foci.Error{
+			Kind: kind, Msg: "an old version of " + e.Object.String() + " cannot be migrated", Err: err,
+			Fix: fmt.Sprintf("to give up that version, run foci rm %q", e.Record()),
+		}
 	}
 	if err == nil {
 		_, err = m.Session.Remove(ctx, e.Record())

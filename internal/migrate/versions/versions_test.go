@@ -276,3 +276,25 @@ func TestMigrationEndsAfterRemoval(t *testing.T) {
 		t.Errorf("the removed bucket exists: %v, error %v", found, err)
 	}
 }
+
+func TestBadVersionHoldsUpOnlyItsKey(t *testing.T) {
+	t.Parallel()
+	b, ctx := newOldBucket(t), t.Context()
+	want := b.fill()
+	b.recordWithMeta("0-bad", 1, "v", "x", `{"tags":"`+strings.Repeat("t", foci.MaxMetaLen-len(`{"tags":""}`))+`"}`)
+	m := Migrator{b.s}
+	b.must(m.old().Begin(ctx, bucket))
+	err := m.Bucket(ctx, bucket)
+	var left []foci.Name
+	for e, err := range m.old().List(ctx, bucket, "", "") {
+		b.must(err)
+		left = append(left, e.Record())
+	}
+	if len(left) != 1 || !strings.Contains(fmt.Sprint(err), fmt.Sprintf("foci rm %q", left[0])) {
+		t.Fatalf("the records %v are left, and the error is %v", left, err)
+	}
+	_, err = b.s.Remove(ctx, left[0])
+	b.must(err)
+	b.must(m.Bucket(ctx, bucket))
+	b.checkMigrated(want)
+}

@@ -59,7 +59,7 @@ func (r *Detector) isSuspect(id foci.BackendID) bool {
 
 // OriginOf returns the information from the layout that a directory needs for a new generation.
 func OriginOf(l *layout.Snapshot, id foci.BackendID) datadir.Origin {
-	origin := datadir.Origin{Epoch: l.Epoch, RecordsFormer: true}
+	origin := datadir.Origin{Epoch: l.Epoch}
 	if b := l.Backend(id); b != nil {
 		origin.Named = b.Birth
 	}

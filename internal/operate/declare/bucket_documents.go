@@ -157,5 +157,5 @@ func (b *bucketChange) planWebsite(context.Context) error {
 	}
 	site := b.next.Website.stored()
 	b.add(starting, func(ctx context.Context) error { return bucketadmin.SetWebsite(ctx, b.p.session, b.name, site) })
-	return b.fail("website", bucketadmin.CheckWebsite(b.p.session, site))
+	return b.fail("website", bucketadmin.CheckWebsite(site))
 }

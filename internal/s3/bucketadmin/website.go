@@ -15,7 +15,7 @@ import (
 )
 
 // CheckWebsite fails with Invalid if [SetWebsite] would refuse the configuration. It writes nothing, and needs no bucket.
-func CheckWebsite(_ *client.Session, w *s3xml.Website) error {
+func CheckWebsite(w *s3xml.Website) error {
 	_, err := encodeWebsite(w)
 	return err
 }

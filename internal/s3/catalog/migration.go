@@ -51,7 +51,7 @@ func (c *Catalog) awaitMigration(ctx context.Context, bucket string) error {
 	}
 	for c.session.Client().Bucket(bucket).Migrating {
 		if !wait.For(ctx, migrationPoll) {
-			return errors.New("the migration is still running")
+			return errors.New("the migration is still running, and the nodes' logs name any version that holds it up")
 		}
 	}
 	return nil

@@ -105,10 +105,7 @@ func (id *identity) renew(o Origin) (err error) {
 	// Keep Former if the layout has not accepted the present generation. Otherwise Former would hold a generation that the
 	// layout never named, and the directory would look outdated.
 	awaitsClaim := id.New && o.Named != id.Birth
-	switch {
-	case !o.RecordsFormer:
-		id.Former = foci.Birth{}
-	case !awaitsClaim:
+	if !awaitsClaim {
 		id.Former = id.Birth
 	}
 	id.New, id.Created = true, max(id.Created, o.Epoch) // Advance Created, or the directory would look older than the last refill.

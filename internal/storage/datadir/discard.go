@@ -30,8 +30,6 @@ type Origin struct {
 	Named foci.Birth
 	// Epoch is the layout's epoch.
 	Epoch foci.Epoch
-	// RecordsFormer lets a change of the generation record [Label.Former].
-	RecordsFormer bool
 }
 
 // ReadLabel reads the identity of a directory. It fails with Corrupt if the identity file has invalid content.

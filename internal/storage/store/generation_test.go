@@ -73,7 +73,7 @@ func TestRebirthOfNewDirectoryRecordsFormerGeneration(t *testing.T) {
 	b := open(t, testOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	copied := b.Directory().Birth()
-	noError(t, b.Directory().Rebirth(datadir.Origin{Named: copied, RecordsFormer: true}))
+	noError(t, b.Directory().Rebirth(datadir.Origin{Named: copied}))
 	label := b.Directory().Label().Generation()
 	if (diskgen.Succession{Birth: copied}).Outdates(label) {
 		t.Errorf("the label %+v is outdated, although the layout names its former generation", label)
