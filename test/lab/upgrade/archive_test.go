@@ -3,6 +3,7 @@ package upgrade
 import (
 	"archive/tar"
 	"bytes"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,21 +17,28 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/foci-store/foci/internal/node/identity"
 )
 
 // This file reads and writes archives. An archive is a tar file, compressed with Zstandard, with these entries:
 //
 //	expected.json         the data that the release has stored, as a recordedData or a recordedRecovery
+//	features.json         a featureData, from 0.6.0 on
+//	repository/           a repository with two backups, from 0.6.0 on
 //	backup/               the release's backup, if the release has backups
 //	CLUSTER/remotes.json  the addresses at which the nodes ran
 //	CLUSTER/keys/         the cluster key and the master key
 //	CLUSTER/nodes/NAME/   the directory of each node, without foci.toml
+//	CLUSTER/disks/N/      each disk of a server with a list of disks
 
 const (
-	expectedFile = "expected.json"
-	backupDir    = "backup"
-	mainCluster  = "main"
-	siteCluster  = "site" // siteCluster is the destination of mirrors.
+	expectedFile  = "expected.json"
+	featuresFile  = "features.json"
+	repositoryDir = "repository"
+	backupDir     = "backup"
+	mainCluster   = "main"
+	siteCluster   = "site" // siteCluster is the destination of mirrors.
 
 	// maxArchive limits the size of an archive, which stays in the repository forever.
 	maxArchive = 1 << 20
@@ -95,6 +103,9 @@ func (w *archiveWriter) addCluster(name string, c *cluster) {
 	w.addDir(name+"/keys", c.keys, "*.credential", "unused.json")
 	for _, n := range c.Nodes {
 		w.addDir(name+"/nodes/"+filepath.Base(n.Dir), n.Dir, "foci.toml")
+		for i, disk := range n.Args {
+			w.addDir(fmt.Sprint(name, "/disks/", i), disk)
+		}
 	}
 }
 
@@ -159,6 +170,12 @@ func extractEntry(target string, h *tar.Header, content io.Reader) error {
 
 func (a *archive) path(name string) string { return filepath.Join(a.dir, filepath.FromSlash(name)) }
 
+// holds reports whether the archive has an entry.
+func (a *archive) holds(name string) bool {
+	_, err := os.Stat(a.path(name))
+	return err == nil
+}
+
 func (a *archive) readJSON(name string, value any) {
 	text, err := os.ReadFile(a.path(name))
 	must(a.t, err)
@@ -187,7 +204,13 @@ func (a *archive) emptyCluster(name, current string) *cluster {
 // The nodes get newly reserved ports, because the recorded ports may belong to another test or program. The function
 // therefore replaces the addresses in the nodes' own files and in the keepers' logs. It leaves the backends unchanged.
 func (a *archive) cluster(name, current string) *cluster {
-	c := a.emptyCluster(name, current)
+	var c *cluster
+	if a.holds(name + "/disks") {
+		c = newServer(a.t, release{has: a.has, lasting: true}, a.path(name+"/keys"))
+		c.writeCredential(current)
+	} else {
+		c = a.emptyCluster(name, current)
+	}
 	var pairs []string // All reserved ports have five digits, so the replacement changes no length.
 	for i, recorded := range a.remotes(name) {
 		pairs = append(pairs, strings.TrimSuffix(recorded, ":2"), strings.TrimSuffix(c.Remotes()[i], ":2"))
@@ -197,7 +220,13 @@ func (a *archive) cluster(name, current string) *cluster {
 		recorded := a.path(fmt.Sprint(name, "/nodes/", filepath.Base(n.Dir)))
 		replaceInFiles(a.t, recorded, addresses)
 		replaceInKeeper(a.t, filepath.Join(recorded, "keeper"), addresses)
-		must(a.t, os.Rename(filepath.Join(n.Dir, "foci.toml"), filepath.Join(recorded, "foci.toml")))
+		for i, disk := range n.Args {
+			must(a.t, os.CopyFS(disk, os.DirFS(a.path(fmt.Sprint(name, "/disks/", i)))))
+			replaceInLayoutCopy(a.t, filepath.Join(disk, identity.CopyFile), addresses)
+		}
+		if !c.isServer() { // A server's foci.toml is outside its directory.
+			must(a.t, os.Rename(filepath.Join(n.Dir, "foci.toml"), filepath.Join(recorded, "foci.toml")))
+		}
 		must(a.t, os.RemoveAll(n.Dir))
 		must(a.t, os.Rename(recorded, n.Dir))
 	}
@@ -217,6 +246,14 @@ func replaceInFiles(t *testing.T, dir string, r *strings.Replacer) {
 		must(t, err)
 		must(t, os.WriteFile(file, []byte(r.Replace(string(text))), 0o600))
 	}
+}
+
+// replaceInLayoutCopy replaces text in a disk's copy of the layout, and updates the checksum in the first line.
+func replaceInLayoutCopy(t *testing.T, file string, r *strings.Replacer) {
+	text, err := os.ReadFile(file)
+	must(t, err)
+	_, body, _ := strings.Cut(r.Replace(string(text)), "\n")
+	must(t, os.WriteFile(file, fmt.Appendf(nil, "foci-layout-copy:1:%x\n%s", sha256.Sum256([]byte(body)), body), 0o600))
 }
 
 // replaceInKeeper replaces text in the values of a keeper's database, if the node has a keeper. The next change of the

@@ -51,9 +51,6 @@ type autonomyData struct {
 	contents   [][]byte // contents holds the object of each stage.
 }
 
-// declaredSecret is the secret key of all declared users.
-const declaredSecret = "the-secret-of-the-declared-users"
-
 func startAutonomyData(t *testing.T, old release) *autonomyData {
 	d := &autonomyData{c: startRelease(t, old), site: startNodes(t, old, 1)}
 	c, dir := d.c, t.TempDir()

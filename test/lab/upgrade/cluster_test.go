@@ -22,6 +22,7 @@ type cluster struct {
 	keys       string // directory with the files that foci init made
 	credential string
 	s3         string // host:port
+	console    string // console is the address of the admin API.
 	restored   bool   // the data comes from a backup, which omits chunks that no record names
 	lasting    bool   // lasting has the meaning of [release.lasting].
 	// halfUpgraded reports that the gateway runs the current build, and some node predates versioning.
@@ -46,8 +47,9 @@ func startNodes(t *testing.T, r release, nodes int) *cluster {
 
 // newCluster makes the directories of a cluster that uses existing keys.
 func newCluster(t *testing.T, r release, keys string, nodes int) *cluster {
-	port := testports.Reserve(t, nodes+1)
+	port := testports.Reserve(t, nodes+2)
 	c := &cluster{t: t, keys: keys, lasting: r.lasting, s3: fmt.Sprintf("127.0.0.1:%d", port+nodes)}
+	c.console = fmt.Sprint("127.0.0.1:", port+nodes+1)
 	c.credential = filepath.Join(keys, "client.credential")
 	settings := fmt.Sprintf("key = %q\n", filepath.Join(keys, "cluster.key"))
 	if r.has >= protocol2 {
@@ -64,8 +66,53 @@ func newCluster(t *testing.T, r release, keys string, nodes int) *cluster {
 	if r.has >= s3 {
 		c.configure(c.Nodes[0], fmt.Sprintf("[s3]\nlisten = %q\n", c.s3))
 	}
+	if r.has >= autonomy && r.lasting {
+		c.configure(c.Nodes[0], "trusted_proxies = [\"127.0.0.1\"]\n")
+	}
+	if r.has >= placement && r.lasting {
+		c.configure(c.Nodes[0], fmt.Sprintf("[console]\nlisten = %q\n", c.console))
+	}
 	return c
 }
+
+// serverDisks is the number of disks that the wide code 4+1 needs.
+const serverDisks = 5
+
+// newServer prepares a single server with a list of blank disks. The directory keys must have the master key.
+func newServer(t *testing.T, r release, keys string) *cluster {
+	port := testports.Reserve(t, 3)
+	c := &cluster{t: t, keys: keys, lasting: r.lasting, s3: fmt.Sprint("127.0.0.1:", port+1), console: fmt.Sprint("127.0.0.1:", port+2)}
+	var disks []string
+	for range serverDisks {
+		disks = append(disks, process.NewDisk(t))
+	}
+	const settings = "[s3]\nlisten = %q\ntrusted_proxies = [\"127.0.0.1\"]\n[console]\nlisten = %q\n[encryption]\nmaster_key_file = %q\n%s"
+	var err error
+	c.Cluster, err = process.NewMachine(t.TempDir(), port, fmt.Sprintf(settings, c.s3, c.console, filepath.Join(keys, "master.key"), r.retention()))
+	must(t, err)
+	t.Cleanup(c.end)
+	c.Nodes[0].Args = disks
+	c.credential = filepath.Join(keys, "admin.credential")
+	return c
+}
+
+// startServer creates a cluster with foci serve DISK...
+func startServer(t *testing.T, r release) *cluster {
+	c := newServer(t, r, t.TempDir())
+	n := c.Nodes[0]
+	c.run(r.binary, nil, "master-key", "create", "--master-key-file", filepath.Join(c.keys, "master.key"))
+	n.Args = append(n.Args, "--redundancy=2+2")
+	c.start(r.binary)
+	n.Args = n.Args[:serverDisks]
+	key, err := os.ReadFile(filepath.Join(n.Dir, "cluster.key"))
+	must(t, err)
+	must(t, os.WriteFile(filepath.Join(c.keys, "cluster.key"), key, 0o600))
+	c.writeCredential(r.binary)
+	return c
+}
+
+// isServer reports whether the cluster is a single server with a list of disks.
+func (c *cluster) isServer() bool { return len(c.Nodes[0].Args) > 0 }
 
 // keepUploads is the setting under [retention] that keeps a node from freeing unfinished uploads.
 const keepUploads = "uploads = \"-1s\"\n"
@@ -159,7 +206,7 @@ func (c *cluster) issueCredential(binary string) {
 
 // writeCredential signs an administrator's credential with the cluster key, and writes the file c.credential.
 func (c *cluster) writeCredential(binary string) {
-	c.run(binary, nil, "credential", "admin", "--key", filepath.Join(c.keys, "cluster.key"), "--rights", "admin,*=rw", "--out", c.credential)
+	c.run(binary, nil, "client-credential", "admin", "--key", filepath.Join(c.keys, "cluster.key"), "--rights", "admin,*=rw", "--out", c.credential)
 }
 
 // backendDir returns the directory of a node's only backend.

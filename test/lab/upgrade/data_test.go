@@ -98,7 +98,11 @@ func store(c *cluster, r release) *data {
 		change("put", "swapped", 32, "--if-version", change("put", "swapped", 31, "--if-absent"))
 		d.fences = [2]string{c.lock(r.binary), c.lock(r.binary)}
 		change("put", "fenced", 33, "--fence", d.fences[1])
-		c.run(r.binary, nil, "bucket", "create", "papers", "--groups", "1,2", "--versions", "5")
+		twoReplicas := "--groups=1,2"
+		if c.isServer() {
+			twoReplicas = "--replicas=2"
+		}
+		c.run(r.binary, nil, "bucket", "create", "papers", twoReplicas, "--versions", "5")
 		change("put", "papers/draft", 34)
 		change("put", "papers/draft", 35)
 		d.gateway = storeByS3(c, r.binary)

@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"os"
+	"path/filepath"
 
 	"github.com/foci-store/foci/test/process"
 )
@@ -20,4 +21,13 @@ func (c *cluster) startMount(binary, name string, flags ...string) *process.Moun
 	must(c.t, err)
 	c.t.Cleanup(m.Kill)
 	return m
+}
+
+// crashMount writes and syncs files through a mount, and then kills the mount.
+func (c *cluster) crashMount(binary, name string, files map[string][]byte) {
+	m := c.startMount(binary, name)
+	for file, content := range files {
+		c.run("dd", content, "of="+filepath.Join(m.Dir, file), "bs=1M", "conv=fsync")
+	}
+	m.Kill()
 }

@@ -10,3 +10,5 @@ func (c *cluster) mount(string, string) string {
 	c.t.Skip("a mount needs Linux")
 	return ""
 }
+
+func (c *cluster) crashMount(string, string, map[string][]byte) { c.t.Skip("a mount needs Linux") }

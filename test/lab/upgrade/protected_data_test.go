@@ -35,6 +35,9 @@ func storeProtected(c *cluster, binary string, g *gatewayData) *protectedData {
 	if c.lasting {
 		p.sizes["sealed/large"], p.sizes["locked/compliance"] = twoBlocks, oneBlock
 	}
+	if c.isServer() { // A server has more replicas.
+		p.sizes["sealed/large"] = oneBlock
+	}
 	c.run(binary, nil, "bucket", "create", "sealed", "--encrypt")
 	c.run(binary, nil, "bucket", "create", "locked", "--object-lock")
 	for name, size := range p.sizes {

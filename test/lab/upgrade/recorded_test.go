@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	releases "github.com/foci-store/foci/internal/base/release"
 )
 
 var record = flag.Bool("record", false, "record each archive that is missing in testdata")
@@ -36,8 +38,14 @@ func TestRecord(t *testing.T) {
 		t.Skip("it writes to testdata; pass -record to run it")
 	}
 	t.Setenv(modeVariable, "1") // With FOCI_RELEASES=all, observe would record entries that other runs do not produce.
-	for _, r := range archivedReleases() {
-		for _, kind := range []recording{dataRecording, recoveryRecording} {
+	latest := releases.Release{Version: "0.8.0", Commit: "01b94baf2f25161f14588ccfeb6af1808e6c3b44"}
+	for _, r := range slices.Concat(releases.Earlier, []releases.Release{latest}) {
+		for _, kind := range []recording{
+			dataRecording, recoveryRecording,
+			{"server", since(placement), recordServer},
+			{"unfinalized-data", only(capacity), recordUnfinalized("testdata/data_0.4.0.tar.zst", protection)},
+			{"unfinalized-server", only(capacity), recordUnfinalized("testdata/server_0.7.0.tar.zst", placement)},
+		} {
 			file := kind.file(r.Version)
 			if _, err := os.Stat(file); err == nil || !kind.releases.includes(featuresOfRelease(t, r)) {
 				continue
@@ -92,25 +100,76 @@ type recordedData struct {
 	Locks, Trees   map[string]string
 }
 
-// recordData records the directories of killed nodes, and a backup of the same data.
 func recordData(t *testing.T, old release, w *archiveWriter) {
-	c := startRelease(t, old)
+	recordEverything(startRelease(t, old), old, w)
+}
+
+func recordServer(t *testing.T, old release, w *archiveWriter) {
+	recordEverything(startServer(t, old), old, w)
+}
+
+// recordEverything uses every feature, and records the directories of the killed nodes and the backups of the same data.
+func recordEverything(c *cluster, old release, w *archiveWriter) {
+	site, repository := startNodes(c.t, old, 1), filepath.Join(c.t.TempDir(), "repository")
+	f := storeFeatures(c, site, old)
+	c.run(old.binary, nil, "backups", "create", "--incremental", repository)
 	d := store(c, old)
+	f.observe(c, old)
+	f.crashMounts(c, old.binary)
 	c.Kill()
-	r := recordedData{Stored: time.Now(), Content: d.content, Seen: d.seen, Part: d.part, Fences: d.fences}
-	if g := d.gateway; g != nil {
-		r.Alice, r.Bob, r.Upload, r.FirstPart = g.alice, g.bob, g.upload, g.firstPart
-	}
-	if p := d.protected; p != nil {
-		r.EncryptedSizes, r.Locks, r.Trees = p.sizes, p.locks, p.trees
-	}
-	w.addJSON(expectedFile, r)
+	site.Kill()
+	g, p := d.gateway, d.protected
+	w.addJSON(expectedFile, recordedData{
+		Stored: time.Now(), Content: d.content, Seen: d.seen, Part: d.part, Fences: d.fences,
+		Alice: g.alice, Bob: g.bob, Upload: g.upload, FirstPart: g.firstPart,
+		EncryptedSizes: p.sizes, Locks: p.locks, Trees: p.trees,
+	})
+	w.addJSON(featuresFile, f)
 	w.addCluster(mainCluster, c)
-	if old.has >= s3 { // Make the backup after archiving the directories. The backup replays the journals, and the archive must hold them unreplayed.
+	w.addCluster(siteCluster, site)
+	recordBackup(c, old.binary, w)
+	c.run(old.binary, nil, "backups", "create", repository)
+	w.addDir(repositoryDir, repository)
+}
+
+// recordBackup starts the nodes again, and records a single backup. Archive the directories first, because a backup
+// replays the journals of the crashed mounts.
+func recordBackup(c *cluster, binary string, w *archiveWriter) {
+	c.start(binary)
+	for _, fs := range lines[struct{ Name string }](c.t, c.run(binary, nil, "fs", "ls", "--json")) {
+		c.run(binary, nil, "fs", "check", fs.Name, "--recover-silent") // A backup would wait for the crashed mounts.
+	}
+	backup := filepath.Join(c.t.TempDir(), "backup")
+	c.run(binary, nil, "backups", "create", backup)
+	w.addDir(backupDir, backup)
+}
+
+// recordUnfinalized returns a recorder that upgrades an archived cluster without finalizing, and adds objects and files.
+func recordUnfinalized(file string, has features) func(*testing.T, release, *archiveWriter) {
+	return func(t *testing.T, old release, w *archiveWriter) {
+		a := extract(t, file, has, backupDir)
+		var r recordedData
+		a.readJSON(expectedFile, &r)
+		c := a.cluster(mainCluster, old.binary)
 		c.start(old.binary)
-		backup := filepath.Join(t.TempDir(), "backup")
-		c.run(old.binary, nil, "backup", backup)
-		w.addDir(backupDir, backup)
+		for name, size := range map[string]int{"other/upgraded-small": 80, "other/upgraded-large": large + 4} {
+			r.Content[name] = random(size)
+			c.run(old.binary, random(size), "put", name)
+		}
+		r.Trees["home"] = c.files(old.binary, "home", "upgraded")
+		if s := c.upgradeStatus(old.binary); !s.Ready {
+			t.Fatalf("the upgrade does not wait for finalizing: %+v", s)
+		}
+		c.Kill()
+		w.addJSON(expectedFile, r)
+		w.addCluster(mainCluster, c)
+		if a.holds(featuresFile) {
+			var f featureData
+			a.readJSON(featuresFile, &f)
+			w.addJSON(featuresFile, f)
+			w.addDir(siteCluster, a.path(siteCluster))
+		}
+		recordBackup(c, old.binary, w)
 	}
 }
 

@@ -21,6 +21,7 @@ var featuresOf = map[string]features{
 	"0.5.0": recovery,
 	"0.6.0": autonomy,
 	"0.7.0": placement,
+	"0.8.0": capacity,
 }
 
 // features names what a release supports. Each value includes the earlier ones.
@@ -35,6 +36,7 @@ const (
 	recovery                    // protocol 7, erasure coding, snapshots, mirrors, incremental backups, roles, named keys
 	autonomy                    // protocol 8, healing, backup schedules, alerts, identity policies, websites, exports
 	placement                   // protocol 9, automatic layouts, lists of disks, compression, API tokens
+	capacity                    // protocol 10, wide codes, changes of a code, quotas of prefixes, disabled keys
 
 	// everything stands for the features of this tree's build, which include those of all releases.
 	everything features = math.MaxInt
