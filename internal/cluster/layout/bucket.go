@@ -36,14 +36,12 @@ type Bucket struct {
 	// Encryption names the master key under which the replicas encrypt all new records, or is empty.
 	Encryption string `json:"encryption,omitempty"`
 
-	// Compression says which new writes are compressed. It needs feature level 5.
+	// Compression says which new writes are compressed.
 	Compression Compression `json:"compression,omitempty"`
 
-	// FileSystem marks a bucket whose objects only a file system may change. Releases before protocol 4
-	// reject the field, and print its JSON name as the cause.
+	// FileSystem marks a bucket whose objects only a file system may change.
 	FileSystem bool `json:"needs_release_with_file_systems,omitempty"`
-	// FileSystemFormat is 2 if the file system may have format 2, and 0 otherwise. With format 2, the replicas refuse
-	// the clients that do not support [feature.Recovery].
+	// FileSystemFormat is 2 if the file system may have format 2, and 0 otherwise.
 	FileSystemFormat uint8 `json:"file_system_format,omitempty"`
 
 	// ObjectLock stays enabled until the bucket is removed.
@@ -53,7 +51,7 @@ type Bucket struct {
 	Erasure *Erasure `json:"erasure,omitempty"`
 
 	// FixedReplicas reports that an administrator has chosen the number of replicas, so that the bucket does not follow
-	// the default groups. It needs feature level 5.
+	// the default groups.
 	FixedReplicas bool `json:"fixed_replicas,omitempty"`
 
 	// LowRedundancyAccepted reports that an administrator knows that the bucket depends on one node. A change of the

@@ -11,13 +11,16 @@ var folderOrder = [][]string{
 	{"internal/base"},
 	{"internal/storage", "internal/transport"},
 	{"internal/cluster"},
+	{"internal/migrate/layouts"},
 	{"client", "internal/node"},
 	{"internal/remote"},
 	{"internal/filesys"},
 	{"internal/s3"},
+	{"internal/migrate"},
 	// Two subfolders count as folders of their own, and their parents cannot import them. Package focifs
 	// is the public API of internal/filesys, and package metrics serves both nodes and mounts.
 	{"internal/backup", "client/focifs", "internal/node/metrics"},
+	{"internal/migrate/filesystems"},
 	{"internal/jobs"},
 	{"internal/operate"},
 	{"internal/console"},

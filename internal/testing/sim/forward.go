@@ -20,8 +20,8 @@ const (
 	ticketTimeout = 700 * time.Millisecond
 	// forwarderFailureRate is the share of uploads during which the forwarder fails.
 	forwarderFailureRate = 0.06
-	// oldProtocolRate is the share of node starts with a release that cannot forward.
-	oldProtocolRate = 0.15
+	// refusingRate is the share of node starts after which the node refuses to forward.
+	refusingRate = 0.15
 )
 
 // ticket identifies an upload at its forwarder. Different processes deliberately use the same
@@ -44,15 +44,15 @@ type upload struct {
 // forwarder is the part of a node that forwards payloads. A crash resets it.
 type forwarder struct {
 	tickets     map[ticket]*upload
-	oldProtocol bool          // the node's release cannot forward
+	refuses bool          // refuses reports that the node does not forward.
 	pausedUntil time.Duration // the node handles no request before this time
 }
 
-// resetForwarder prepares a node that starts. In runs with forwarding, a restart may upgrade or
-// downgrade the node.
+// resetForwarder prepares a node that starts. In runs with forwarding, a restart may change whether
+// the node forwards.
 func (n *node) resetForwarder() {
 	if n.forwards {
-		n.forwarder = forwarder{tickets: map[ticket]*upload{}, oldProtocol: n.Chance(oldProtocolRate)}
+		n.forwarder = forwarder{tickets: map[ticket]*upload{}, refuses: n.Chance(refusingRate)}
 	}
 }
 
@@ -69,8 +69,8 @@ func (s *shell) forwardConfig() txn.ForwardConfig {
 			switch n := s.nodes[nodeOf(id)]; {
 			case n == s.host:
 				return txn.SelfPeer
-			case n.oldProtocol:
-				s.OldSkipped++
+			case n.refuses:
+				s.RefusingSkipped++
 				return txn.PlainPeer
 			}
 			return txn.ForwardingPeer
@@ -82,8 +82,8 @@ func (s *shell) forwardConfig() txn.ForwardConfig {
 func (n *node) receiveTicket(p *envelope, reply func(quorum.Answer)) {
 	switch {
 	case !n.up:
-	case n.oldProtocol:
-		reply(n.withOrigin(quorum.Answer{Err: foci.Errorf(foci.Protocol, "unknown method")}))
+	case n.refuses:
+		reply(n.withOrigin(quorum.Answer{Err: foci.Errorf(foci.Protocol, "the node does not forward")}))
 	case p.to == n:
 		n.receiveBody(n.uploadOf(p.ticket), p, reply)
 	default:
