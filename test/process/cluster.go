@@ -128,13 +128,29 @@ func (c *Cluster) Join(binary, settings string, timeout time.Duration) (addr str
 
 // Start runs the node with the given binary and returns when the node is ready.
 func (m *Member) Start(binary string, timeout time.Duration) error {
-	log, err := os.OpenFile(m.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	log, err := m.openLog()
 	if err != nil {
 		return err
 	}
 	defer log.Close() // the child process has its own file descriptor
 	m.Server, err = Serve(binary, m.config, log, timeout, m.Args...)
 	return err
+}
+
+// Launch is like Start, but returns at once. The caller must end the process.
+func (m *Member) Launch(binary string) (*exec.Cmd, error) {
+	log, err := m.openLog()
+	if err != nil {
+		return nil, err
+	}
+	defer log.Close()
+	cmd := exec.Command(binary, append([]string{"serve", "--config", m.config}, m.Args...)...)
+	cmd.Stderr = log
+	return cmd, cmd.Start()
+}
+
+func (m *Member) openLog() (*os.File, error) {
+	return os.OpenFile(m.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 }
 
 // Kill ends all processes with SIGKILL.

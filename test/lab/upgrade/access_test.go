@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/xml"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"strings"
@@ -13,40 +14,13 @@ import (
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
-// accessData is a role, its sessions and the named keys of a user. The user has all rights, and the sessions
-// and keys may only read the bucket shared.
+// accessData is a role and the named keys of a user. The user has all rights, and the role
+// and the keys may only read the bucket shared.
 type accessData struct {
 	owner   user
 	roles   []byte          // roles is the release's list of the roles.
-	readers map[string]user // readers holds the sessions and the named keys by description.
+	readers map[string]user // readers holds the named keys by description.
 	removed user            // removed is a named key that the release has removed.
-}
-
-func storeAccess(c *cluster, binary string) *accessData {
-	a := &accessData{owner: lines[user](c.t, c.run(binary, nil, "user", "add", "alice", "--json"))[0], readers: map[string]user{}}
-	c.run(binary, []byte("shared"), "put", "shared/object")
-	c.run(binary, []byte("private"), "put", "private/object")
-	c.run(binary, nil, "role", "add", "readers", "--rights", "shared=r", "--allow-user", "alice")
-	a.roles = c.run(binary, nil, "role", "ls", "--json")
-	a.removed = c.addKey(binary, "removed")
-	c.run(binary, nil, "access-key", "rm", "alice", "removed")
-	return a
-}
-
-func (c *cluster) addKey(binary, name string) user {
-	return lines[user](c.t, c.run(binary, nil, "access-key", "add", "alice", name, "--rights", "shared=r", "--expires", "18000d", "--json"))[0]
-}
-
-// extend adds a named key with the given build, and has the running gateway issue a session.
-func (a *accessData) extend(c *cluster, binary, stage string) {
-	a.readers["the key of stage "+stage] = c.addKey(binary, stage)
-	if c.lasting { // A session expires within hours.
-		return
-	}
-	testwait.Until(c.t, patience, "the gateway issues a session", func() (err error) {
-		a.readers["the session of stage "+stage], err = c.assumeRole(a.owner, "readers")
-		return err
-	})
 }
 
 func (c *cluster) assumeRole(u user, role string) (user, error) {
@@ -76,7 +50,12 @@ func (a *accessData) compare(c *cluster, binary string) {
 		c.t.Errorf("the roles are %s, want %s", got, a.roles)
 	}
 	listed := c.run(binary, nil, "access-key", "ls", "alice", "--json")
-	for name, u := range a.readers {
+	readers := maps.Clone(a.readers)
+	testwait.Until(c.t, patience, "the gateway issues a session", func() (err error) {
+		readers["a session"], err = c.assumeRole(a.owner, "readers")
+		return err
+	})
+	for name, u := range readers {
 		if u.Token == "" && !bytes.Contains(listed, []byte(u.AccessKey)) {
 			c.t.Errorf("%s is not listed:\n%s", name, listed)
 		}

@@ -57,7 +57,7 @@ func opensForeignData(t *testing.T, writer, reader string) {
 		{"coded/object", random(1<<20 + 1), nil},
 	}
 	coded, backup := objects[len(objects)-1], filepath.Join(t.TempDir(), "backup")
-	c := startRelease(t, release{has: everything, binary: writer})
+	c := startNodes(t, writer, 3)
 	c.run(writer, nil, "bucket", "create", "coded", "--erasure", "2+1", "--yes")
 	for _, o := range objects {
 		c.run(writer, o.content, append([]string{"put", o.name}, o.flags...)...)
@@ -66,7 +66,7 @@ func opensForeignData(t *testing.T, writer, reader string) {
 	tree := c.files(writer, "home", "folder")
 	c.run(writer, nil, "fs", "check", "home", "--recover-silent") // The test program exits like a crashed mount, which would delay the backup.
 	c.awaitShards()
-	c.run(writer, nil, "backup", "--incremental", backup)
+	c.run(writer, nil, "backups", "create", "--incremental", backup)
 	compare := func(c *cluster) {
 		t.Helper()
 		for _, o := range objects {
@@ -92,7 +92,8 @@ func opensForeignData(t *testing.T, writer, reader string) {
 	}
 	c.Kill()
 
-	restored := c.startRestoredOn(release{has: everything, binary: reader}, len(c.Nodes))
+	restored := newCluster(t, reader, everything, c.keys, len(c.Nodes))
+	restored.start(reader)
 	restored.run(reader, nil, "restore", backup)
 	compare(restored)
 }

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -128,26 +129,22 @@ type archive struct {
 	dir string
 }
 
-// extract extracts an archive. If the prefix unused is not empty, extract skips the entries whose names start with that
-// prefix.
-func extract(t *testing.T, file string, has features, unused string) *archive {
+// extract extracts an archive. It skips the entries whose names start with one of the prefixes in unused.
+func extract(t *testing.T, file string, unused ...string) *archive {
 	f, err := os.Open(file)
-	if errors.Is(err, fs.ErrNotExist) {
-		t.Fatalf("%s is missing, and CI does not build that release; record the file with `%s`, and commit the file", file, recordCommand)
-	}
 	must(t, err)
 	defer f.Close()
 	plain, err := zstd.NewReader(f, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(false))
 	must(t, err)
 	defer plain.Close()
-	a, entries := &archive{t: t, has: has, dir: t.TempDir()}, tar.NewReader(plain)
+	a, entries := &archive{t: t, has: featuresOfArchive(file), dir: t.TempDir()}, tar.NewReader(plain)
 	for {
 		h, err := entries.Next()
 		if errors.Is(err, io.EOF) {
 			return a
 		}
 		must(t, err)
-		if unused == "" || !strings.HasPrefix(h.Name, unused) {
+		if !slices.ContainsFunc(unused, func(prefix string) bool { return strings.HasPrefix(h.Name, prefix) }) {
 			must(t, extractEntry(a.path(h.Name), h, entries))
 		}
 	}
@@ -187,29 +184,26 @@ func (a *archive) remotes(name string) (remotes []string) {
 	return remotes
 }
 
-// emptyCluster prepares an empty cluster with the same number of nodes and the same keys as a recorded cluster.
-func (a *archive) emptyCluster(name, current string) *cluster {
-	c := newCluster(a.t, release{has: a.has, binary: current, lasting: true}, a.path(name+"/keys"), len(a.remotes(name)))
-	if a.has == protocol2 { // Only the current build supports keepUploads. The section [retention] is the last in foci.toml.
-		for _, n := range c.Nodes {
-			c.configure(n, keepUploads)
-		}
-	}
-	c.writeCredential(current)
+// startEmpty starts a new cluster with the recorded keys, for the restore of a backup. The cluster has one node,
+// because a backup's format does not depend on the cluster that restores it.
+func (a *archive) startEmpty(current string) *cluster {
+	c := newCluster(a.t, current, a.has, a.path(mainCluster+"/keys"), 1)
+	c.restored = true
+	c.start(current)
 	return c
 }
 
 // cluster prepares a cluster with the recorded directories, and does not start the nodes.
 //
 // The nodes get newly reserved ports, because the recorded ports may belong to another test or program. The function
-// therefore replaces the addresses in the nodes' own files and in the keepers' logs. It leaves the backends unchanged.
+// therefore replaces the addresses in the nodes' own files, in the keepers' logs and in the disks' copies of the layout.
 func (a *archive) cluster(name, current string) *cluster {
 	var c *cluster
 	if a.holds(name + "/disks") {
-		c = newServer(a.t, release{has: a.has, lasting: true}, a.path(name+"/keys"))
+		c = newServer(a.t, a.path(name+"/keys"))
 		c.writeCredential(current)
 	} else {
-		c = a.emptyCluster(name, current)
+		c = newCluster(a.t, current, a.has, a.path(name+"/keys"), len(a.remotes(name)))
 	}
 	var pairs []string // All reserved ports have five digits, so the replacement changes no length.
 	for i, recorded := range a.remotes(name) {

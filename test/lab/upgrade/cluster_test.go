@@ -11,67 +11,61 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/test/process"
 )
 
-// cluster is a set of nodes with a cluster key. The first node serves S3 if the release can.
+// cluster is a set of nodes with a cluster key. The first node serves S3 and the admin API.
 type cluster struct {
 	*process.Cluster
 	t          *testing.T
-	keys       string // directory with the files that foci init made
+	keys       string // keys is the directory with the cluster key and the master key.
 	credential string
-	s3         string // host:port
-	console    string // console is the address of the admin API.
-	restored   bool   // the data comes from a backup, which omits chunks that no record names
-	lasting    bool   // lasting has the meaning of [release.lasting].
-	// halfUpgraded reports that the gateway runs the current build, and some node predates versioning.
-	halfUpgraded bool
+	s3         string // s3 is the gateway's host and port.
+	console    string // console is the admin API's host and port.
+	restored   bool   // restored reports that the data comes from a backup, which omits chunks that no record names.
 }
 
-// startRelease starts a cluster of three nodes whose layout, key and credentials the release has made.
-func startRelease(t *testing.T, r release) *cluster { return startNodes(t, r, 3) }
+// startNodes starts a cluster whose layout, keys and credential the given build has made.
+func startNodes(t *testing.T, binary string, nodes int) *cluster {
+	c := newCluster(t, binary, everything, newKeys(t, binary), nodes)
+	c.start(binary)
+	return c
+}
 
-// startNodes is like startRelease for any number of nodes.
-func startNodes(t *testing.T, r release, nodes int) *cluster {
+// newKeys returns a directory with a new cluster key and a new master key.
+func newKeys(t *testing.T, binary string) string {
 	keys := t.TempDir()
-	init := exec.Command(r.binary, "init", "--nodes", "-", "--out", filepath.Join(keys, "unused.json"))
+	init := exec.Command(binary, "init", "--nodes", "-", "--out", filepath.Join(keys, "unused.json"))
 	init.Stdin = strings.NewReader("cluster = \"test\"\n[[node]]\nname = \"n\"\naddr = [\"127.0.0.1:1025:2-0\"]\n[[node.backend]]\ngroup = 1\n")
 	if out, err := init.CombinedOutput(); err != nil {
 		t.Fatalf("foci init: %v\n%s", err, out)
 	}
-	c := newCluster(t, r, keys, nodes)
-	c.start(r.binary)
-	return c
+	return keys
 }
 
-// newCluster makes the directories of a cluster that uses existing keys.
-func newCluster(t *testing.T, r release, keys string, nodes int) *cluster {
-	port := testports.Reserve(t, nodes+2)
-	c := &cluster{t: t, keys: keys, lasting: r.lasting, s3: fmt.Sprintf("127.0.0.1:%d", port+nodes)}
-	c.console = fmt.Sprint("127.0.0.1:", port+nodes+1)
-	c.credential = filepath.Join(keys, "client.credential")
-	settings := fmt.Sprintf("key = %q\n", filepath.Join(keys, "cluster.key"))
-	if r.has >= protocol2 {
-		c.credential = filepath.Join(keys, "admin.credential")
-		settings += r.retention()
+// withPorts returns a cluster that has no nodes yet, and the first of the ports that are reserved for its nodes.
+func withPorts(t *testing.T, keys string, nodes int) (c *cluster, port int) {
+	port = testports.Reserve(t, nodes+2)
+	c = &cluster{
+		t: t, keys: keys, credential: filepath.Join(t.TempDir(), "admin.credential"),
+		s3: fmt.Sprint("127.0.0.1:", port+nodes), console: fmt.Sprint("127.0.0.1:", port+nodes+1),
 	}
-	if r.has >= protection {
-		settings += fmt.Sprintf("[encryption]\nmaster_key_file = %q\n", filepath.Join(keys, "master.key"))
-	}
+	return c, port
+}
+
+// newCluster makes the directories of a cluster that uses existing keys. The argument has selects the nodes' settings.
+func newCluster(t *testing.T, binary string, has features, keys string, nodes int) *cluster {
+	c, port := withPorts(t, keys, nodes)
 	var err error
-	c.Cluster, err = process.NewCluster(r.binary, t.TempDir(), port, nodes, settings)
+	settings := fmt.Sprintf("key = %q\n", filepath.Join(keys, "cluster.key")) + c.storageSettings(has)
+	c.Cluster, err = process.NewCluster(binary, t.TempDir(), port, nodes, settings)
 	must(t, err)
 	t.Cleanup(c.end)
-	if r.has >= s3 {
-		c.configure(c.Nodes[0], fmt.Sprintf("[s3]\nlisten = %q\n", c.s3))
-	}
-	if r.has >= autonomy && r.lasting {
-		c.configure(c.Nodes[0], "trusted_proxies = [\"127.0.0.1\"]\n")
-	}
-	if r.has >= placement && r.lasting {
-		c.configure(c.Nodes[0], fmt.Sprintf("[console]\nlisten = %q\n", c.console))
-	}
+	c.configure(c.Nodes[0], c.httpSettings())
+	c.writeCredential(binary)
 	return c
 }
 
@@ -79,57 +73,54 @@ func newCluster(t *testing.T, r release, keys string, nodes int) *cluster {
 const serverDisks = 5
 
 // newServer prepares a single server with a list of blank disks. The directory keys must have the master key.
-func newServer(t *testing.T, r release, keys string) *cluster {
-	port := testports.Reserve(t, 3)
-	c := &cluster{t: t, keys: keys, lasting: r.lasting, s3: fmt.Sprint("127.0.0.1:", port+1), console: fmt.Sprint("127.0.0.1:", port+2)}
+func newServer(t *testing.T, keys string) *cluster {
+	c, port := withPorts(t, keys, 1)
 	var disks []string
 	for range serverDisks {
 		disks = append(disks, process.NewDisk(t))
 	}
-	const settings = "[s3]\nlisten = %q\ntrusted_proxies = [\"127.0.0.1\"]\n[console]\nlisten = %q\n[encryption]\nmaster_key_file = %q\n%s"
 	var err error
-	c.Cluster, err = process.NewMachine(t.TempDir(), port, fmt.Sprintf(settings, c.s3, c.console, filepath.Join(keys, "master.key"), r.retention()))
+	c.Cluster, err = process.NewMachine(t.TempDir(), port, c.storageSettings(everything)+c.httpSettings())
 	must(t, err)
 	t.Cleanup(c.end)
 	c.Nodes[0].Args = disks
-	c.credential = filepath.Join(keys, "admin.credential")
 	return c
 }
 
 // startServer creates a cluster with foci serve DISK...
-func startServer(t *testing.T, r release) *cluster {
-	c := newServer(t, r, t.TempDir())
+func startServer(t *testing.T, binary string) *cluster {
+	c := newServer(t, t.TempDir())
 	n := c.Nodes[0]
-	c.run(r.binary, nil, "master-key", "create", "--master-key-file", filepath.Join(c.keys, "master.key"))
+	c.run(binary, nil, "master-key", "create", "--master-key-file", filepath.Join(c.keys, "master.key"))
 	n.Args = append(n.Args, "--redundancy=2+2")
-	c.start(r.binary)
+	c.start(binary)
 	n.Args = n.Args[:serverDisks]
 	key, err := os.ReadFile(filepath.Join(n.Dir, "cluster.key"))
 	must(t, err)
 	must(t, os.WriteFile(filepath.Join(c.keys, "cluster.key"), key, 0o600))
-	c.writeCredential(r.binary)
+	c.writeCredential(binary)
 	return c
 }
 
 // isServer reports whether the cluster is a single server with a list of disks.
 func (c *cluster) isServer() bool { return len(c.Nodes[0].Args) > 0 }
 
-// keepUploads is the setting under [retention] that keeps a node from freeing unfinished uploads.
-const keepUploads = "uploads = \"-1s\"\n"
-
-// retention returns the section of foci.toml that keeps the history and the open uploads for as long as tests read them.
-func (r release) retention() string {
-	if !r.lasting {
-		return "[retention]\nage = \"24h\"\n"
+// storageSettings returns the sections of foci.toml that every node needs for the data of a release.
+func (c *cluster) storageSettings(has features) (text string) {
+	// The data of 0.1.0 must keep its history without a setting. For later data, age has its maximum, ten years, and versions
+	// keeps the history beyond that. A node remembers the shortest retention of uploads that it has run with.
+	if has > objects {
+		text = "[retention]\nage = \"87840h\"\nversions = 100\nuploads = \"-1s\"\n"
 	}
-	// The setting age has its maximum, ten years. After ten years, the setting versions still keeps the history.
-	text := "[retention]\nage = \"87840h\"\nversions = 100\n"
-	// A node remembers the shortest upload retention that it has run with, so the release that writes the data also needs
-	// keepUploads. Releases without S3 never expire uploads.
-	if r.has >= s3 {
-		text += keepUploads
+	if has >= protection {
+		text += fmt.Sprintf("[encryption]\nmaster_key_file = %q\n", filepath.Join(c.keys, "master.key"))
 	}
 	return text
+}
+
+// httpSettings returns the sections of foci.toml for S3 and the admin API. See [customerKey] for the trusted proxy.
+func (c *cluster) httpSettings() string {
+	return fmt.Sprintf("[s3]\nlisten = %q\ntrusted_proxies = [\"127.0.0.1\"]\n[console]\nlisten = %q\n", c.s3, c.console)
 }
 
 // end kills the nodes, and logs their output if the test has failed.
@@ -148,25 +139,24 @@ func (c *cluster) configure(n *process.Member, text string) {
 	must(c.t, os.WriteFile(path, append(was, text...), 0o600))
 }
 
-// unconfigure removes the given heading and all later lines from a node's foci.toml.
-func (c *cluster) unconfigure(n *process.Member, heading string) {
-	path := filepath.Join(n.Dir, "foci.toml")
-	was, err := os.ReadFile(path)
-	must(c.t, err)
-	kept, _, _ := bytes.Cut(was, []byte(heading))
-	must(c.t, os.WriteFile(path, kept, 0o600))
-}
+// start starts all nodes at once, as an upgrade does.
+func (c *cluster) start(binary string) { c.startSome(binary, c.Nodes) }
 
-func (c *cluster) start(binary string) {
-	for _, n := range c.Nodes {
-		must(c.t, n.Start(binary, patience))
+func (c *cluster) startSome(binary string, nodes []*process.Member) {
+	var all errgroup.Group
+	for _, n := range nodes {
+		all.Go(func() error { return n.Start(binary, patience) })
 	}
+	must(c.t, all.Wait())
 }
 
+// stop stops all nodes at once.
 func (c *cluster) stop() {
+	var all errgroup.Group
 	for _, n := range c.Nodes {
-		must(c.t, n.Stop(patience))
+		all.Go(func() error { return n.Stop(patience) })
 	}
+	must(c.t, all.Wait())
 }
 
 func (c *cluster) restart(n *process.Member, binary string) {
@@ -174,34 +164,15 @@ func (c *cluster) restart(n *process.Member, binary string) {
 	must(c.t, n.Start(binary, patience))
 }
 
-// startRestored starts a new cluster with the keys of c, for the restore of a backup. Outside the exhaustive mode, the new
-// cluster has one node, because the backup's format does not depend on the cluster that restores it.
-func (c *cluster) startRestored(r release) *cluster {
-	return c.startRestoredOn(r, amount(1, len(c.Nodes)))
-}
-
-// startRestoredOn is like startRestored, but starts the given number of nodes.
-func (c *cluster) startRestoredOn(r release, nodes int) *cluster {
-	r.lasting = c.lasting
-	restored := newCluster(c.t, r, c.keys, nodes)
-	restored.restored = true
-	restored.start(r.binary)
-	return restored
-}
-
 // rebuildIndexes kills all nodes, and starts the given build with only their logs.
 func (c *cluster) rebuildIndexes(binary string) {
 	c.Kill()
 	for _, n := range c.Nodes {
-		must(c.t, os.RemoveAll(filepath.Join(backendDir(c.t, n), "index")))
+		for _, dir := range backendDirs(c.t, n) {
+			must(c.t, os.RemoveAll(filepath.Join(dir, "index")))
+		}
 	}
 	c.start(binary)
-}
-
-// issueCredential replaces a credential of protocol 1, as docs/reference/upgrade-notes.md describes.
-func (c *cluster) issueCredential(binary string) {
-	c.credential = filepath.Join(c.keys, "new.credential")
-	c.writeCredential(binary)
 }
 
 // writeCredential signs an administrator's credential with the cluster key, and writes the file c.credential.
@@ -209,17 +180,25 @@ func (c *cluster) writeCredential(binary string) {
 	c.run(binary, nil, "client-credential", "admin", "--key", filepath.Join(c.keys, "cluster.key"), "--rights", "admin,*=rw", "--out", c.credential)
 }
 
-// backendDir returns the directory of a node's only backend.
-func backendDir(t *testing.T, n *process.Member) string {
+// backendDirs returns the directories of a node's backends.
+func backendDirs(t *testing.T, n *process.Member) (dirs []string) {
 	t.Helper()
-	found, err := filepath.Glob(filepath.Join(n.Dir, "*", "backend.json"))
-	if err != nil || len(found) != 1 {
-		t.Fatalf("backends in %s: %v, %v", n.Dir, found, err)
+	for _, top := range append([]string{n.Dir}, n.Args...) {
+		for _, pattern := range []string{"backend.json", "*/backend.json"} {
+			found, err := filepath.Glob(filepath.Join(top, pattern))
+			must(t, err)
+			for _, file := range found {
+				dirs = append(dirs, filepath.Dir(file))
+			}
+		}
 	}
-	return filepath.Dir(found[0])
+	if len(dirs) == 0 {
+		t.Fatalf("the node in %s has no backend", n.Dir)
+	}
+	return dirs
 }
 
-// outcome is how a command ended.
+// outcome is the result of a command.
 type outcome struct {
 	stdout, stderr []byte
 	status         int
@@ -271,4 +250,26 @@ func lines[T any](t *testing.T, out []byte) (all []T) {
 		all = append(all, line)
 	}
 	return all
+}
+
+// commands runs command lines whose arguments have no spaces.
+func (c *cluster) commands(binary string, lines ...string) {
+	c.t.Helper()
+	for _, line := range lines {
+		c.run(binary, nil, strings.Fields(line)...)
+	}
+}
+
+func same(got, want []byte) error {
+	if !bytes.Equal(got, want) {
+		return fmt.Errorf("read %s, want %s", digest(got), digest(want))
+	}
+	return nil
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }

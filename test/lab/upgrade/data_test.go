@@ -51,16 +51,16 @@ func digest(b []byte) string {
 	return fmt.Sprintf("%d bytes, XXH3 %x", len(b), xxh3.Hash128(b).Bytes())
 }
 
-// store has a release store everything that it supports.
-func store(c *cluster, r release) *data {
-	d := &data{has: r.has, content: map[string][]byte{}}
+// store stores objects of every kind, users, locks and file systems, and leaves uploads open.
+func store(c *cluster, binary string) *data {
+	d := &data{has: everything, content: map[string][]byte{}}
 	// change runs put, append or rm, updates the expected content and returns the new version.
 	change := func(op, key string, size int, flags ...string) string {
 		name := key
 		if !strings.HasPrefix(key, "papers/") {
 			name = bucket + "/" + key
 		}
-		out := c.run(r.binary, random(size), append([]string{op, name, "--json"}, flags...)...)
+		out := c.run(binary, random(size), append([]string{op, name, "--json"}, flags...)...)
 		switch op {
 		case "put":
 			d.content[name] = random(size)
@@ -84,33 +84,27 @@ func store(c *cluster, r release) *data {
 			change(s.op, key, s.size)
 		}
 	}
-	d.part = c.program(r.binary, random(large), "write", bucket, metadata)
+	d.part = c.program(binary, random(large), "write", bucket, metadata)
 	d.content[bucket+"/go-metadata"] = []byte("content")
-	if r.has >= protocol2 {
-		first := change("put", "voided", 20)
-		change("put", "voided", 21)
-		change("rm", "voided", 0, "--version", change("put", "voided", 22))
-		change("rm", "voided", 0, "--version", first)
-		d.content[bucket+"/voided"] = random(21)
+	first := change("put", "voided", 20)
+	change("put", "voided", 21)
+	change("rm", "voided", 0, "--version", change("put", "voided", 22))
+	change("rm", "voided", 0, "--version", first)
+	d.content[bucket+"/voided"] = random(21)
+	change("put", "described", 30, "--content-type", "text/html", "--meta", "author=ada")
+	change("put", "swapped", 32, "--if-version", change("put", "swapped", 31, "--if-absent"))
+	d.fences = [2]string{c.lock(binary), c.lock(binary)}
+	change("put", "fenced", 33, "--fence", d.fences[1])
+	twoReplicas := "--groups=1,2"
+	if c.isServer() {
+		twoReplicas = "--replicas=2"
 	}
-	if r.has >= s3 {
-		change("put", "described", 30, "--content-type", "text/html", "--meta", "author=ada")
-		change("put", "swapped", 32, "--if-version", change("put", "swapped", 31, "--if-absent"))
-		d.fences = [2]string{c.lock(r.binary), c.lock(r.binary)}
-		change("put", "fenced", 33, "--fence", d.fences[1])
-		twoReplicas := "--groups=1,2"
-		if c.isServer() {
-			twoReplicas = "--replicas=2"
-		}
-		c.run(r.binary, nil, "bucket", "create", "papers", twoReplicas, "--versions", "5")
-		change("put", "papers/draft", 34)
-		change("put", "papers/draft", 35)
-		d.gateway = storeByS3(c, r.binary)
-	}
-	if r.has >= protection {
-		d.protected = storeProtected(c, r.binary, d.gateway)
-	}
-	d.seen = d.observe(c, r.binary, sampled)
+	c.run(binary, nil, "bucket", "create", "papers", twoReplicas, "--versions", "5")
+	change("put", "papers/draft", 34)
+	change("put", "papers/draft", 35)
+	d.gateway = storeByS3(c, binary)
+	d.protected = storeProtected(c, binary, d.gateway)
+	d.seen = d.observe(c, binary, sampled)
 	return d
 }
 
@@ -139,7 +133,7 @@ var sampled = []string{bucket + "/log", bucket + "/voided", bucket + "/removed"}
 // listing, status, history, and the content as of each version.
 //
 // A command costs far more than its requests, so one session reads all objects, and the given build's commands read
-// only the objects in sample. In the exhaustive mode, or if the release cannot serve the session, the commands read all objects.
+// only the objects in sample. The archive of 0.1.0 has only results of commands, so its commands read all objects.
 //
 // The archives hold earlier results of observe. You can add entries, but keep the key and the text of each existing entry.
 func (d *data) observe(c *cluster, binary string, sample []string) map[string]string {
@@ -188,7 +182,7 @@ func (d *data) observe(c *cluster, binary string, sample []string) map[string]st
 
 // readsByCommand reports whether observe reads an object with commands.
 func (d *data) readsByCommand(name string, sample []string) bool {
-	return d.has < protocol2 || exhaustive() || slices.Contains(sample, name)
+	return d.has < protocol2 || slices.Contains(sample, name)
 }
 
 // observeBySession is the part of observe that uses this tree's Go client.
@@ -250,15 +244,12 @@ func (d *data) compareSample(c *cluster, binary string, sample []string) {
 		if m := objectCommand.FindStringSubmatch(what); m != nil && !d.readsByCommand(m[1], sample) {
 			continue
 		}
-		if c.halfUpgraded && (strings.Contains(what, "?versions") || strings.Contains(what, "?versionId")) {
-			continue
-		}
 		if got[what] != d.seen[what] {
 			c.t.Errorf("%s:\n got %s\nwant %s", what, got[what], d.seen[what])
 		}
 	}
 	if d.has >= protection {
-		d.protected.compare(c, binary, len(sample) > 0 || exhaustive())
+		d.protected.compare(c, binary, len(sample) > 0)
 	}
 	s, done := c.session()
 	defer done()
@@ -275,34 +266,23 @@ func (c *cluster) session() (s *client.Session, done func()) {
 	return cl.Session(client.SessionOptions{}), func() { _ = cl.Close() }
 }
 
-// reader returns a function that reads an object, or one of its versions, with the given build's client. Outside the
-// exhaustive mode, one session replaces this tree's commands, which use the same client code and cost far more.
-func (c *cluster) reader(binary string) (read func(name, versionID string) []byte, done func()) {
-	if exhaustive() || !isCurrent(binary) {
-		return func(name, versionID string) []byte {
-			if versionID == "" {
-				return c.run(binary, nil, "get", name)
-			}
-			return c.run(binary, nil, "get", name, "--version", versionID)
-		}, func() {}
-	}
-	s, done := c.session()
-	return func(name, versionID string) []byte {
-		n, err := foci.ParseName(name)
-		must(c.t, err)
-		content, _, err := c.get(s, n, client.GetOptions{VersionID: client.VersionID(versionID)})
-		must(c.t, err)
-		return content
-	}, done
+// read reads an object, or one of its versions.
+func (c *cluster) read(s *client.Session, name, versionID string) []byte {
+	c.t.Helper()
+	n, err := foci.ParseName(name)
+	must(c.t, err)
+	content, _, err := c.get(s, n, client.GetOptions{VersionID: client.VersionID(versionID)})
+	must(c.t, err)
+	return content
 }
 
 // resume continues the work that the release began: it appends, completes the open uploads, and
 // takes the lock again.
 func (d *data) resume(c *cluster, binary string) {
-	read, done := c.reader(binary)
+	s, done := c.session()
 	defer done()
 	reads := func(key string, want ...[]byte) {
-		if got := read(bucket+"/"+key, ""); !bytes.Equal(got, slices.Concat(want...)) {
+		if got := c.read(s, bucket+"/"+key, ""); !bytes.Equal(got, slices.Concat(want...)) {
 			c.t.Errorf("%s has %s, want %s", key, digest(got), digest(slices.Concat(want...)))
 		}
 	}

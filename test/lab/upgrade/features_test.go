@@ -1,8 +1,6 @@
 package upgrade
 
 import (
-	"bytes"
-	"cmp"
 	"crypto/md5"
 	"encoding/base64"
 	"fmt"
@@ -11,10 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-
-	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // featureData describes the settings, identities, jobs, coded objects and file systems that a release has stored besides
@@ -57,14 +51,6 @@ func customerKey() []string {
 	}
 }
 
-// commands runs command lines whose arguments have no spaces.
-func (c *cluster) commands(binary string, lines ...string) {
-	c.t.Helper()
-	for _, line := range lines {
-		c.run(binary, nil, strings.Fields(line)...)
-	}
-}
-
 // startWebhookReceiver returns the URL of a server that accepts every request.
 func (c *cluster) startWebhookReceiver() string {
 	receiver := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
@@ -73,17 +59,17 @@ func (c *cluster) startWebhookReceiver() string {
 }
 
 // storeFeatures uses the features that [store] omits. The site is the destination of the mirrors and of the scheduled backups.
-func storeFeatures(c, site *cluster, r release) *featureData {
+func storeFeatures(c, site *cluster, binary string) *featureData {
 	f := &featureData{
 		Reports: map[string]string{}, Versions: map[string]string{}, Trees: map[string]string{}, Snapshots: map[string]string{},
-		StoreKey: site.run(r.binary, nil, "user", "add", "mirror"),
+		StoreKey: site.run(binary, nil, "user", "add", "mirror"),
 	}
-	site.commands(r.binary, "bucket create backups")
-	f.applySettings(c, site, r.binary)
-	f.storeObjects(c, r)
-	f.storeFileSystems(c, r)
-	f.storeAccess(c, r)
-	c.commands(r.binary,
+	site.commands(binary, "bucket create backups")
+	f.applySettings(c, site, binary)
+	f.storeObjects(c, binary)
+	f.storeFileSystems(c, binary)
+	f.storeAccess(c, binary)
+	c.commands(binary,
 		"master-key create --next --master-key-file "+filepath.Join(c.keys, "master.key"),
 		"master-key rotate",
 		"healing set --node-delay 4h --margin 15",
@@ -92,16 +78,14 @@ func storeFeatures(c, site *cluster, r release) *featureData {
 		"mirror add --name team team site",
 		"backups schedule run daily",
 	)
-	if r.has >= capacity {
-		c.commands(r.binary, "backups schedule set daily --at 03:00+01:00", "quota set acme- --bytes 1GiB --buckets 2", "bucket create acme-1")
-	}
+	c.commands(binary, "backups schedule set daily --at 03:00+01:00", "quota set acme- --bytes 1GiB --buckets 2", "bucket create acme-1")
 	for _, name := range []string{"public", "album", "to-foci", "team"} {
-		c.commands(r.binary, "mirror wait "+name+" --timeout "+patience.String())
+		c.commands(binary, "mirror wait "+name+" --timeout "+patience.String())
 	}
 	// A running job would connect to the recorded address as soon as its node starts.
-	for _, j := range lines[struct{ Name, Destination string }](c.t, c.run(r.binary, nil, "jobs", "ls", "--json")) {
+	for _, j := range lines[struct{ Name, Destination string }](c.t, c.run(binary, nil, "jobs", "ls", "--json")) {
 		if j.Destination != "" {
-			c.run(r.binary, nil, "jobs", "pause", j.Name)
+			c.run(binary, nil, "jobs", "pause", j.Name)
 		}
 	}
 	return f
@@ -119,14 +103,14 @@ func (f *featureData) applySettings(c, site *cluster, binary string) {
 }
 
 // storeObjects stores coded and compressed objects, their versions, and copies that share chunks.
-func (f *featureData) storeObjects(c *cluster, r release) {
-	put := func(name string, size int) { c.run(r.binary, random(size), "put", name) }
+func (f *featureData) storeObjects(c *cluster, binary string) {
+	put := func(name string, size int) { c.run(binary, random(size), "put", name) }
 	fill := func(bucket string) {
 		f.Versions[bucket] = ""
 		for key, size := range map[string]int{"tiny": 90, "small": 40 << 10, "record": 300 << 10, "chunks": large} {
 			put(bucket+"/"+key, size)
 		}
-		c.run(r.binary, random(91), "append", bucket+"/record")
+		c.run(binary, random(91), "append", bucket+"/record")
 	}
 	fill("album")
 	put("album/small", 41<<10)
@@ -136,47 +120,40 @@ func (f *featureData) storeObjects(c *cluster, r release) {
 	put("docs/paper.pdf", 94)
 	put("docs/large", large)
 	f.Versions["docs"] = ""
-	c.commands(r.binary, "rm album/deleted", "bucket create dropped", "bucket rm dropped", "bucket create customer")
+	c.commands(binary, "rm album/deleted", "bucket create dropped", "bucket rm dropped", "bucket create customer")
 	olga := user{AccessKey: "olga", SecretKey: declaredSecret}
 	_, err := c.succeed(c.s3, olga, "PUT", "/docs/copy", nil, "X-Amz-Copy-Source", "/docs/large")
 	must(c.t, err)
 	_, err = c.succeed(c.s3, olga, "PUT", customerObject, random(99), customerKey()...)
 	must(c.t, err)
-	if r.has >= placement {
-		c.commands(r.binary, "bucket create packed --compress")
-		fill("packed")
-	}
-	if r.has >= capacity && c.isServer() {
-		c.commands(r.binary, "bucket create wide --erasure 4+1 --yes", "bucket create recoded --erasure 2+2")
+	c.commands(binary, "bucket create packed --compress")
+	fill("packed")
+	if c.isServer() {
+		c.commands(binary, "bucket create wide --erasure 4+1 --yes", "bucket create recoded --erasure 2+2")
 		fill("wide")
 		fill("recoded")
-		c.commands(r.binary, "bucket set recoded --erasure 3+2 --yes --wait")
+		c.commands(binary, "bucket set recoded --erasure 3+2 --yes --wait")
 	}
 }
 
 // storeFileSystems stores a file system with snapshots and an export, and a compressed file system.
-func (f *featureData) storeFileSystems(c *cluster, r release) {
-	c.commands(r.binary, "fs create team --lease-ttl 4s --quota 1GiB", "fs snapshot schedule team --monthly 3")
-	c.files(r.binary, "team", "folder", "300000")
-	c.commands(r.binary, "fs check team --recover-silent")
+func (f *featureData) storeFileSystems(c *cluster, binary string) {
+	c.commands(binary, "fs create team --lease-ttl 4s --quota 1GiB", "fs snapshot schedule team --monthly 3")
+	c.files(binary, "team", "folder", "300000")
+	c.commands(binary, "fs check team --recover-silent")
 	for i, name := range []string{"first", "second"} {
-		c.program(r.binary, random(100<<10+i), "write-report", "team")
-		c.commands(r.binary, "fs snapshot create team "+name)
-		f.Snapshots[name] = string(c.program(r.binary, nil, "snapshot", "team", name))
+		c.program(binary, random(100<<10+i), "write-report", "team")
+		c.commands(binary, "fs snapshot create team "+name)
+		f.Snapshots[name] = string(c.program(binary, nil, "snapshot", "team", name))
 	}
-	c.program(r.binary, random(95), "write-report", "team") // Only the snapshots hold the earlier blocks.
-	f.Trees["team"] = c.files(r.binary, "team")
-	c.commands(r.binary, fmt.Sprintf("fs export add files team --uid %d --gid %d", os.Getuid(), os.Getgid()))
-	if r.has >= placement {
-		c.commands(r.binary, "fs create squeezed --compress --lease-ttl 4s")
-		c.program(r.binary, random(200<<10), "write-report", "squeezed")
-		f.Trees["squeezed"] = c.files(r.binary, "squeezed")
-	}
-	f.Synced = map[string]map[string][]byte{
-		"crashed-1": {"report": random(96), ".snapshots": random(97)},
-		"crashed-2": {"report": random(98)},
-	}
-	c.commands(r.binary, "fs create crashed-1 --format 1 --lease-ttl 4s", "fs create crashed-2 --lease-ttl 4s")
+	c.program(binary, random(95), "write-report", "team") // Only the snapshots hold the earlier blocks.
+	f.Trees["team"] = c.files(binary, "team")
+	c.commands(binary, fmt.Sprintf("fs export add files team --uid %d --gid %d", os.Getuid(), os.Getgid()))
+	c.commands(binary, "fs create squeezed --compress --lease-ttl 4s")
+	c.program(binary, random(200<<10), "write-report", "squeezed")
+	f.Trees["squeezed"] = c.files(binary, "squeezed")
+	f.Synced = map[string]map[string][]byte{"crashed": {"report": random(98)}}
+	c.commands(binary, "fs create crashed --lease-ttl 4s")
 }
 
 // crashMounts leaves the journals of killed mounts.
@@ -187,9 +164,9 @@ func (f *featureData) crashMounts(c *cluster, binary string) {
 }
 
 // storeAccess adds named keys and tokens, and lists requests that show the rights of each identity.
-func (f *featureData) storeAccess(c *cluster, r release) {
+func (f *featureData) storeAccess(c *cluster, binary string) {
 	key := func(args string) user {
-		return lines[user](c.t, c.run(r.binary, nil, strings.Fields("access-key add olga "+args+" --json")...))[0]
+		return lines[user](c.t, c.run(binary, nil, strings.Fields("access-key add olga "+args+" --json")...))[0]
 	}
 	expect := func(u user, method, target string, status int) {
 		f.Requests = append(f.Requests, recordedRequest{u, method, target, status})
@@ -206,75 +183,22 @@ func (f *featureData) storeAccess(c *cluster, r release) {
 	expect(reader, "GET", "/docs/paper.pdf", http.StatusForbidden)
 	expect(key("plain"), "GET", "/docs/paper.pdf", http.StatusOK)
 	expect(key("removed"), "GET", "/album/small", http.StatusForbidden)
-	c.commands(r.binary, "access-key rm olga removed")
+	c.commands(binary, "access-key rm olga removed")
 	expect(declared("dora"), "GET", "/album/small", http.StatusForbidden)
 	expect(user{}, "GET", "/docs/public/index.html", http.StatusOK)
 	expect(user{}, "GET", "/docs/paper.pdf", http.StatusForbidden)
-	if r.has >= placement {
-		f.Token = strings.TrimSpace(string(c.run(r.binary, nil, strings.Fields("token add monitor --read-only --expires 18000d")...)))
-	}
-	if r.has >= capacity {
-		expect(key("disabled"), "GET", "/album/small", http.StatusForbidden)
-		c.commands(r.binary, "access-key disable olga disabled")
-	}
+	f.Token = strings.TrimSpace(string(c.run(binary, nil, strings.Fields("token add monitor --read-only --expires 18000d")...)))
+	expect(key("disabled"), "GET", "/album/small", http.StatusForbidden)
+	c.commands(binary, "access-key disable olga disabled")
 }
 
 // observe adds the release's own description of the data.
-func (f *featureData) observe(c *cluster, r release) {
+func (f *featureData) observe(c *cluster, binary string) {
 	f.checkAccess(c)
 	for bucket := range f.Versions {
 		f.Versions[bucket] = c.describeVersions(bucket)
 	}
-	reports := []string{
-		"access-key ls olga", "jobs ls", "fs ls", "fs snapshot ls team", "fs snapshot schedule team", "bucket ls", "healing",
-		"master-key ls", "layout show", "backups ls dest://store/backups/daily",
-	}
-	if r.has >= placement {
-		reports = append(reports, "token ls")
-	}
-	for _, line := range reports {
-		f.Reports[line+" --json"] = string(c.run(r.binary, nil, strings.Fields(line+" --json")...))
-	}
-	f.Reports["export"] = string(c.run(r.binary, nil, "export"))
-}
-
-// describeVersions returns a line for each version and delete marker of a bucket.
-func (c *cluster) describeVersions(bucket string) string {
-	s, done := c.session()
-	defer done()
-	var text bytes.Buffer
-	for v, err := range s.ListVersions(c.t.Context(), bucket, client.ListVersionsOptions{}) {
-		must(c.t, err)
-		content := "delete marker"
-		if !v.DeleteMarker {
-			got, _, err := c.get(s, foci.Name{Bucket: bucket, Key: v.Key}, client.GetOptions{VersionID: v.ID})
-			must(c.t, err)
-			content = digest(got)
-		}
-		fmt.Fprintln(&text, v.Key, v.ID, v.Latest, content)
-	}
-	return text.String()
-}
-
-// checkAccess waits until the gateway, which caches identities, gives each request its status. It also checks the API token.
-func (f *featureData) checkAccess(c *cluster) {
-	testwait.Until(c.t, patience, "the identities have their rights", func() error {
-		for _, want := range f.Requests {
-			if got := c.send(want.User, want.Method, want.Target, nil); got.status != want.Status {
-				return fmt.Errorf("%s %s by %q: %d %.300s, want %d", want.Method, want.Target, want.User.AccessKey, got.status, got.body, want.Status)
-			}
-		}
-		return nil
-	})
-	got, err := c.succeed(c.s3, user{AccessKey: "olga", SecretKey: declaredSecret}, "GET", customerObject, nil, customerKey()...)
-	must(c.t, cmp.Or(err, same(got, random(99))))
-	if f.Token == "" {
-		return
-	}
-	for token, want := range map[string]int{f.Token: http.StatusOK, f.Token + "0": http.StatusUnauthorized} {
-		r, err := c.sendTo(c.console, user{}, "GET", "/api/v1/buckets", nil, "Authorization", "Bearer "+token)
-		if err != nil || r.status != want {
-			c.t.Errorf("the admin API returned status %d and %s, want status %d: %v", r.status, r.body, want, err)
-		}
+	for line := range volatileFields {
+		f.Reports[line] = string(c.run(binary, nil, strings.Fields(line)...))
 	}
 }

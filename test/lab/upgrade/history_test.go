@@ -3,11 +3,6 @@ package upgrade
 import (
 	"os"
 	"path/filepath"
-	"testing"
-	"time"
-
-	"github.com/foci-store/foci/internal/core/compaction"
-	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // keepingHistory returns the nodes of which foci doctor says that they keep all history.
@@ -20,35 +15,16 @@ func (c *cluster) keepingHistory(binary string) string {
 	return ""
 }
 
-// keepsHistory migrates the data of a release that kept every version. The history must survive
-// the default retention, compaction and the refill of a backend, until [retention] is set.
-func keepsHistory(t *testing.T, old release, current string, built []release) {
-	c := startRelease(t, old)
-	d := store(c, old)
-	stored := time.Now()
-	c.stop()
-	const unaware = 3 // The first releases do not know that history must be kept.
-	migratesHistory(c, current, built[:unaware])
-	t.Parallel() // The steps above run before all other scenarios, so those scenarios can run while hasHistory waits.
-	d.hasHistory(c, current, stored)
-}
-
-// migratesHistory starts the current build on the directories of nodes that have ended, and refills a backend. The given
-// releases must refuse a migrated directory.
-func migratesHistory(c *cluster, current string, unaware []release) {
-	t := c.t
+// keepsHistory migrates the data of a release that kept every version. The history must survive the refill of a
+// backend, the default retention and compaction, until [retention] is set.
+func keepsHistory(a *archive, current string) {
+	t, c := a.t, a.cluster(mainCluster, current)
 	c.start(current)
-	c.issueCredential(current)
+	c.awaitMigration(current)
 
 	last := c.Nodes[2]
 	must(t, last.Stop(patience))
-	for _, r := range unaware {
-		if err := last.Start(r.binary, patience); err == nil {
-			t.Fatalf("%s opens a directory that keeps all history", r.binary)
-		}
-	}
-
-	lost := backendDir(t, last)
+	lost := backendDirs(t, last)[0]
 	identity, err := os.ReadFile(filepath.Join(lost, "backend.json"))
 	must(t, err)
 	must(t, os.RemoveAll(lost))
@@ -56,13 +32,13 @@ func migratesHistory(c *cluster, current string, unaware []release) {
 	c.run(current, nil, "backend", "refill", lines[struct{ Backend string }](t, identity)[0].Backend, "--yes", "--wait")
 	c.Kill()
 	c.start(current)
+	a.data().hasHistory(c, current)
 }
 
-// hasHistory checks that compaction keeps the migrated history until [retention] is set. The given time is when the data was
-// written.
-func (d *data) hasHistory(c *cluster, current string, stored time.Time) {
-	t, expires := c.t, stored.Add(compaction.DefaultAge)
-	testwait.True(t, 2*compaction.DefaultAge, "the default retention has passed", func() bool { return time.Now().After(expires) })
+// hasHistory checks that compaction keeps the migrated history until [retention] is set. The archive is far older than
+// the default retention.
+func (d *data) hasHistory(c *cluster, current string) {
+	t := c.t
 	c.run(current, nil, "compact", "--wait")
 	if got := c.keepingHistory(current); got != "n1, n2, n3" {
 		t.Errorf("foci doctor says that these nodes keep all history: %q", got)

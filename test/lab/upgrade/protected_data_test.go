@@ -17,7 +17,7 @@ type protectedData struct {
 	trees map[string]string // trees holds the description of each file system's files.
 }
 
-// Ciphertext does not compress, so an archive uses these smaller sizes for its large encrypted objects and files.
+// Ciphertext does not compress, so an archive uses these sizes for its largest encrypted objects and files.
 const (
 	twoBlocks = 65 << 10 // twoBlocks needs two authentication tags.
 	oneBlock  = 5 << 10
@@ -31,10 +31,7 @@ func (c *cluster) files(binary string, args ...string) string {
 
 func storeProtected(c *cluster, binary string, g *gatewayData) *protectedData {
 	p := &protectedData{locks: map[string]string{}, trees: map[string]string{}}
-	p.sizes = map[string]int{"sealed/small": 70, "sealed/large": large, "other/secret": 71, "locked/compliance": large + 3}
-	if c.lasting {
-		p.sizes["sealed/large"], p.sizes["locked/compliance"] = twoBlocks, oneBlock
-	}
+	p.sizes = map[string]int{"sealed/small": 70, "sealed/large": twoBlocks, "other/secret": 71, "locked/compliance": oneBlock}
 	if c.isServer() { // A server has more replicas.
 		p.sizes["sealed/large"] = oneBlock
 	}
@@ -64,7 +61,7 @@ func storeProtected(c *cluster, binary string, g *gatewayData) *protectedData {
 	for name, flags := range map[string][]string{"home": nil, "records": {"--encrypt"}} {
 		c.run(binary, nil, slices.Concat([]string{"fs", "create", name, "--lease-ttl", "4s"}, flags)...)
 		args := []string{name, "old"}
-		if c.lasting && slices.Contains(flags, "--encrypt") {
+		if slices.Contains(flags, "--encrypt") {
 			args = append(args, strconv.Itoa(oneBlock))
 		}
 		p.trees[name] = c.files(binary, args...)
@@ -123,9 +120,9 @@ func (p *protectedData) compare(c *cluster, binary string, byCommands bool) {
 
 // resume checks the file systems, and then adds files to them.
 func (p *protectedData) resume(c *cluster, binary string) {
-	for name := range p.trees {
+	for name, old := range p.trees {
 		c.run(binary, nil, "fs", "check", name)
-		if got := c.files(binary, name, "new"); strings.Count(got, "/journaled") != 2 {
+		if got := c.files(binary, name, "new"); strings.Count(got, "/journaled") != strings.Count(old, "/journaled")+1 {
 			c.t.Errorf("the file system %s lacks an old or a new file:\n%s", name, got)
 		}
 	}

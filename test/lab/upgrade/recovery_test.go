@@ -3,95 +3,104 @@ package upgrade
 import (
 	"bytes"
 	"fmt"
-	"path/filepath"
 	"slices"
-	"testing"
+	"strings"
 
 	"github.com/foci-store/foci/internal/backup"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/test/process"
 )
 
-// keepsRecoveryData takes the data of feature level 3 through an upgrade, a rollback and a restore. Each stage adds data and
-// checks the data of all stages, so each build also reads and extends what the other build has written. The exhaustive mode
-// adds a second upgrade after a crash.
-func keepsRecoveryData(t *testing.T, old release, current string) {
-	d := startRecoveryData(t, old)
-	c := d.c
-	d.extend(old.binary, "release")
-	c.awaitShards()
+// recordedRecovery is the archived form of a [recoveryData]. Keep the names and types of the fields.
+type recordedRecovery struct {
+	Stage, Backup, Hidden, Marker string
+	Content                       []byte
 
-	d.roll(current, c.Nodes[:1]) // This node serves S3.
-	d.extend(current, "mixed")
-	if exhaustive() { // Other runs skip this comparison, because the next stage also reads this data with the current build.
-		d.compare(current)
-	}
-	d.compare(old.binary)
+	Owner, Removed user
+	Readers        map[string]user
+	Roles          []byte
 
-	d.roll(current, c.Nodes[1:])
-	d.site.restart(d.site.Nodes[0], current)
-	if old.has <= recovery {
-		d.refusesFailback(current)
-	}
-	d.extend(current, "upgraded")
-	d.compare(current)
-
-	d.roll(old.binary, c.Nodes)
-	d.site.restart(d.site.Nodes[0], old.binary)
-	d.extend(old.binary, "rolled-back")
-	d.compare(old.binary)
-	if exhaustive() { // Other runs skip this step, because keepsRecordedRecoveryData covers it with the same formats.
-		d.finalizes(current)
-	}
-	d.restoresCluster(old.has, current)
+	MirrorKey []byte
 }
 
-// finalizes restarts all nodes from their logs, finalizes the upgrade, and adds a last stage. It then removes a snapshot,
+// keepsRecoveryData opens the archive with the features that 0.5.0 added. Later archives have them in a [featureData].
+func keepsRecoveryData(a *archive, current string) {
+	var r recordedRecovery
+	a.readJSON(expectedFile, &r)
+	c, site := a.cluster(mainCluster, current), a.cluster(siteCluster, current)
+	d := &recoveryData{
+		c: c, site: site, repository: a.path(backupDir),
+		access: &accessData{owner: r.Owner, removed: r.Removed, readers: r.Readers, roles: r.Roles},
+		stages: []stage{{name: r.Stage, content: r.Content, backup: r.Backup, hidden: r.Hidden, marker: r.Marker}},
+	}
+	site.start(current)
+	c.start(current)
+	c.awaitMigration(current)
+	testwait.True(a.t, patience, "the old index gets its rows for listings", func() bool {
+		return strings.Count(c.Said(), "the index has all rows for fast listings") == len(c.Nodes)
+	})
+	c.reconnect(current, site, r.MirrorKey)
+	for _, name := range mirrors {
+		c.run(current, nil, "mirror", "resume", name)
+	}
+	d.awaitMirrors(current)
+	d.compare(current)
+	d.decodes(current, c.Nodes[:2]) // At least one of these nodes holds a data shard, so a read needs the release's parity.
+	d.continues(current)
+	c.Kill()
+	site.Kill()
+
+	restored := a.startEmpty(current)
+	restored.run(current, nil, "restore", d.repository)
+	restored.hasMedia(current, "media", d.stages)
+	restored.hasReport(current, "", d.stages[1].liveReport())
+	d.access.compare(restored, current)
+}
+
+// continues restarts all nodes from their logs, and adds a stage. It then fails back, removes the release's snapshot,
 // and promotes the mirror of the file system.
-func (d *recoveryData) finalizes(current string) {
+func (d *recoveryData) continues(current string) {
 	c := d.c
 	c.rebuildIndexes(current)
 	d.site.rebuildIndexes(current)
-	c.run(current, nil, "upgrade", "finalize")
-	d.site.run(current, nil, "upgrade", "finalize")
-	d.extend(current, "finalized")
+	d.extend(current, "upgraded")
 	d.failsBack(current)
 	d.compare(current)
 
-	first, last := d.stages[0], d.stages[len(d.stages)-1]
+	first, last := d.stages[0], d.stages[1]
 	d.restores(current, d.stages[:1])
 	c.run(current, nil, "fs", "snapshot", "rm", "home", first.name)
 	c.run(current, nil, "fs", "check", "home")
-	c.hasReport(current, d.stages[1].name, d.stages[1].content)
+	c.hasReport(current, last.name, last.content)
 	d.site.run(current, nil, "fs", "promote", "home")
 	d.site.hasReport(current, "", last.liveReport())
 }
 
-// restoresCluster kills both clusters, and restores the last backup into a new cluster.
-func (d *recoveryData) restoresCluster(has features, current string) {
-	c, last := d.c, d.stages[len(d.stages)-1]
-	c.Kill()
-	d.site.Kill()
-
-	restored := c.startRestored(release{has: has, binary: current})
-	restored.run(current, nil, "restore", d.repository)
-	restored.hasMedia(current, "media", d.stages)
-	restored.hasReport(current, "", last.liveReport())
-	d.access.compare(restored, current)
+// failsBack writes an object to the destination of a mirror that the old release has created, and fetches that object.
+// The failback has --delete, so the next comparison shows whether it has recognized the copies of both builds.
+func (d *recoveryData) failsBack(current string) {
+	c, content := d.c, []byte("written at the second site")
+	c.run(current, nil, "mirror", "pause", "to-s3")
+	app := lines[user](c.t, d.site.run(current, nil, "user", "add", "app", "--json"))[0]
+	_, err := d.site.succeed(d.site.s3, app, "PUT", "/media-s3/failover", content)
+	must(c.t, err)
+	c.run(current, nil, "mirror", "failback", "to-s3", "--delete")
+	must(c.t, same(c.run(current, nil, "get", "media/failover"), content))
+	c.run(current, nil, "mirror", "resume", "to-s3")
+	d.awaitMirrors(current)
 }
 
-// recoveryData is the data of feature level 3: a coded bucket, snapshots, mirrors, a backup repository, roles and named keys.
+// recoveryData is a coded bucket, snapshots, mirrors, a backup repository, roles and named keys.
 type recoveryData struct {
 	c          *cluster
 	site       *cluster // site is the destination of the mirrors and of partial restores.
-	mirrorKey  []byte   // mirrorKey is the key pair of the site's S3 user.
 	repository string
 	access     *accessData
 	stages     []stage
 	restored   int // restored counts the partial restores, each of which needs a new bucket.
 }
 
-// stage is the data that one build has added. Its object, its snapshot and its named key all have the stage's name.
+// stage is the data that one build has added. Its object and its snapshot have the stage's name.
 type stage struct {
 	name    string
 	content []byte // content is the content of the object, and of the file in the snapshot.
@@ -116,30 +125,8 @@ type listedVersion struct {
 // liveReport returns the content that replaces the file after the snapshot, so that only the snapshot holds the old blocks.
 func (s stage) liveReport() []byte { return append([]byte(s.name), random(100<<10)...) }
 
-// mirrors holds the arguments of foci mirror add by the mirror's name.
-var mirrors = map[string][]string{
-	"to-foci": {"media", "site"},
-	"to-s3":   {"media", "store/media-s3"},
-	"files":   {"home", "site"},
-}
-
-// startRecoveryData starts two clusters of a release, and defines everything that the stages add data to.
-func startRecoveryData(t *testing.T, old release) *recoveryData {
-	c, site, binary := startRelease(t, old), startNodes(t, old, 1), old.binary
-	d := &recoveryData{c: c, site: site, repository: filepath.Join(t.TempDir(), "repository"), access: storeAccess(c, binary)}
-	c.run(binary, nil, "bucket", "create", "media", "--erasure", "2+1", "--yes")
-	c.run(binary, nil, "bucket", "set", "media", "--versioning", "enabled")
-	c.run(binary, nil, "fs", "create", "home", "--lease-ttl", "4s")
-	c.run(binary, nil, "fs", "snapshot", "schedule", "home", "--monthly", "3")
-
-	c.run(binary, nil, "destination", "add", "site", "foci", site.Remotes()[0], "--secret", site.credential)
-	d.mirrorKey = site.run(binary, nil, "user", "add", "mirror")
-	c.run(binary, d.mirrorKey, "destination", "add", "store", "s3", "http://"+site.s3, "--secret", "-")
-	for name, args := range mirrors {
-		c.run(binary, nil, slices.Concat([]string{"mirror", "add", "--name", name}, args)...)
-	}
-	return d
-}
+// mirrors lists the mirrors of the bucket to a Foci cluster and to an S3 store, and the mirror of the file system.
+var mirrors = []string{"to-foci", "to-s3", "files"}
 
 // extend adds a stage with the commands of the given build, and waits for the mirrors.
 func (d *recoveryData) extend(binary, name string) {
@@ -153,13 +140,9 @@ func (d *recoveryData) extend(binary, name string) {
 	deleted := "media/" + s.deletedKey()
 	s.hidden = lines[listedVersion](c.t, c.run(binary, s.hiddenContent(), "put", deleted, "--json"))[0].ID
 	s.marker = lines[listedVersion](c.t, c.run(binary, nil, "rm", deleted, "--json"))[0].ID
-	if len(d.stages) == 0 {
-		c.run(binary, random(large), "put", "media/chunks")
-	}
-	d.access.extend(c, binary, name)
 
-	report := lines[backup.Report](c.t, c.run(binary, nil, "backup", "--incremental", d.repository, "--json"))[0]
-	if n := len(d.stages); n > 0 && (report.Parent != d.stages[n-1].backup || report.Written >= large) {
+	report := lines[backup.Report](c.t, c.run(binary, nil, "backups", "create", d.repository, "--json"))[0]
+	if n := len(d.stages); report.Parent != d.stages[n-1].backup || report.Written >= large {
 		c.t.Errorf("the backup does not share the large object with backup %s: %+v", d.stages[n-1].backup, report)
 	}
 	s.backup = report.Backup
@@ -169,7 +152,7 @@ func (d *recoveryData) extend(binary, name string) {
 
 // awaitMirrors waits until every mirror has copied the earlier writes.
 func (d *recoveryData) awaitMirrors(binary string) {
-	for name := range mirrors {
+	for _, name := range mirrors {
 		d.c.run(binary, nil, "mirror", "wait", name, "--timeout", patience.String())
 	}
 }
@@ -193,8 +176,8 @@ func (c *cluster) awaitShards() {
 	})
 }
 
-// roll restarts nodes with the given build. While a node is down, that build must decode the shards of all stages.
-func (d *recoveryData) roll(binary string, nodes []*process.Member) {
+// decodes stops one node at a time, and reads the coded objects without that node.
+func (d *recoveryData) decodes(binary string, nodes []*process.Member) {
 	for _, n := range nodes {
 		d.c.awaitShards()
 		must(d.c.t, n.Stop(patience))
@@ -217,7 +200,7 @@ func (d *recoveryData) compare(binary string) {
 		c.t.Errorf("the snapshot schedule is %s, want 3 monthly snapshots", got)
 	}
 
-	for name := range mirrors {
+	for _, name := range mirrors {
 		c.run(binary, nil, "mirror", "verify", name, "--content")
 	}
 	for _, bucket := range []string{"media", "media-s3"} {
@@ -225,7 +208,7 @@ func (d *recoveryData) compare(binary string) {
 	}
 	d.site.hasReport(binary, "", last.liveReport())
 
-	c.run(binary, nil, "backup", "--verify", d.repository)
+	c.run(binary, nil, "backups", "verify", d.repository)
 	d.restores(binary, d.stages)
 	d.access.compare(c, binary)
 }
@@ -241,13 +224,13 @@ func (d *recoveryData) restores(binary string, stages []stage) {
 // hasMedia fails unless a bucket has the large object, and the objects, noncurrent versions and delete markers of the given stages.
 func (c *cluster) hasMedia(binary, bucket string, stages []stage) {
 	c.t.Helper()
-	read, done := c.reader(binary)
+	session, done := c.session()
 	defer done()
-	must(c.t, same(read(bucket+"/chunks", ""), random(large)))
+	must(c.t, same(c.read(session, bucket+"/chunks", ""), random(large)))
 	versions := lines[listedVersion](c.t, c.run(binary, nil, "ls", "--versions", bucket, "--json"))
 	for _, s := range stages {
-		must(c.t, same(read(bucket+"/"+s.name, ""), s.content))
-		must(c.t, same(read(bucket+"/"+s.deletedKey(), s.hidden), s.hiddenContent()))
+		must(c.t, same(c.read(session, bucket+"/"+s.name, ""), s.content))
+		must(c.t, same(c.read(session, bucket+"/"+s.deletedKey(), s.hidden), s.hiddenContent()))
 		if !slices.Contains(versions, listedVersion{ID: s.marker, Latest: true, DeleteMarker: true}) {
 			c.t.Errorf("bucket %s lacks the current delete marker %s of stage %s: %+v", bucket, s.marker, s.name, versions)
 		}
@@ -257,5 +240,5 @@ func (c *cluster) hasMedia(binary, bucket string, stages []stage) {
 // hasReport fails unless the file in a snapshot has the given content. An empty name selects the live file.
 func (c *cluster) hasReport(binary, snapshot string, want []byte) {
 	c.t.Helper()
-	must(c.t, same(c.program(binary, nil, "read-report", "home", snapshot), want))
+	must(c.t, same(c.program(binary, nil, "read", "home", snapshot, "report"), want))
 }

@@ -74,6 +74,15 @@ func (c *cluster) sendTo(addr string, u user, method, target string, body []byte
 	return roundTrip(r)
 }
 
+// succeed sends an S3 request and returns the response's body. Any status but 200 is an error.
+func (c *cluster) succeed(addr string, u user, method, target string, body []byte, header ...string) ([]byte, error) {
+	r, err := c.sendTo(addr, u, method, target, body, header...)
+	if err == nil && r.status != http.StatusOK {
+		err = fmt.Errorf("%s %s: %d %s", method, target, r.status, r.body)
+	}
+	return r.body, err
+}
+
 // roundTrip sends a request on a new connection, because nodes are restarted between requests.
 func roundTrip(r *http.Request) (response, error) {
 	r.Close = true
@@ -204,13 +213,6 @@ func (g *gatewayData) observe(c *cluster, seen map[string]string) {
 		list(target)
 	}
 	seen["GET /photos?policy"] = string(g.call(c, "GET", "/photos?policy", nil).body)
-	if c.halfUpgraded { // the gateway is upgraded, but cannot migrate the versions yet
-		if r := c.send(g.alice, "GET", "/photos?versions", nil); r.status != http.StatusServiceUnavailable {
-			c.t.Errorf("a listing of versions gets the status %d, want 503", r.status)
-		}
-		seen["GET /photos/cat"] = digest(g.call(c, "GET", "/photos/cat", nil).body)
-		return
-	}
 	seen["GET /photos/cat"] = digest(g.call(c, "GET", "/photos/cat", nil).body)
 	all := list("/photos?versions")
 	if len(all.Version) != 9 || len(all.DeleteMarker) != 2 {
