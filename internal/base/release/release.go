@@ -5,7 +5,7 @@ package release
 import "strings"
 
 // Version is the version of this source tree. deploy/release.sh reads this line.
-const Version = "0.8.0"
+const Version = "0.9.0"
 
 // Release is an earlier release.
 type Release struct {
@@ -13,8 +13,8 @@ type Release struct {
 	Commit  string
 }
 
-// Earlier lists the releases before Version, oldest first. Never remove a row, because the compatibility
-// and upgrade tests check this tree against these commits.
+// Earlier lists the releases before Version, oldest first. Never remove a row, because the upgrade
+// tests open the data of every release.
 var Earlier = []Release{
 	{"0.1.0", "2a03f4d15c7a96a7c91a9ae4f0c51b77eba55d1b"},
 	{"0.2.0", "5ae06f981fa566642f00ff7a5c3c657728addcc4"},
@@ -24,6 +24,7 @@ var Earlier = []Release{
 	{"0.5.0", "774b26c094204dd7ab36f51b0d4d79c894415357"},
 	{"0.6.0", "72c3ba985fe4eef7f73da56a3fe387dad2706372"},
 	{"0.7.0", "a743978aff2ea222a533d0ee7d89f8445aa577d5"},
+	{"0.8.0", "01b94baf2f25161f14588ccfeb6af1808e6c3b44"},
 }
 
 // Since returns the rows of Earlier from the given version on, or nil if the version has no row.
