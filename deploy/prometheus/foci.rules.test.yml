@@ -8,9 +8,9 @@ tests:
       - {series: 'up{job="foci", instance="a"}', values: '1x120'}
       - {series: 'foci_node_voting{instance="a"}', values: '1x120'}
       - {series: 'foci_node_clock_off_seconds{instance="a"}', values: '0.2x120'}
-      - {series: 'foci_backend_read_only{instance="a", group="1"}', values: '0x120'}
-      - {series: 'foci_backend_disk_free_bytes{instance="a", group="1"}', values: '900x120'}
-      - {series: 'foci_backend_log_bytes{instance="a", group="1"}', values: '100x120'}
+      - {series: 'foci_backend_read_only{instance="a", disk="d1", group="1"}', values: '0x120'}
+      - {series: 'foci_backend_disk_free_bytes{instance="a", disk="d1", group="1"}', values: '900x120'}
+      - {series: 'foci_backend_disk_log_bytes{instance="a", disk="d1", group="1"}', values: '100x120'}
       - {series: 'foci_certificate_end_seconds{instance="a"}', values: '2000000x120'}
       - {series: 'foci_mesh_link_state{instance="a", peer="b"}', values: '1x120'}
       - {series: 'foci_mesh_path_healthy{instance="a", peer="b", table="0"}', values: '1x120'}
@@ -27,7 +27,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'up{job="foci", instance="a"}', values: '1x10 0x110'}
-      - {series: 'foci_backend_read_only{instance="b", group="2"}', values: '0x10 1x110'}
+      - {series: 'foci_backend_read_only{instance="b", disk="d1", group="2"}', values: '0x10 1x110'}
       - {series: 'foci_certificate_end_seconds{instance="b"}', values: '500000x120'}
       - {series: 'foci_node_voting{instance="c"}', values: '1x10 0x110'}
       - {series: 'foci_node_clock_off_seconds{instance="c"}', values: '0x5 -5x115'}
@@ -40,8 +40,8 @@ tests:
       - eval_time: 20m
         alertname: FociBackendReadOnly
         exp_alerts:
-          - exp_labels: {severity: page, instance: b}
-            exp_annotations: {summary: "A disk on b is read-only because it is full or has failed."}
+          - exp_labels: {severity: page, instance: b, disk: d1}
+            exp_annotations: {summary: "Disk d1 on b is read-only because it is full or has failed."}
       - eval_time: 20m
         alertname: FociCertificateEnds
         exp_alerts:
@@ -60,58 +60,58 @@ tests:
   - name: only a change of groups that stays stuck raises an alert
     interval: 1m
     input_series:
-      - {series: 'foci_backend_group_change_stuck{instance="a"}', values: '1x20'}
-      - {series: 'foci_backend_group_change_stuck{instance="b"}', values: '0x15 1x5'}
+      - {series: 'foci_backend_group_change_stuck{instance="a", disk="d1"}', values: '1x20'}
+      - {series: 'foci_backend_group_change_stuck{instance="b", disk="d1"}', values: '0x15 1x5'}
     alert_rule_test:
       - eval_time: 20m
         alertname: FociGroupChangeStuck
         exp_alerts:
-          - exp_labels: {severity: ticket, instance: a}
-            exp_annotations: {summary: "A change of groups is stuck on a disk on a. Run foci doctor."}
+          - exp_labels: {severity: ticket, instance: a, disk: d1}
+            exp_annotations: {summary: "A change of groups is stuck on disk d1 on a. Run foci doctor."}
   - name: a hung disk raises one alert, which ends when the disk recovers
     interval: 1m
     input_series:
-      - {series: 'foci_backend_disk_hung{instance="a", group="1"}', values: '0x10 1x20 0x30'}
-      - {series: 'foci_backend_not_ready{instance="a", group="1"}', values: '0x10 1x20 0x30'}
+      - {series: 'foci_backend_disk_hung{instance="a", disk="d1", group="1"}', values: '0x10 1x20 0x30'}
+      - {series: 'foci_backend_not_ready{instance="a", disk="d1", group="1"}', values: '0x10 1x20 0x30'}
     alert_rule_test:
       - eval_time: 20m
         alertname: FociDiskHung
         exp_alerts:
-          - exp_labels: {severity: page, instance: a}
-            exp_annotations: {summary: "A disk on a is not responding. Run foci doctor."}
+          - exp_labels: {severity: page, instance: a, disk: d1}
+            exp_annotations: {summary: "Disk d1 on a is not responding. Run foci doctor."}
       - {alertname: FociBackendNotReady, eval_time: 20m}
       - {alertname: FociDiskHung, eval_time: 40m}
   - name: a scrub that is slightly late, and a scrub that stays late
     interval: 1m
     input_series:
-      - {series: 'foci_backend_scrub_late{instance="a", group="1"}', values: '1x30 0x90'}
-      - {series: 'foci_backend_scrub_late{instance="b", group="2"}', values: '1x120'}
+      - {series: 'foci_backend_scrub_late{instance="a", disk="d1", group="1"}', values: '1x30 0x90'}
+      - {series: 'foci_backend_scrub_late{instance="b", disk="d1", group="2"}', values: '1x120'}
     alert_rule_test:
       - {alertname: FociScrubLate, eval_time: 20m}
       - eval_time: 70m
         alertname: FociScrubLate
         exp_alerts:
-          - exp_labels: {severity: ticket, instance: b}
-            exp_annotations: {summary: "The scrub of a disk on b does not finish within its period, so damage may stay unnoticed. Run foci doctor."}
+          - exp_labels: {severity: ticket, instance: b, disk: d1}
+            exp_annotations: {summary: "The scrub of disk d1 on b does not finish within its period, so damage may stay unnoticed. Run foci doctor."}
   - name: shards that are rebuilt in time, and shards that cannot be rebuilt
     interval: 1m
     input_series:
-      - {series: 'foci_backend_missing_shards{instance="a", group="1"}', values: '500x30 0x90'}
-      - {series: 'foci_backend_lost_records{instance="a", group="1"}', values: '0x120'}
-      - {series: 'foci_backend_missing_shards{instance="b", group="2"}', values: '3x120'}
-      - {series: 'foci_backend_lost_records{instance="b", group="2"}', values: '3x120'}
+      - {series: 'foci_backend_missing_shards{instance="a", disk="d1", group="1"}', values: '500x30 0x90'}
+      - {series: 'foci_backend_lost_records{instance="a", disk="d1", group="1"}', values: '0x120'}
+      - {series: 'foci_backend_missing_shards{instance="b", disk="d1", group="2"}', values: '3x120'}
+      - {series: 'foci_backend_lost_records{instance="b", disk="d1", group="2"}', values: '3x120'}
     alert_rule_test:
       - {alertname: FociMissingShards, eval_time: 20m}
       - eval_time: 70m
         alertname: FociMissingShards
         exp_alerts:
-          - exp_labels: {severity: ticket, instance: b}
-            exp_annotations: {summary: "A disk on b has lacked shards for an hour, so some objects survive fewer failures. Run foci doctor."}
+          - exp_labels: {severity: ticket, instance: b, disk: d1}
+            exp_annotations: {summary: "Disk d1 on b has lacked shards for an hour, so some objects survive fewer failures. Run foci doctor."}
       - eval_time: 10m
         alertname: FociLostRecords
         exp_alerts:
-          - exp_labels: {severity: page, instance: b}
-            exp_annotations: {summary: "A disk on b cannot decode some records, because too few shards are reachable. Run foci bucket check."}
+          - exp_labels: {severity: page, instance: b, disk: d1}
+            exp_annotations: {summary: "Disk d1 on b cannot decode some records, because too few shards are reachable. Run foci bucket check."}
   - name: a full disk with three backends raises one alert, which keeps the target labels
     interval: 1m
     input_series:
@@ -222,43 +222,6 @@ tests:
           - exp_labels: {severity: page, instance: a, disk: d1}
             exp_annotations: {summary: "Disk d1 on a is not responding. Run foci doctor."}
       - {alertname: FociBackendNotReady, eval_time: 20m}
-  - name: on a node without the label disk, no disk hides the problem of another disk
-    interval: 1m
-    input_series:
-      - {series: 'foci_backend_disk_hung{instance="a", backend="b1", group="1"}', values: '1x60'}
-      - {series: 'foci_backend_not_ready{instance="a", backend="b1", group="1"}', values: '1x60'}
-      - {series: 'foci_backend_not_ready{instance="a", backend="b2", group="2"}', values: '1x60'}
-      - {series: 'foci_backend_disk_free_bytes{instance="a", backend="b3", group="3"}', values: '5x60'}
-      - {series: 'foci_backend_log_bytes{instance="a", backend="b3", group="3"}', values: '95x60'}
-      - {series: 'foci_backend_disk_free_bytes{instance="a", backend="b4", group="4"}', values: '900x60'}
-      - {series: 'foci_backend_log_bytes{instance="a", backend="b4", group="4"}', values: '100x60'}
-    alert_rule_test:
-      - eval_time: 40m
-        alertname: FociBackendNotReady
-        exp_alerts:
-          - exp_labels: {severity: page, instance: a}
-            exp_annotations: {summary: "A disk on a is not ready to serve requests. Run foci node ls to see why."}
-      - eval_time: 40m
-        alertname: FociDiskFillsUp
-        exp_alerts:
-          - exp_labels: {severity: ticket, instance: a}
-            exp_annotations: {summary: "A disk on a is nearly full, or is predicted to fill up within two days."}
-  - name: a disk that fills up has one alert before an upgrade, and one alert afterwards
-    interval: 1m
-    input_series:
-      - {series: 'foci_backend_disk_free_bytes{instance="a", backend="b1", group="1"}', values: '1000-1x60 stale'}
-      - {series: 'foci_backend_disk_free_bytes{instance="a", disk="d1", backend="b1", group="1"}', values: '_x61 939-1x60'}
-    alert_rule_test:
-      - eval_time: 50m
-        alertname: FociDiskFillsUp
-        exp_alerts:
-          - exp_labels: {severity: ticket, instance: a}
-            exp_annotations: {summary: "A disk on a is nearly full, or is predicted to fill up within two days."}
-      - eval_time: 110m
-        alertname: FociDiskFillsUp
-        exp_alerts:
-          - exp_labels: {severity: ticket, instance: a, disk: d1}
-            exp_annotations: {summary: "Disk d1 on a is nearly full, or is predicted to fill up within two days."}
   - name: each problem of a backup schedule raises one alert for all nodes
     interval: 1m
     input_series:

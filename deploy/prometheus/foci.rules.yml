@@ -3,9 +3,7 @@
 # docs/operations/monitoring.md says what to do about each.
 #
 # A disk can hold several backends, each with its own series. The rules drop the labels of the
-# backend to alert once per disk, and keep all target labels for routing. Nodes up to 0.7.0 have
-# no label disk, so their disks share one alert. Each rule tests its condition before it
-# aggregates, because a healthy disk of such a node would otherwise hide a failed disk.
+# backend to alert once per disk, and keep all target labels for routing.
 groups:
   - name: foci
     rules:
@@ -40,31 +38,29 @@ groups:
         annotations:
           summary: "{{ with $labels.disk }}Disk {{ . }}{{ else }}A disk{{ end }} on {{ $labels.instance }} is not responding. Run foci doctor."
       - alert: FociBackendNotReady
-        # FociDiskHung covers all backends of a hung disk. Without the label disk, it covers only the hung backend.
-        expr: |
-          max without (backend, group) (foci_backend_not_ready == 1 unless foci_backend_disk_hung == 1)
-            unless max without (backend, group) (foci_backend_disk_hung{disk!=""} == 1)
+        # FociDiskHung covers all backends of a hung disk.
+        expr: max without (backend, group) (foci_backend_not_ready == 1) unless max without (backend, group) (foci_backend_disk_hung == 1)
         for: 5m
         labels: {severity: page}
         annotations:
-          summary: "{{ with $labels.disk }}Disk {{ . }}{{ else }}A disk{{ end }} on {{ $labels.instance }} is not ready to serve requests. Run foci node ls to see why."
+          summary: "Disk {{ $labels.disk }} on {{ $labels.instance }} is not ready to serve requests. Run foci node ls to see why."
       - alert: FociBackendReadOnly
         expr: max without (backend, group) (foci_backend_read_only == 1)
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "{{ with $labels.disk }}Disk {{ . }}{{ else }}A disk{{ end }} on {{ $labels.instance }} is read-only because it is full or has failed."
+          summary: "Disk {{ $labels.disk }} on {{ $labels.instance }} is read-only because it is full or has failed."
       - alert: FociDiskFillsUp
-        # The "and" ignores series that have ended, which would otherwise raise a second alert for six hours after an upgrade.
+        # The "and" ignores series that have ended, so that a removed disk raises no alert.
         expr: |
           max without (backend, group) (
-            foci_backend_disk_free_bytes / (foci_backend_disk_free_bytes + (foci_backend_disk_log_bytes or foci_backend_log_bytes)) < 0.1
+            foci_backend_disk_free_bytes / (foci_backend_disk_free_bytes + foci_backend_disk_log_bytes) < 0.1
               or (predict_linear(foci_backend_disk_free_bytes[6h], 2 * 86400) < 0 and foci_backend_disk_free_bytes)
           )
         for: 30m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ with $labels.disk }}Disk {{ . }}{{ else }}A disk{{ end }} on {{ $labels.instance }} is nearly full, or is predicted to fill up within two days."
+          summary: "Disk {{ $labels.disk }} on {{ $labels.instance }} is nearly full, or is predicted to fill up within two days."
       - alert: FociCertificateEnds
         expr: foci_certificate_end_seconds - time() < 7 * 86400 unless foci_certificate_end_seconds - time() > foci_certificate_lifetime_seconds / 6
         for: 10m
@@ -82,37 +78,37 @@ groups:
         for: 1h
         labels: {severity: ticket}
         annotations:
-          summary: "{{ with $labels.disk }}Disk {{ . }}{{ else }}A disk{{ end }} on {{ $labels.instance }} has corrupt data that has not been repaired from other replicas within an hour."
+          summary: "Disk {{ $labels.disk }} on {{ $labels.instance }} has corrupt data that has not been repaired from other replicas within an hour."
       - alert: FociScrubLate
         expr: max without (backend, group) (foci_backend_scrub_late == 1)
         for: 1h
         labels: {severity: ticket}
         annotations:
-          summary: "The scrub of {{ with $labels.disk }}disk {{ . }}{{ else }}a disk{{ end }} on {{ $labels.instance }} does not finish within its period, so damage may stay unnoticed. Run foci doctor."
+          summary: "The scrub of disk {{ $labels.disk }} on {{ $labels.instance }} does not finish within its period, so damage may stay unnoticed. Run foci doctor."
       - alert: FociMissingShards
         expr: max without (backend, group) (foci_backend_missing_shards > 0)
         for: 1h
         labels: {severity: ticket}
         annotations:
-          summary: "{{ with $labels.disk }}Disk {{ . }}{{ else }}A disk{{ end }} on {{ $labels.instance }} has lacked shards for an hour, so some objects survive fewer failures. Run foci doctor."
+          summary: "Disk {{ $labels.disk }} on {{ $labels.instance }} has lacked shards for an hour, so some objects survive fewer failures. Run foci doctor."
       - alert: FociLostRecords
         expr: max without (backend, group) (foci_backend_lost_records > 0)
         for: 5m
         labels: {severity: page}
         annotations:
-          summary: "{{ with $labels.disk }}Disk {{ . }}{{ else }}A disk{{ end }} on {{ $labels.instance }} cannot decode some records, because too few shards are reachable. Run foci bucket check."
+          summary: "Disk {{ $labels.disk }} on {{ $labels.instance }} cannot decode some records, because too few shards are reachable. Run foci bucket check."
       - alert: FociSlowDisk
         expr: max without (backend, group) (histogram_quantile(0.99, rate(foci_backend_fsync_seconds_bucket[10m])) > 0.3)
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ with $labels.disk }}Disk {{ . }}{{ else }}A disk{{ end }} on {{ $labels.instance }} is slow: its p99 fsync latency is {{ $value | humanizeDuration }}."
+          summary: "Disk {{ $labels.disk }} on {{ $labels.instance }} is slow: its p99 fsync latency is {{ $value | humanizeDuration }}."
       - alert: FociReplicasDiffer
         expr: max without (backend, with) (time() - foci_replicas_equal_seconds > 3600) and on (instance) (foci_node_uptime_seconds > 3600)
         for: 30m
         labels: {severity: ticket}
         annotations:
-          summary: "Replicas on {{ with $labels.disk }}disk {{ . }}{{ else }}a disk{{ end }} on {{ $labels.instance }} have been out of sync with other replicas for over an hour. See foci repair."
+          summary: "Replicas on disk {{ $labels.disk }} on {{ $labels.instance }} have been out of sync with other replicas for over an hour. See foci repair."
       - alert: FociBusy
         expr: sum by (instance) (rate(foci_mesh_served_seconds_count{result="busy"}[5m])) > 1
         for: 10m
@@ -142,7 +138,7 @@ groups:
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: "A change of groups is stuck on {{ with $labels.disk }}disk {{ . }}{{ else }}a disk{{ end }} on {{ $labels.instance }}. Run foci doctor."
+          summary: "A change of groups is stuck on disk {{ $labels.disk }} on {{ $labels.instance }}. Run foci doctor."
       - alert: FociJobStuck
         expr: max by (job, name) (foci_job_stuck) == 1
         for: 5m

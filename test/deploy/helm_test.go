@@ -16,6 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/foci-store/foci/internal/base/release"
+	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -86,7 +87,7 @@ func releasedChart(t *testing.T, r release.Release) string {
 
 // The templates depend only on the values, so that helm template and Argo CD get what helm install and helm upgrade get.
 func TestChartIsPure(t *testing.T) {
-	impure := regexp.MustCompile(`\{\{[^}]*\b(lookup|rand[A-Z]\w*|uuidv4|gen[A-Z]\w*|now|IsUpgrade|IsInstall|Revision|Capabilities)\b|helm\.sh/hook`)
+	impure := regexp.MustCompile(`\{\{[^}]*\b(lookup|rand[A-Z]\w*|uuidv4|gen[A-Z]\w*|now|IsUpgrade|IsInstall|Revision|Capabilities)\b`)
 	templates, err := filepath.Glob(chart + "/templates/*")
 	if err != nil || len(templates) == 0 {
 		t.Fatalf("no templates: %v", err)
@@ -94,6 +95,15 @@ func TestChartIsPure(t *testing.T) {
 	for _, path := range templates {
 		if found := impure.FindString(read(t, path)); found != "" {
 			t.Errorf("%s has %s", path, found)
+		}
+	}
+}
+
+// The pods' labels tell an upgrade whether all pods must restart together.
+func TestChartsNameTheProtocol(t *testing.T) {
+	for _, set := range []object{find(render(t, chart), "StatefulSet", "foci"), find(render(t, driverChart), "DaemonSet", "foci-mounter")} {
+		if got := text(set, "spec", "template", "metadata", "labels", protocolLabel); got != fmt.Sprint(wire.MaxProtocol) {
+			t.Errorf("the pods of %s have the protocol %q, want %d", text(set, "metadata", "name"), got, wire.MaxProtocol)
 		}
 	}
 }

@@ -27,10 +27,10 @@ func (in *installation) consoleAddr(ordinal int) string {
 	return fmt.Sprint(podIP(ordinal), ":", in.port+3)
 }
 
-// flags returns Helm's flags for the namespace, the ports and some values.
+// flags returns Helm's flags for the namespace, the ports and some values. The stand-in for the kubelet runs no hook.
 func (in *installation) flags(values string) []string {
 	ports := fmt.Sprintf("--set=port=%d,metricsPort=%d,s3.port=%d,console.port=%d", in.port, in.port+1, in.port+2, in.port+3)
-	return []string{"-n", in.namespace, "-f", valuesFile(in.t, values), ports}
+	return []string{"-n", in.namespace, "-f", valuesFile(in.t, values), ports, "--no-hooks"}
 }
 
 // helm runs a command such as install, and waits for its result.

@@ -9,7 +9,10 @@ import (
 	"strings"
 )
 
-const mounterLabel = "app.kubernetes.io/component=mounter"
+const (
+	mounterLabel  = "app.kubernetes.io/component=mounter"
+	protocolLabel = "foci-store.github.io/protocol"
+)
 
 // The scripts of the pods. Each container has the whole volume at /data, a subPath directory at /dir, a subPath file at
 // /file, and a directory of the machine at /evidence. A container exits when the volume fails, and the kubelet restarts it.

@@ -23,8 +23,12 @@ func (k *kubernetes) newStore(namespace, level string) *store {
 // helm runs a Helm command in the release's namespace.
 func (s *store) helm(args ...string) {
 	s.t.Helper()
+	check(s.t, s.tryHelm(args...))
+}
+
+func (s *store) tryHelm(args ...string) error {
 	_, err := helm(s.t, s.dir, append(args, "-n", s.namespace, "--timeout", (2*patience).String())...)
-	check(s.t, err)
+	return err
 }
 
 // pinPods reserves a volume for each pod, so that pod i runs on the machine with the number machines[i]. A pod that

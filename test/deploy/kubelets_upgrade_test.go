@@ -1,57 +1,82 @@
 package deploy
 
 import (
+	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/release"
 )
 
-// TestKubeletsUpgrade upgrades six pods of 0.5.0 under S3 load, rolls back, and upgrades again. Each machine holds
-// two groups until the test corrects the placement. The feature gate copies a node's zone label to its pods.
+// TestKubeletsUpgrade upgrades both charts from 0.8.0, which speaks another protocol, as the upgrade page says. S3 clients
+// and a pod with a volume keep writing, and no acknowledged write may be lost.
 func TestKubeletsUpgrade(t *testing.T) {
-	const replicas = 6
-	released := release.Since("0.5.0")[0]
-	oldImage := releasedImage(released)
-	withKubernetes(t, []image{oldImage, fociImage}, func(k *kubernetes) {
-		s := k.newStore("upgrade", "restricted")
-		s.pinPods(1, 1, 2, 2, 3, 3)
-		s.install(releasedChart(t, released), oldImage, fmt.Sprintf(`{replicas: %d, disks: 2, buckets: [{name: docs, versioning: true}]}`, replicas))
-		l := s.startLoad(8)
-		upgrade := func() {
-			s.helm("upgrade", "foci", chart, "--reuse-values", "--set=image="+fociImage.name, "--wait")
-			s.awaitRollout()
-		}
+	old := release.Since("0.8.0")[0]
+	oldImage, oldDriver := releasedImage(old), releasedDriverImage(old)
+	withKubernetes(t, append(sidecarImages(), oldImage, oldDriver, fociImage, driverImage), func(k *kubernetes) {
+		v := &volumes{k.newStore("upgrade", "privileged")}
+		v.pinPods(1, 2, 3)
+		v.install(releasedChart(t, old), oldImage, "{buckets: [{name: docs, versioning: true}]}")
+		v.helm("install", "csi", releasedDriverChart(t, old), "--wait", "--set=image="+oldDriver.name, "-f", valuesFile(t, driverValues))
+		v.createClaim()
+		v.startWriter("early", k.machines[0])
+		l := v.startLoad(8)
+		upgrade := []string{"upgrade", "foci", chart, "--reuse-values", "--set=image=" + fociImage.name, "--wait"}
 
-		// Pods of 0.5.0 stall requests while DNS has a peer's old address, so requests may fail during these rollouts.
-		upgrade()
-		l.endPhase("the upgrade")
-		s.helm("rollback", "foci", "--wait")
-		s.awaitRollout()
-		check(t, contains(s.exec("foci-0", "version"), released.Version))
+		t.Log("The upgrade names the volume's mount, and stops no pod.")
+		before := v.storagePods()
+		err := v.tryHelm(upgrade...)
+		t.Log(err)
+		check(t, contains(fmt.Sprint(err), "csi-pvc-"))
+		check(t, contains(fmt.Sprint(err), v.mounterOn(k.machines[0])))
+		if after := v.storagePods(); after != before {
+			t.Fatalf("the pods have changed from %s to %s", before, after)
+		}
+		v.awaitProgress("early")
+
+		t.Log("The driver's upgrade ends the old mounts.")
+		v.helm("upgrade", "csi", driverChart, "--reuse-values", "--set=image="+driverImage.name)
+		until(t, "the old mounters have stopped", func() error {
+			return lacks(v.mustKubectl("get", "pods", "-l", mounterLabel+",!"+protocolLabel, "-o", "name"), "mounter")
+		})
+		l.endPhase("before the upgrade")
+
+		// Helm's timeout is below holdSeconds, so the upgrade fails if an old pod delays its stop.
+		t.Log("All pods restart together.")
+		v.helm(upgrade...)
+		v.awaitRollout()
 		l.verify()
-		l.endPhase("the rollback")
-		upgrade()
-		s.exec("foci-0", "upgrade", "finalize", "--yes")
-		l.endPhase("the second upgrade")
-		check(t, contains(s.exec("foci-0", "nodes"), "zone-3"))
-
-		t.Log("Doctor names the command that corrects the placement.")
-		_, err := s.fociIn("foci-0")("doctor")
-		check(t, contains(fmt.Sprint(err), "foci layout spread"))
-		t.Log(s.exec("foci-0", "layout", "spread", "--yes", "--wait"))
-		s.awaitHealthy()
-		l.wantNoFailure("correcting the placement")
-		for _, m := range k.machines {
-			s.exec("foci-0", "node", "can-stop", "--machine", m.name, "--wait")
-			s.cutOff(m, replicas, l)
+		if failures := l.endPhase("the upgrade"); len(failures) > 0 {
+			t.Logf("the first failure is %v, and the last is %v", failures[0], failures[len(failures)-1])
 		}
+		for i := range 3 {
+			check(t, contains(v.exec(fmt.Sprint("foci-", i), "version"), release.Version))
+		}
+		v.endMaintenance()
+		check(t, lacks(v.mustKubectl("get", "jobs,roles,serviceaccounts", "-o", "name"), "foci-upgrade"))
 
-		t.Log("The cluster stays manual until an administrator switches it.")
-		check(t, contains(s.exec("foci-0", "layout", "placement"), "the placement is manual"))
-		t.Log(s.exec("foci-0", "layout", "placement", "automatic", "--yes", "--wait"))
-		s.awaitHealthy()
-		l.wantNoFailure("the switch")
-		s.cutOff(k.machines[0], replicas, l)
-	}, "--feature-gates=PodTopologyLabelsAdmission=true")
+		t.Log("The writer gets a new mount by itself, and has kept every synced line.")
+		v.startReader("auditor", k.machines[2])
+		v.awaitProgress("early")
+		v.verify("auditor")
+		l.stop()
+		l.verify()
+	})
+}
+
+// storagePods returns the identity of each pod of the storage chart, and the time of its deletion.
+func (s *store) storagePods() string {
+	return s.mustKubectl("get", "pods", "-l", "app=foci", "-o", "jsonpath={.items[*].metadata.uid} {.items[*].metadata.deletionTimestamp}")
+}
+
+// endMaintenance checks that the upgrade has started a maintenance, and that healing has moved no data.
+func (s *store) endMaintenance() {
+	var state client.HealingStatus
+	check(s.t, json.NewDecoder(strings.NewReader(s.exec("foci-0", "healing", "--json"))).Decode(&state))
+	if len(state.Maintenance) != 1 || len(state.Backends) > 0 {
+		s.t.Errorf("the state of healing is %+v", state)
+	}
+	s.exec("foci-0", "maintenance", "end")
 }

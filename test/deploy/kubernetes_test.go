@@ -1,13 +1,10 @@
 package deploy
 
 import (
-	"cmp"
 	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestKubernetes runs the chart against a real control plane.
@@ -20,7 +17,6 @@ func TestKubernetes(t *testing.T) {
 		"GrowsInManualZones": func(t *testing.T, c *controlPlane) { testGrowsInZones(t, c, "manual", manual) },
 		"Switch":             testSwitch,
 		"ReleasedChart":      testReleasedChart,
-		"Rollback":           testRollback,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -92,7 +88,7 @@ func podOf(set object) object {
 func testImmutableFields(t *testing.T, c *controlPlane) {
 	const namespace = "immutable"
 	c.createNamespace(t, namespace, "baseline")
-	flags := []string{"-n", namespace, "-f", "testdata/values/released.yaml", "--set=replicas=0"}
+	flags := []string{"-n", namespace, "-f", "testdata/values/released.yaml", "--set=replicas=0", "--no-hooks"}
 	var charts []string
 	for _, r := range chartReleases {
 		charts = append(charts, releasedChart(t, r))
@@ -105,27 +101,5 @@ func testImmutableFields(t *testing.T, c *controlPlane) {
 	changed := find(render(t, chart, append(flags, "--set=disks=2")...), "StatefulSet", "foci")
 	if err := c.apply(t, namespace, changed, true); !strings.HasPrefix(fmt.Sprint(err), "422") {
 		t.Errorf("the API server does not protect the immutable fields: %v", err)
-	}
-}
-
-// testRollback checks that the pods' service account exists after a rollback to each released chart. Helm 4 applies
-// manifests on the server, and Helm 3 sends patches.
-func testRollback(t *testing.T, c *controlPlane) {
-	// From 0.6.0 on, all charts name the account in the same way, so testing the newest chart covers them all.
-	distinct := append(chartReleases[:2:2], chartReleases[len(chartReleases)-1])
-	for i, released := range testmain.Size(distinct, chartReleases) {
-		old := releasedChart(t, released)
-		for _, serverSide := range []string{"true", "false"} {
-			r := &chartRelease{c, t, fmt.Sprint("rollback-", i, "-", serverSide)}
-			c.createNamespace(t, r.namespace, "baseline")
-			for _, args := range [][]string{{"install", "foci", old, noSchema, "--set=replicas=0"}, {"upgrade", "foci", chart, noSchema, "--reuse-values"}, {"rollback", "foci"}} {
-				_, err := helm(t, c.dir, append(args, "-n", r.namespace, "--server-side="+serverSide)...)
-				check(t, err)
-			}
-			account := text(c.must(t, "GET", r.setPath(), nil), "spec", "template", "spec", "serviceAccountName")
-			if _, err := c.call("GET", r.path("serviceaccounts/"+cmp.Or(account, "default")), nil); err != nil {
-				t.Errorf("after the rollback to %s with --server-side=%s: %v", released.Version, serverSide, err)
-			}
-		}
 	}
 }

@@ -206,6 +206,7 @@ func (in *installation) checkRights() {
 		{"POST", in.path("secrets"), other},
 		{"PATCH", in.path("secrets/other?fieldManager=test"), other},
 		{"DELETE", in.path("secrets/foci-keys"), nil},
+		{"DELETE", in.path("pods/other"), nil},
 		{"PATCH", in.setPath(), object{}},
 		{"GET", "/api/v1/nodes/node-0", nil},
 	} {
@@ -337,7 +338,7 @@ func (in *installation) replaceGivenCluster() {
 		}
 		return errors.New("the failed pod still exists")
 	})
-	_, err := runFoci(in.pod(0).env, "nodes", "--credential", filepath.Join(other, "admin.credential"))
+	_, err := runFoci(in.pod(0).env, "node", "ls", "--credential", filepath.Join(other, "admin.credential"))
 	check(t, err)
 }
 

@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,12 +9,11 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/foci-store/foci/internal/base/release"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/test/process"
 )
 
 // TestUpgradeGuide sets up the last release as its own production guide says. It then runs the shell blocks of the upgrade
-// page: it upgrades the nodes, goes back, upgrades again and finalizes.
+// page: it restarts all nodes with this tree's package, and then restarts one node at a time.
 func TestUpgradeGuide(t *testing.T) {
 	needSystem(t)
 	t.Parallel()
@@ -37,29 +35,23 @@ func TestUpgradeGuide(t *testing.T) {
 		return
 	}
 	blocks := process.CodeBlocks(read(t, "../../docs/operations/upgrade.md"), "sh")
-	if len(blocks) != 4 {
-		t.Fatalf("the upgrade page has %d shell blocks, and the test knows four", len(blocks))
+	if len(blocks) != 6 {
+		t.Fatalf("the upgrade page has %d shell blocks, and the test knows six", len(blocks))
 	}
-	prepare, upgrade, finalize, goBack := blocks[0], blocks[1], blocks[2], blocks[3]
+	withOldCommand, withNewCommand, oneAtATime := strings.Join(blocks[:4], ""), blocks[4], blocks[5]
 
 	w.foci = filepath.Join(w.dir, "old/foci")
 	w.setUp(read(t, filepath.Join(w.dir, "old/production.md")))
-	w.mustShell(prepare)
+	check(t, contains(w.mustShell(withOldCommand), "the cluster is in maintenance"))
 
 	w.foci = binary
-	w.mustShell(upgrade + "declare -f install_on >functions\n")
+	until(t, "the page's wait can end", func() error {
+		_, err := w.shell("foci status")
+		return err
+	})
+	check(t, contains(w.mustShell(withNewCommand), "no maintenance is in effect"))
 	w.wantRelease(release.Version)
-	w.mustShell("source ./functions\n" + goBack)
-	w.wantRelease(old.Version)
-	w.mustShell(upgrade)
-	w.wantRelease(release.Version)
-
-	verdict := "there is nothing to finalize"
-	if feature.Newest.Info().Release == release.Version {
-		verdict = "all nodes are ready"
-	}
-	check(t, contains(w.mustShell(finalize), verdict))
-	check(t, contains(w.mustShell("foci upgrade status --json"), fmt.Sprintf(`"current":{"level":%d,`, feature.Newest)))
+	w.mustShell(oneAtATime)
 	w.wantRelease(release.Version)
 }
 

@@ -25,6 +25,8 @@ const (
 	// controller-revision-hash keeps naming the pod's real template.
 	generationLabel      = "pod-template-generation"
 	generationAnnotation = "deprecated.daemonset.template.generation"
+	// protocolLabel holds the protocol of a mounter's image. Charts before 0.9.0 do not set the label.
+	protocolLabel = "foci-store.github.io/protocol"
 
 	// keepPatience is how long keep-mounters repeats its attempts, and keepInterval is the pause between two attempts.
 	keepPatience = 2 * time.Minute
@@ -34,7 +36,7 @@ const (
 func keepMountersCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "keep-mounters NAMESPACE DAEMONSET", Args: cobra.ExactArgs(2),
-		Short: "Mark the running mounter pods as updated, so that helm upgrade --wait does not wait for their replacement",
+		Short: "Mark the running mounter pods as updated for helm upgrade --wait, and delete those of another protocol",
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		api, err := kubeapi.InPod()
@@ -66,12 +68,16 @@ type daemonSet struct {
 	Metadata objectMeta
 	Spec     struct {
 		Selector struct{ MatchLabels map[string]string }
+		Template struct{ Metadata objectMeta }
 	}
 	Status struct{ ObservedGeneration int64 }
 }
 
 // keepMounters labels the pods of a DaemonSet with the generation of its present template. Helm 4 waits until all pods of
 // a DaemonSet count as updated, even if the strategy is OnDelete.
+//
+// It deletes a pod of another protocol instead. That pod's mounts store their changes and end, which they could not do
+// once the Foci cluster is upgraded. The node service mounts the volumes again when the cluster speaks the new protocol.
 func keepMounters(ctx context.Context, api *kubeapi.Client, namespace, name string) error {
 	var set daemonSet
 	if err := api.Do(ctx, http.MethodGet, "/apis/apps/v1/namespaces/"+namespace+"/daemonsets/"+name, nil, &set); err != nil {
@@ -99,13 +105,19 @@ func keepMounters(ctx context.Context, api *kubeapi.Client, namespace, name stri
 	for _, item := range pods.Items {
 		pod := &item.Metadata
 		owned := slices.Contains(pod.OwnerReferences, struct{ UID string }{set.Metadata.UID})
-		if !owned || pod.Labels[generationLabel] == generation {
-			continue
+		var err error
+		switch {
+		case !owned:
+		case pod.Labels[protocolLabel] != set.Spec.Template.Metadata.Labels[protocolLabel]:
+			slog.Info("the pod is replaced, because it speaks another protocol", "pod", pod.Name)
+			err = api.Do(ctx, http.MethodDelete, podsPath+"/"+pod.Name, nil, nil)
+		case pod.Labels[generationLabel] != generation:
+			slog.Info("the pod keeps its earlier template until it is deleted", "pod", pod.Name)
+			err = api.Do(ctx, http.MethodPatch, podsPath+"/"+pod.Name, patch, nil)
 		}
-		if err := api.Do(ctx, http.MethodPatch, podsPath+"/"+pod.Name, patch, nil); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		slog.Info("the pod keeps its earlier template until it is deleted", "pod", pod.Name)
 	}
 	return nil
 }

@@ -59,7 +59,8 @@ mounter:
   # Seconds that the mounts get to store their changes when the pod is deleted.
   terminationGracePeriodSeconds: 120
   # Run a Job that marks the running mounter pods as updated, so that "helm upgrade --wait" does not wait for their
-  # replacement. The Job may change the pods of its namespace, and runs on the controller's nodes.
+  # replacement. If the protocol changes, the Job deletes them instead. The Job may change and delete the pods of its
+  # namespace, and runs on the controller's nodes.
   markUpdated: true
 
 sidecars:

@@ -104,6 +104,27 @@ SIGTERM, for at most the chart's holdSeconds.
 		RunE:    func(c *cobra.Command, _ []string) error { return runPod(c.Context(), a, dir) },
 	}
 	c.Flags().StringVar(&dir, "dir", container.SystemDir, "directory that holds the node's keys, layout and data")
+	c.AddCommand(podPrepareUpgrade(a))
+	return c
+}
+
+func podPrepareUpgrade(a *command.App) *cobra.Command {
+	var replicas int
+	c := &cobra.Command{
+		Use:   "prepare-upgrade --replicas N",
+		Short: "Prepare the pods of the Helm chart for a new protocol",
+		Long: `Prepare the pods of the Helm chart for an upgrade. If the pods speak another protocol, the command fails
+while a writable mount is connected, and otherwise suspends healing for 30 minutes. It uses the foci
+command of an old pod for both steps.
+
+  # Prepare three pods, as the chart's pre-upgrade hook does
+  foci pod prepare-upgrade --replicas 3`,
+		Args: command.UsageArgs(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error {
+			return container.PrepareUpgrade(c.Context(), replicas, os.Getenv, a.Stderr)
+		},
+	}
+	c.Flags().IntVar(&replicas, "replicas", 0, "number of pods after the upgrade")
 	return c
 }
 

@@ -94,6 +94,10 @@ func PreparePod(ctx context.Context, dir string, getenv func(string) string, log
 	if err != nil {
 		return nil, err
 	}
+	if !p.reachedAPI.IsZero() && p.replaceOldPods(ctx) {
+		<-ctx.Done() // If the process exited now, the kubelet could restart it before the deletion takes effect.
+		return nil, foci.Errorf(foci.Canceled, "the pod has stopped, so that all pods restart together")
+	}
 	var text []byte
 	if text, p.config, err = spec.config(getenv(envPodName), c.Generated); err != nil {
 		return nil, err
@@ -216,6 +220,9 @@ func (p *Pod) group(ctx context.Context, l *layout.Layout) (foci.Group, error) {
 // keepUp restores and renews the shared Secret, reloads a changed certificate, and reports a layout that contradicts the values.
 func (p *Pod) keepUp(ctx context.Context) {
 	p.reloadCertificate()
+	if p.served.Unready() != "" { // The Kubernetes API may have been down when the pod started.
+		p.replaceOldPods(ctx)
+	}
 	_, err := p.syncSecret(ctx)
 	if foci.KindOf(err) == foci.Conflict { // Another pod has done the work.
 		err = nil

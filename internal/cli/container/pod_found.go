@@ -37,7 +37,7 @@ const rootName = "admin"
 type founder struct {
 	Volume string          `json:"volume"` // Volume is volumeState.Blank.
 	Node   layout.PlanNode `json:"node,omitzero"`
-	Place  layout.Place    `json:"place,omitzero"` // Older releases omit and ignore Place.
+	Place  layout.Place    `json:"place,omitzero"`
 }
 
 // found takes the next step in founding a new cluster. It returns the cluster if this pod has created it. The

@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // MaxDisks is the maximum number of disks of a pod.
@@ -25,6 +26,8 @@ const MaxDisks = 32
 type podSpec struct {
 	// Release is the name of the StatefulSet.
 	Release string `json:"release"`
+	// Protocol is the protocol of the chart's release, which is also in the pods' protocolLabel.
+	Protocol int `json:"protocol"`
 	// Config is the path of the template of foci.toml, in which POD stands for the pod's name.
 	Config string `json:"config"`
 	// ServiceAccount is the directory with the pod's credentials for the Kubernetes API.
@@ -80,6 +83,11 @@ func parsePodSpec(text string) (*podSpec, error) {
 		return nil, fmt.Errorf("diskLimit: %w", err)
 	}
 	switch {
+	case s.Protocol != wire.MaxProtocol: // Such a chart would let the pod migrate its volumes in an ordinary rollout.
+		return nil, &foci.Error{
+			Kind: foci.Invalid, Where: envPod, Msg: fmt.Sprintf("the chart is not made for protocol %d, which this image speaks", wire.MaxProtocol),
+			Fix: "use the chart and the image of the same release",
+		}
 	case s.Release == "" || s.Secret == "" || s.Config == "":
 		return nil, foci.Errorf(foci.Invalid, "%s: release, secret or config is missing", envPod)
 	case s.Disks < 1 || s.Disks > MaxDisks:

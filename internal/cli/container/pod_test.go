@@ -20,6 +20,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -94,29 +95,36 @@ func TestPodConfig(t *testing.T) {
 	}
 }
 
-// restartPod prepares a pod that has data and belongs to a generated cluster. The handler takes the place of the
-// Kubernetes API, and extra holds further settings. restartPod checks that the pod keeps its key.
-func restartPod(t *testing.T, extra string, handler http.HandlerFunc) (p *Pod) {
+// podEnvironment returns the environment of the pod foci-0. The handler takes the place of the Kubernetes API, and extra
+// holds further settings.
+func podEnvironment(t *testing.T, extra string, handler http.HandlerFunc) func(string) string {
 	api := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Connection", "close")
 		handler(w, r)
 	}))
 	t.Cleanup(api.Close)
 	host, port, _ := net.SplitHostPort(api.Listener.Addr().String())
-	mounts, dir := t.TempDir(), t.TempDir()
+	mounts := t.TempDir()
 	writeFile(t, mounts, "ca.crt", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: api.Certificate().Raw})))
 	writeFile(t, mounts, "token", "token")
 	writeFile(t, mounts, "namespace", "default")
 	config := writeFile(t, mounts, "foci.toml", "name = 'POD'\nkey = 'cluster.key'\n"+extra)
 	spec := fmt.Sprintf(`{"release": "foci", "secret": "foci-keys", "config": %q, "serviceAccount": %q, "disks": 1, "groups": 3,
-		"autoSettings": {"s3": {"listen": ":9000"}}}`, config, mounts)
+		"protocol": %d, "autoSettings": {"s3": {"listen": ":9000"}}}`, config, mounts, wire.MaxProtocol)
+	return getenv("FOCI_POD="+spec, "FOCI_POD_NAME=foci-0", "KUBERNETES_SERVICE_HOST="+host, "KUBERNETES_SERVICE_PORT="+port)
+}
+
+// restartPod prepares a pod that has data and belongs to a generated cluster, with the arguments of [podEnvironment].
+// It checks that the pod keeps its key.
+func restartPod(t *testing.T, extra string, handler http.HandlerFunc) (p *Pod) {
+	dir, env := t.TempDir(), podEnvironment(t, extra, handler)
 	_, err := prepare(t, dir, "foci-0")
 	must(t, err)
 	writeFile(t, dir, stateFile, `{"generated": true}`)
 	before, err := readKeys(dir)
 	must(t, err)
 	synctest.Test(t, func(t *testing.T) {
-		p, err = PreparePod(t.Context(), dir, getenv("FOCI_POD="+spec, "FOCI_POD_NAME=foci-0", "KUBERNETES_SERVICE_HOST="+host, "KUBERNETES_SERVICE_PORT="+port), quiet)
+		p, err = PreparePod(t.Context(), dir, env, quiet)
 	})
 	must(t, err)
 	if after, err := readKeys(dir); err != nil || after[0] != before[0] {
@@ -244,7 +252,7 @@ func TestChangedCertificateIsReloaded(t *testing.T) {
 }
 
 func FuzzPodSpec(f *testing.F) {
-	f.Add(`{"release": "foci", "secret": "s", "config": "c", "disks": 1, "zones": ["a"], "buckets": [{"name": "docs", "quota": "1GiB"}]}`)
+	f.Add(`{"release": "foci", "protocol": 11, "secret": "s", "config": "c", "disks": 1, "zones": ["a"], "buckets": [{"name": "docs", "quota": "1GiB"}]}`)
 	f.Fuzz(func(t *testing.T, text string) {
 		if s, err := parsePodSpec(text); err == nil && (s.copies() < 1 || s.Disks > MaxDisks || s.ordinal(s.Release+"-7") != 7) {
 			t.Errorf("accepted %+v", s)

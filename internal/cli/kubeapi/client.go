@@ -33,6 +33,7 @@ const (
 type Client struct {
 	server, namespace string
 	dir               string // dir holds the files of the service account.
+	tls               *tls.Config
 	http              *http.Client
 }
 
@@ -55,9 +56,10 @@ func New(dir string, getenv func(string) string) (*Client, error) {
 	if !roots.AppendCertsFromPEM([]byte(authority)) {
 		return nil, foci.Errorf(foci.Invalid, "%s has no certificate", filepath.Join(dir, "ca.crt"))
 	}
+	c.tls = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
 	c.http = &http.Client{
 		Timeout:       timeout,
-		Transport:     &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, IdleConnTimeout: timeout},
+		Transport:     &http.Transport{TLSClientConfig: c.tls, IdleConnTimeout: timeout},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	c.namespace, err = c.readFile("namespace")

@@ -1,6 +1,7 @@
 package kubeapi
 
 import (
+	"io"
 	"strings"
 	"testing"
 
@@ -30,6 +31,27 @@ func FuzzDecode(f *testing.F) {
 	f.Fuzz(func(t *testing.T, status int, body []byte) {
 		if err := decode(status, body, new(Secret)); err != nil && (strings.ContainsAny(err.Error(), "\n\x1b") || len(err.Error()) > 5000) {
 			t.Errorf("the error is %q", err)
+		}
+	})
+}
+
+// A command counts as successful only if Kubernetes says so. A zero byte separates the messages.
+func FuzzOutput(f *testing.F) {
+	f.Add("\x01text\x00\x00\x03{\"status\": \"Success\"}")
+	f.Add("\x02no\x00\x03" + `{"details": {"causes": [{"reason": "ExitCode", "message": "2"}]}}`)
+	f.Add("\x01truncated")
+	f.Fuzz(func(t *testing.T, stream string) {
+		messages := strings.Split(stream, "\x00")
+		out, err := readOutput(func() ([]byte, error) {
+			if len(messages) == 0 {
+				return nil, io.EOF
+			}
+			next := messages[0]
+			messages = messages[1:]
+			return []byte(next), nil
+		})
+		if err == nil && (!strings.Contains(stream, "\x03") || len(out.Stdout)+len(out.Stderr) >= len(stream)) {
+			t.Errorf("the output is %+v", out)
 		}
 	})
 }

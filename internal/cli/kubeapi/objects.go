@@ -50,19 +50,35 @@ func (c *Client) UpdateSecret(ctx context.Context, read *Secret, data map[string
 	}, new(Secret))
 }
 
+// statefulSet holds the fields of a StatefulSet that this package uses.
+type statefulSet struct {
+	Metadata metadata `json:"metadata"`
+	Spec     struct {
+		Replicas int `json:"replicas"`
+		Template struct {
+			Metadata metadata `json:"metadata"`
+		} `json:"template"`
+	} `json:"spec"`
+}
+
+func (c *Client) statefulSet(ctx context.Context, name string) (*statefulSet, error) {
+	set := new(statefulSet)
+	return set, c.call(ctx, request{method: http.MethodGet, path: c.path("/apis/apps/v1", "statefulsets/"+url.PathEscape(name))}, set)
+}
+
 // Replicas returns the desired number of pods of a StatefulSet. That number is 0 while the StatefulSet is being deleted.
 func (c *Client) Replicas(ctx context.Context, name string) (int, error) {
-	var set struct {
-		Metadata metadata `json:"metadata"`
-		Spec     struct {
-			Replicas int `json:"replicas"`
-		} `json:"spec"`
-	}
-	err := c.call(ctx, request{method: http.MethodGet, path: c.path("/apis/apps/v1", "statefulsets/"+url.PathEscape(name))}, &set)
+	set, err := c.statefulSet(ctx, name)
 	if err != nil || set.Metadata.DeletionTimestamp != "" {
 		return 0, err
 	}
 	return set.Spec.Replicas, nil
+}
+
+// TemplateLabels returns the labels that a StatefulSet gives to new pods.
+func (c *Client) TemplateLabels(ctx context.Context, name string) (map[string]string, error) {
+	set, err := c.statefulSet(ctx, name)
+	return set.Spec.Template.Metadata.Labels, err
 }
 
 // FindClaim returns the name of the first PersistentVolumeClaim that matches, or "".

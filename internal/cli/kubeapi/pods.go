@@ -5,12 +5,16 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"github.com/foci-store/foci"
 )
 
 // Pod holds the metadata of a pod.
 type Pod struct {
-	Name    string    `json:"name"`
-	Created time.Time `json:"creationTimestamp"`
+	Name    string            `json:"name"`
+	UID     string            `json:"uid"`
+	Labels  map[string]string `json:"labels"`
+	Created time.Time         `json:"creationTimestamp"`
 	// Deadline is the end of the grace period of a terminating pod. It is zero for any other pod.
 	Deadline     time.Time `json:"deletionTimestamp"`
 	GraceSeconds int64     `json:"deletionGracePeriodSeconds"`
@@ -50,4 +54,17 @@ func (c *Client) Pods(ctx context.Context, selector string) (all []Pod, _ error)
 			return all, nil
 		}
 	}
+}
+
+// DeletePod requests the deletion of a pod. It succeeds if the pod is gone, and spares a replacement of the same name.
+func (c *Client) DeletePod(ctx context.Context, p Pod) error {
+	q := request{
+		method: http.MethodDelete, path: c.path("/api/v1", "pods/"+url.PathEscape(p.Name)), contentType: "application/json",
+		body: map[string]any{"preconditions": map[string]string{"uid": p.UID}},
+	}
+	err := c.call(ctx, q, new(struct{}))
+	if kind := foci.KindOf(err); kind == foci.NotFound || kind == foci.Conflict {
+		return nil
+	}
+	return err
 }

@@ -6,6 +6,7 @@
 {{- $inputs := list .Chart.Version .Values (include (print .Template.BasePath "/mounter.yaml") .) }}
 # Helm 4 waits until all pods of a DaemonSet count as updated, but replacing a mounter pod would end its mounts.
 # This Job changes one label of the running pods instead. It is not a hook, because Helm runs hooks after the wait.
+# The Job deletes only the pods of another protocol, whose mounts must end before the Foci cluster is upgraded.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -52,7 +53,7 @@ metadata:
   name: {{ $name }}
 rules:
   - {apiGroups: [apps], resources: [daemonsets], resourceNames: [{{ quote $mounter }}], verbs: [get]}
-  - {apiGroups: [""], resources: [pods], verbs: [list, patch]}
+  - {apiGroups: [""], resources: [pods], verbs: [list, patch, delete]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

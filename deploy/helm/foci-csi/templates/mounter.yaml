@@ -1,5 +1,5 @@
-# The mount service runs all mount processes of a node, which end with its pod. It therefore has no probes, and an
-# upgrade replaces a pod only when an administrator deletes it.
+# The mount service runs all mount processes of a node, which end with its pod. It therefore has no probes, and a
+# pod is replaced only when an administrator deletes it, or when an upgrade changes the protocol; see keep.yaml.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -11,7 +11,7 @@ spec:
     matchLabels: {{ include "foci-csi.labels" (list . "mounter") }}
   template:
     metadata:
-      labels: {{ include "foci-csi.labels" (list . "mounter") }}
+      labels: {{ set (include "foci-csi.labels" (list . "mounter") | fromYaml) "foci-store.github.io/protocol" "11" | toJson }}
     spec:
       automountServiceAccountToken: false
       # A mount reads the signals and the system calls of the pods' processes from /proc.

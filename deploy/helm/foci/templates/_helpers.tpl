@@ -70,7 +70,7 @@ the values of the installed chart, which may lack the values below. Keep them eq
 {{- define "foci.pod" -}}
 {{- $v := include "foci.values" . | fromYaml -}}
 {{- $pod := dict
-  "release" .Release.Name "secret" $v.keysSecret
+  "release" .Release.Name "protocol" (include "foci.protocol" . | int) "secret" $v.keysSecret
   "config" "/etc/foci/config/foci.toml" "serviceAccount" "/var/run/secrets/kubernetes.io/serviceaccount"
   "disks" (int $v.disks) "groups" (int $v.groups) "holdSeconds" (int $v.holdSeconds) "settings" dict "autoSettings" dict
 -}}
@@ -113,4 +113,14 @@ the values of the installed chart, which may lack the values below. Keep them eq
 {{/* foci.compress returns a compression setting as text, because Helm reads an unquoted on or off as a boolean. */}}
 {{- define "foci.compress" -}}
 {{- if kindIs "bool" . }}{{ ternary "on" "off" . }}{{ else }}{{ default "" . }}{{ end -}}
+{{- end -}}
+
+{{/* foci.protocol returns the protocol of this release. If an upgrade changes it, all pods restart together. */}}
+{{- define "foci.protocol" }}11{{ end -}}
+
+{{/* foci.podNames returns the names of the pods as JSON. The list is never empty, because a Role would then cover all pods. */}}
+{{- define "foci.podNames" -}}
+{{- $names := list -}}
+{{- range until (int (max 1 .Values.replicas)) }}{{ $names = append $names (printf "%s-%d" $.Release.Name .) }}{{ end -}}
+{{- toJson $names -}}
 {{- end -}}

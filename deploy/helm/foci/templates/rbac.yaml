@@ -29,6 +29,11 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [list]
+  # The first pod of a new protocol restarts all pods of the release together.
+  - apiGroups: [""]
+    resources: [pods]
+    resourceNames: {{ include "foci.podNames" . }}
+    verbs: [delete]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

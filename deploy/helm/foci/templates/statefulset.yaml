@@ -11,14 +11,14 @@ spec:
   serviceName: {{ .Release.Name }}
   replicas: {{ int $v.replicas }}
   # Start all pods together, because a new cluster has no quorum until its nodes have contacted each
-  # other. Updates still replace one pod at a time.
+  # other. Updates still replace one pod at a time, unless they change the protocol.
   podManagementPolicy: Parallel
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector:
     matchLabels: {app: {{ .Release.Name }}}
   template:
     metadata:
-      labels: {{ merge (dict "app" .Release.Name) (default dict $v.podLabels) | toJson }}
+      labels: {{ merge (dict "app" .Release.Name "foci-store.github.io/protocol" (include "foci.protocol" .)) (default dict $v.podLabels) | toJson }}
       annotations:
         checksum/config: {{ include (print $.Template.BasePath "/config.yaml") . | sha256sum }}
         {{- with $v.podAnnotations }}
@@ -26,9 +26,6 @@ spec:
         {{- end }}
     spec:
       serviceAccountName: {{ .Release.Name }}-node
-      # The API server fills in serviceAccount and serviceAccountName from each other.
-      # A rollback to a chart without a service account removes only the fields that Helm has set, so Helm must set both.
-      serviceAccount: {{ .Release.Name }}-node
       enableServiceLinks: false
       # A pod stops within seconds, unless the cluster cannot spare it, or it drains because replicas was lowered.
       # The 30 s beyond holdSeconds cover the preStop hook and the node's shutdown.

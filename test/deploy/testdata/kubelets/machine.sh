@@ -66,6 +66,8 @@ imageGCHighThresholdPercent: 100
 makeIPTablesUtilChains: false
 volumePluginDir: /var/lib/kubelet/flex
 nodeLeaseDurationSeconds: 12
+featureGates: {KubeletCrashLoopBackOffMax: true}
+crashLoopBackOff: {maxContainerRestartPeriod: 20s} # The default of five minutes exceeds the patience of the tests.
 END
 
 containerd --config /run/containerd.toml >>/var/log/containerd.log 2>&1 &
