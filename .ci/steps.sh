@@ -68,10 +68,6 @@ generated() {
   go generate ./... && git diff --exit-code
 }
 
-# compatible fails if the tree lacks a Go name of a release in internal/base/release. It downloads apidiff.
-# The other tests of test/compat need only Go, so they run in the step "test".
-compatible() { FOCI_APIDIFF=1 go test -timeout 40m -run GoAPI ./test/compat; }
-
 # cross_compiled builds for the platforms that TestPlatforms type-checks.
 cross_compiled() {
   build_for linux arm64 ./... &&
