@@ -102,8 +102,8 @@ func TestChartIsPure(t *testing.T) {
 // The pods' labels tell an upgrade whether all pods must restart together.
 func TestChartsNameTheProtocol(t *testing.T) {
 	for _, set := range []object{find(render(t, chart), "StatefulSet", "foci"), find(render(t, driverChart), "DaemonSet", "foci-mounter")} {
-		if got := text(set, "spec", "template", "metadata", "labels", protocolLabel); got != fmt.Sprint(wire.MaxProtocol) {
-			t.Errorf("the pods of %s have the protocol %q, want %d", text(set, "metadata", "name"), got, wire.MaxProtocol)
+		if got := text(set, "spec", "template", "metadata", "labels", protocolLabel); got != fmt.Sprint(wire.Protocol) {
+			t.Errorf("the pods of %s have the protocol %q, want %d", text(set, "metadata", "name"), got, wire.Protocol)
 		}
 	}
 }

@@ -110,7 +110,7 @@ func podEnvironment(t *testing.T, extra string, handler http.HandlerFunc) func(s
 	writeFile(t, mounts, "namespace", "default")
 	config := writeFile(t, mounts, "foci.toml", "name = 'POD'\nkey = 'cluster.key'\n"+extra)
 	spec := fmt.Sprintf(`{"release": "foci", "secret": "foci-keys", "config": %q, "serviceAccount": %q, "disks": 1, "groups": 3,
-		"protocol": %d, "autoSettings": {"s3": {"listen": ":9000"}}}`, config, mounts, wire.MaxProtocol)
+		"protocol": %d, "autoSettings": {"s3": {"listen": ":9000"}}}`, config, mounts, wire.Protocol)
 	return getenv("FOCI_POD="+spec, "FOCI_POD_NAME=foci-0", "KUBERNETES_SERVICE_HOST="+host, "KUBERNETES_SERVICE_PORT="+port)
 }
 

@@ -19,7 +19,7 @@ import (
 // These values are parts of a pod's metadata.
 var (
 	oldLabels = `"labels": {}`
-	newLabels = fmt.Sprintf(`"labels": {%q: "%d"}`, protocolLabel, wire.MaxProtocol)
+	newLabels = fmt.Sprintf(`"labels": {%q: "%d"}`, protocolLabel, wire.Protocol)
 )
 
 // upgradeAPI stands in for the Kubernetes API during an upgrade.
