@@ -101,7 +101,7 @@ func TestWideCodeOnTwelveDisks(t *testing.T) {
 // restoreElsewhere restores a backup of the bucket docs on a new server with the same disks and the default code.
 func restoreElsewhere(t *testing.T, from *host, data *shelf) {
 	backup := filepath.Join(t.TempDir(), "backup")
-	from.foci("backup " + backup)
+	from.foci("backups create " + backup)
 	from.kill()
 	b := newHost(t, "b")
 	for range from.disks {

@@ -91,7 +91,7 @@ func TestSingleContainer(t *testing.T) {
 
 	t.Log("A restart after a crash keeps the administrator's secret.")
 	write(t, filepath.Join(b.dir, "own"), "own-secret")
-	b.exec("user", "key", "admin", "--only", "--secret", filepath.Join(b.dir, "own"))
+	b.exec("user", "rotate-secret", "admin", "--only", "--secret", filepath.Join(b.dir, "own"))
 	b.kill()
 	b.start(first...)
 	check(t, b.user("admin", "own-secret").hasBatches("first"))
@@ -116,7 +116,7 @@ func TestContainerWithOwnConfig(t *testing.T) {
 	write(t, filepath.Join(b.dir, "foci.toml"), "name = 'a'\nkey = 'cluster.key'\n")
 	b.launch()
 	b.awaitLine(t, "serves at "+b.addr(0))
-	_, err := runFoci(nil, "nodes", "-R", b.addr(0), "--credential", filepath.Join(b.dir, "admin.credential"))
+	_, err := runFoci(nil, "node", "ls", "-R", b.addr(0), "--credential", filepath.Join(b.dir, "admin.credential"))
 	check(t, err)
 	b.stop(t)
 	if _, err := os.Stat(filepath.Join(b.dir, "container.toml")); err == nil {

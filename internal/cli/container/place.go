@@ -19,7 +19,7 @@ import (
 // placesWait is how long a joining pod waits for the other pods' places before it chooses its group without them.
 const placesWait = 20 * time.Second
 
-// Placing holds the settings that the generated configuration file omits, because older releases would refuse that file.
+// Placing holds the settings that come from the environment at each start, and that the generated configuration file omits.
 type Placing struct {
 	layout.Place
 	// GroupFixedBy names the variable that prevents a restart in another group, or is empty.

@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 )
 
-// Release 0.5.0 refuses a configuration file with the keys machine or zone.
+// A volume can move to another machine, so its configuration file names neither the machine nor the zone.
 func TestPlaceStaysOffTheVolume(t *testing.T) {
 	n, err := prepare(t, t.TempDir(), "box", "FOCI_MACHINE=server-7", "FOCI_ZONE=rack-2")
 	must(t, err)
