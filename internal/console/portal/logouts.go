@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/reserved"
-	"github.com/foci-store/foci/internal/s3/migrate"
+	"github.com/foci-store/foci/internal/s3/restoring"
 	"github.com/foci-store/foci/internal/s3/ttlcache"
 )
 
@@ -27,7 +27,6 @@ const (
 )
 
 // logouts holds the sessions that were ended before their expiry. Each has an empty record in the reserved bucket.
-// The record is an ordinary object, which every release stores and ignores, so it needs no feature level.
 type logouts struct {
 	peer  *peer.Peer
 	store *client.Session
@@ -147,7 +146,7 @@ func (l *logouts) close(log *slog.Logger) {
 }
 
 func (l *logouts) tidy(ctx context.Context, now time.Time) error {
-	if err := migrate.RefuseRestore(ctx, l.store); err != nil {
+	if err := restoring.Refuse(ctx, l.store); err != nil {
 		return err
 	}
 	needed := logoutPrefix(now.Add(-logoutMargin))

@@ -100,7 +100,7 @@ func (p *puller) differingLogs(objects []wire.ObjectSum) (ids []foci.ID, err err
 		if err != nil {
 			return nil, err
 		}
-		if ours != o.Sum { // A source of release 0.5.0 sends zero, which matches no log.
+		if ours != o.Sum {
 			ids = append(ids, o.ID)
 		}
 	}

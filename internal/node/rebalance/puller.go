@@ -61,7 +61,7 @@ type puller struct {
 	moved       atomic.Int64          // number of objects that received new records
 	count       *atomic.Int64
 	merger      *merger  // merger is nil in a range move.
-	rescuer     *rescuer // rescuer is nil unless the feature level allows placeholders.
+	rescuer     *rescuer // rescuer is nil in a prefill, which leaves damaged records to the pull.
 }
 
 // run pulls the ranges and returns the number of objects that received new records. If err is nil,

@@ -14,10 +14,6 @@ const AskNode = "node"
 // it responds.
 const Do = "do "
 
-// AskSharing, followed by a bucket's name, asks for the node's epoch. Clients up to 0.4.0 send it before a
-// copy, and share chunks if the layout of that epoch allows it. The request needs the right to write to the bucket.
-const AskSharing = "+"
-
 // AskKey, followed by a bucket's name, a slash and the name of a master key, asks a node to create the data
 // key for that master key. The response is the epoch of a layout that has the data key.
 const AskKey = "="
@@ -30,23 +26,23 @@ const AskCompliance = "compliance "
 const AskNewDisk = "new disk "
 
 // AskMeasure, followed by a directory, asks a node to describe that directory as a future disk. Without a directory, the
-// node describes its unused directories. The request needs protocol 9, and may exceed MaxAsk by maxAskedDir.
+// node describes its unused directories. The request may exceed MaxAsk by maxAskedDir.
 const AskMeasure = "measure "
 
 const maxAskedDir = 1024
 
-// AskExpiries asks a node when the secrets and CA certificates of destinations and OpenID providers expire. It needs protocol 9.
+// AskExpiries asks a node when the secrets and CA certificates of destinations and OpenID providers expire.
 const AskExpiries = "expiries"
 
 // AskRequests, followed by a poll in JSON, asks a node for the latest requests of its S3 gateway; see package livetrace.
-// The request needs protocol 9, and may be as long as AskMeasure.
+// The request may be as long as AskMeasure.
 const AskRequests = "requests "
 
 // AskJobState, followed by a job's ID, asks a node for the state that it keeps in memory for that job. The response is
-// null if the node has no such state. The request needs protocol 10.
+// null if the node has no such state.
 const AskJobState = "job state "
 
-// MaxAsk is the maximum length of Ask.What. Releases before protocol 5 accept 64 bytes.
+// MaxAsk is the maximum length of Ask.What.
 const MaxAsk = 128
 
 // Ask requests a named status report from a process; see package status. The
@@ -72,8 +68,6 @@ func (a *Ask) needs() Need {
 	switch {
 	case a.What == AskNode:
 		return Need{Anyone: true}
-	case strings.HasPrefix(a.What, AskSharing):
-		return Need{Op: rights.Write, Verb: "write", Bucket: a.What[len(AskSharing):]}
 	case strings.HasPrefix(a.What, AskKey):
 		bucket, _, _ := strings.Cut(a.What[len(AskKey):], "/")
 		return Need{Op: rights.Write, Verb: "write", Bucket: bucket}

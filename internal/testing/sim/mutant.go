@@ -133,7 +133,6 @@ const (
 	StepWhileUnsettled    Mutant = "step-while-unsettled"    // a redirected change takes any step from an unsettled set
 	RefillFromCurrent     Mutant = "refill-from-current"     // refills and range moves merge only from an unsettled set
 	HeldByHalf            Mutant = "held-by-half"            // clients ignore that the set is unsettled
-	OldClientTrusted      Mutant = "old-client-trusted"      // replicas of an unsettled set treat clients of release 0.4.0 like others
 	MergeIgnoresPromises  Mutant = "merge-ignores-promises"  // a serving backend stores merged records without distrusting them
 	RegroupPromisesLeft   Mutant = "regroup-promises-left"   // the stage Inherit omits the promises
 	RegroupDoubtsLeft     Mutant = "regroup-doubts-left"     // the stage Inherit marks no content as in doubt
@@ -229,7 +228,7 @@ var CopyMutants = []Mutant{HeadUnadmitted, FlightUnnoticed, QuorumAsked, DeadCla
 
 // RegroupMutants lists the mutants of changes of groups.
 var RegroupMutants = []Mutant{
-	StepUnmerged, StepWhileUnsettled, RefillFromCurrent, HeldByHalf, OldClientTrusted, MergeIgnoresPromises,
+	StepUnmerged, StepWhileUnsettled, RefillFromCurrent, HeldByHalf, MergeIgnoresPromises,
 	RegroupPromisesLeft, RegroupDoubtsLeft, HistoryTrusted, RegroupWatermarksLeft, RegroupHistoryLeft,
 	ForcedListed, LeftoversKept, JoinerUnswept, LeaverSwept, DestroyRegrouping, FreeRegrouping,
 }
