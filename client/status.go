@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/base/release"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -88,7 +87,6 @@ func nodeStatus(snap *layout.Snapshot, n *layout.Node, p *ProcessStatus[NodeRepo
 	s := NodeStatus{ID: p.ID, Name: p.Name, Role: foci.RoleData, Up: p.Is != nil, Error: p.Error, Node: p.Is}
 	if s.Up {
 		s.Role = p.Is.Role
-		s.Node.Build = release.Name(s.Node.Build)
 	}
 	for _, a := range n.Addrs {
 		s.Addrs = append(s.Addrs, a.String())

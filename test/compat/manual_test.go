@@ -24,7 +24,12 @@ const (
 
 // breaks lists the names of the last release that this tree lacks on purpose. An entry also covers the members, subcommands
 // and flags of its name. The changelog must quote each entry. Empty the list after a release.
-var breaks = []string{}
+var breaks = []string{
+	"foci upgrade", "foci fs upgrade", "foci fs create --format", "foci_mesh_link_protocol",
+	"client.Client.Process", "client.Of", "client.HealingStatus.Available", "focifs.CreateOptions.Format",
+	"client.Admin.FeatureLevel", "client.Admin.UpgradeStatus", "client.Admin.FinalizeUpgrade",
+	"client.FeatureLevel", "client.UpgradeStatus", "client.UpgradeNode", "client.FinalizeOptions",
+}
 
 func TestLastManual(t *testing.T) {
 	testmain.Slow(t)

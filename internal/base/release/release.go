@@ -2,8 +2,6 @@
 // is a constant, so that a build reports it without git tags or linker flags.
 package release
 
-import "strings"
-
 // Version is the version of this source tree. deploy/release.sh reads this line.
 const Version = "0.9.0"
 
@@ -35,19 +33,4 @@ func Since(version string) []Release {
 		}
 	}
 	return nil
-}
-
-// reportedDigits is the length of the commit ID in a Go pseudo-version.
-const reportedDigits = 12
-
-// Name returns the version number for the build that a node reports. Releases before 0.5.0 report their
-// commit, as "(devel) COMMIT" or as the pseudo-version "v0.0.0-TIME-COMMIT". Name returns any other
-// build unchanged, including a pseudo-version that ends in "+dirty".
-func Name(build string) string {
-	for _, r := range Earlier {
-		if strings.HasSuffix(build, r.Commit[:reportedDigits]) {
-			return r.Version
-		}
-	}
-	return build
 }

@@ -6,22 +6,6 @@ import (
 	"testing"
 )
 
-func TestName(t *testing.T) {
-	for build, want := range map[string]string{
-		"(devel) 4d0204f609e3":               "0.3.0",
-		"v0.0.0-20261227193000-a5f9a8e051ad": "0.4.0",
-	} {
-		if got := Name(build); got != want {
-			t.Errorf("Name(%q) = %q, want %q", build, got, want)
-		}
-	}
-	for _, build := range []string{"", Version, "(devel)", "(devel) 0123456789ab", "v0.0.0-20261227193000-a5f9a8e051ad+dirty"} {
-		if got := Name(build); got != build {
-			t.Errorf("Name(%q) = %q, want the build unchanged", build, got)
-		}
-	}
-}
-
 func TestSince(t *testing.T) {
 	if got := Since("0.3.0"); !slices.Equal(got, Earlier[2:]) {
 		t.Errorf("the releases since 0.3.0 are %v", got)
