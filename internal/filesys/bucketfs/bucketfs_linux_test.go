@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -169,17 +170,41 @@ func TestKeysThatCannotBePaths(t *testing.T) {
 	f := mountBucket(t, 1, Options{AttrTimeout: -1})
 	long := strings.Repeat("x", 256)
 	longest := strings.Repeat(strings.Repeat("d", 204)+"/", 4) + strings.Repeat("f", 204)
-	f.putKeys("/lead", "a//b", "a/./c", "a/../d", "a/.", "..", long, long+"/e", "a/ok", "both", "both.txt", "both/f", "marker/", longest)
-	want := []string{"a/", "a/ok", "both/", "both/f", "both.txt", longest[:205], longest[:410], longest[:615], longest[:820], longest, "marker/"}
-	if got := f.walk(); !slices.Equal(got, want) {
-		t.Errorf("the mount shows\n%q, want\n%q", got, want)
+	keyAt := map[string]string{
+		"%dir%/lead": "/lead", "a/%dir%/b": "a//b", "a/%dir%./c": "a/./c", "a/%dir%../d": "a/../d", "a/%file%.": "a/.",
+		"%file%..": "..", "a/ok": "a/ok", "%file%both": "both", "both.txt": "both.txt", "both/f": "both/f",
+		"full/%file%": "full/", "%file%%file%both": "%file%both", "%dir%%long%/g": "%long%/g", "100%25": "100%25",
+		"%file%.go-fuse-epoll-hack": ".go-fuse-epoll-hack", "a/.go-fuse-epoll-hack": "a/.go-fuse-epoll-hack", longest: longest,
 	}
-	if got := f.Stats().Hidden; got != 9 {
-		t.Errorf("%d keys were counted as hidden, want 9", got)
+	keys := slices.AppendSeq([]string{long, long + "y", long + "/e", "a/x" + strings.Repeat("ü", 200)}, maps.Values(keyAt))
+	f.putKeys(keys...)
+	f.put("marker/", nil)
+
+	// Each object's content is its key, so a copy must have each key once.
+	var copied []string
+	paths := f.walk()
+	for _, path := range paths {
+		if !strings.HasSuffix(path, "/") {
+			content, err := os.ReadFile(f.path(path))
+			f.check(err)
+			copied = append(copied, string(content))
+		}
 	}
-	f.wantContent(longest, []byte(longest))
+	slices.Sort(keys)
+	slices.Sort(copied)
+	if !slices.Equal(copied, keys) || !slices.Contains(paths, "marker/") {
+		t.Errorf("the paths\n%.40q have the objects\n%.40q, want\n%.40q", paths, copied, keys)
+	}
+	if got := f.Stats().Escaped; got != 15 {
+		t.Errorf("%d names were counted as escaped, want 15", got)
+	}
+	for path, key := range keyAt {
+		f.wantContent(path, []byte(key))
+	}
 	for name, want := range map[string]error{
-		long: syscall.ENAMETOOLONG, "\xff": syscall.ENOENT, longest + "f": syscall.ENOENT, "missing": syscall.ENOENT, "both": syscall.EISDIR,
+		long: syscall.ENAMETOOLONG, "\xff": syscall.ENOENT, longest + "f": syscall.ENOENT, "missing": syscall.ENOENT,
+		"both": syscall.EISDIR, "%dir%both": syscall.ENOENT, "%file%": syscall.ENOENT, "marker/%file%": syscall.ENOENT,
+		"%long%": syscall.ENOENT, "%long%\xff%": syscall.ENOENT, "%long%x%0": syscall.ENOENT, "%dir%\xff": syscall.ENOENT,
 	} {
 		if _, err := os.ReadFile(f.path(name)); !errors.Is(err, want) {
 			t.Errorf("%.20q: %v, want %v", name, errors.Unwrap(err), want)
@@ -188,9 +213,10 @@ func TestKeysThatCannotBePaths(t *testing.T) {
 	_, err := f.session.Remove(t.Context(), foci.Name{Bucket: bucket, Key: "both/f"})
 	f.check(err)
 	f.wantContent("both", []byte("both"))
+	f.wantContent("%file%both", []byte("both")) // A copy may have listed this name before the removal.
 }
 
-// The directory spans three pages. The key "k" is on the first page, and the directory that hides it
+// The directory spans three pages. The key "k" is on the first page, and the directory of the same name
 // is on the last.
 func TestLargeDirectory(t *testing.T) {
 	testmain.Slow(t)
@@ -202,7 +228,7 @@ func TestLargeDirectory(t *testing.T) {
 		want = append(want, fmt.Sprintf("k.%04d", i))
 	}
 	f.putKeys(append(want, "k", "k/inside")...)
-	want = append(want, "k")
+	want = slices.Concat([]string{"%file%k"}, want, []string{"k"})
 	d, err := os.Open(f.dir)
 	f.check(err)
 	defer d.Close()
@@ -217,7 +243,7 @@ func TestLargeDirectory(t *testing.T) {
 		}
 	}
 	testwait.True(t, patience, "the kernel to forget old inodes", func() bool { return f.Stats().Inodes <= 2*maxInodes })
-	f.wantContent(want[0], []byte(want[0]))
+	f.wantContent("%file%k", []byte("k"))
 }
 
 func TestOpenFileKeepsItsVersion(t *testing.T) {

@@ -10,16 +10,11 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 )
 
-const (
-	// dots is the number of entries before the first key: "." and "..".
-	dots = 2
-	// maxHiddenLogs is how many hidden keys a mount logs.
-	maxHiddenLogs = 100
-)
+// dots is the number of entries before the first key: "." and "..".
+const dots = 2
 
 // directory is an open directory. An offset counts the entries from the start of the listing.
 type directory struct {
@@ -93,7 +88,7 @@ func (d *directory) at(off uint64) (fuse.DirEntry, *entry) {
 		return name, nil
 	}
 	e := &d.page[off-d.first]
-	name.Name, name.Ino = e.name(), inodeNumber(e.key)
+	name.Name, name.Ino = e.name, e.number()
 	if !e.isDir() {
 		name.Mode = syscall.S_IFREG
 	}
@@ -118,65 +113,53 @@ func (fs *fileSystem) seek(ctx context.Context, d *directory, off uint64) error 
 
 // load replaces the directory's page with the keys that follow after. It changes nothing if it fails.
 func (fs *fileSystem) load(ctx context.Context, d *directory, first uint64, after string) error {
-	var page client.Page
-	var asked time.Time
-	err := fs.retry(ctx, func() (err error) {
-		asked = time.Now()
-		page, err = fs.session.ListPage(ctx, fs.bucket, client.ListOptions{Prefix: d.prefix, Delimiter: "/", After: after})
-		return err
-	})
+	page, asked, err := fs.listPage(ctx, d.prefix, after)
 	if err != nil {
 		return err
 	}
 	entries := make([]entry, 0, len(page.Items))
-	for i, item := range page.Items {
-		if item.Key == d.prefix { // A folder marker only makes its directory exist.
+	for i := range page.Items {
+		item := &page.Items[i]
+		if isMarker(item.Key, item.Size) && !item.Prefix {
 			continue
 		}
-		switch why, err := fs.whyHidden(ctx, d.prefix, page, i); {
-		case err != nil:
+		shadowed, err := fs.isShadowed(ctx, page, i)
+		if err != nil {
 			return err
-		case why != "":
-			fs.hide(item.Key, why)
-		default:
-			entries = append(entries, entry{identity{item.Key, item.Written, item.Size}, item.Version, item.VersionID})
 		}
+		name := nameOf(d.prefix, item.Key[len(d.prefix):], shadowed)
+		if !isPlain(d.prefix, name) {
+			fs.escaped.Add(1)
+		}
+		entries = append(entries, entryOf(item, name))
 	}
 	d.page, d.first, d.next, d.asked = entries, first, page.Next, asked
 	return nil
 }
 
-// whyHidden returns why item i of a page cannot be shown in the directory, or "" if it can.
-func (fs *fileSystem) whyHidden(ctx context.Context, prefix string, page client.Page, i int) (string, error) {
-	item := &page.Items[i]
-	switch name := strings.TrimSuffix(item.Key[len(prefix):], "/"); {
-	case name == "":
-		return "a component is empty", nil
-	case name == "." || name == "..":
-		return "a component is . or ..", nil
-	case len(name) > maxName:
-		return "a component is longer than 255 bytes", nil
-	case item.Prefix:
-		return "", nil
-	}
-	// Keys such as "a.txt" sort between "a" and "a/", so the directory may be on a later page.
-	dir := item.Key + "/"
-	_, isDir := slices.BinarySearchFunc(page.Items[i:], dir, func(it client.Item, key string) int { return strings.Compare(it.Key, key) })
-	var err error
-	if page.Next != "" && dir > page.Next {
-		isDir, err = fs.hasKeys(ctx, dir)
-	}
-	if isDir {
-		return "a directory has the same name", nil
-	}
-	return "", err
+// listPage lists the keys with a prefix, each up to its next slash. asked is when the successful request was sent.
+func (fs *fileSystem) listPage(ctx context.Context, prefix, after string) (page client.Page, asked time.Time, err error) {
+	err = fs.retry(ctx, func() (err error) {
+		asked = time.Now()
+		page, err = fs.session.ListPage(ctx, fs.bucket, client.ListOptions{Prefix: prefix, Delimiter: "/", After: after})
+		return err
+	})
+	return page, asked, err
 }
 
-// hide records that a listing has left out a key.
-func (fs *fileSystem) hide(key, why string) {
-	if n := fs.hidden.Add(1); n <= maxHiddenLogs {
-		fs.opts.Logger.Warn("a key cannot be shown as a path; read it with foci get", "key", foci.Name{Bucket: fs.bucket, Key: key}.String(), "why", why)
-	} else if n == maxHiddenLogs+1 {
-		fs.opts.Logger.Warn("further keys that cannot be shown as paths are not logged")
+// isMarker reports whether an object only makes its directory exist, and so needs no file.
+func isMarker(key string, size int64) bool { return size == 0 && strings.HasSuffix(key, "/") }
+
+// isShadowed reports whether item i of a page is an object that has the name of a directory.
+func (fs *fileSystem) isShadowed(ctx context.Context, page client.Page, i int) (bool, error) {
+	if page.Items[i].Prefix {
+		return false, nil
 	}
+	// Keys such as "a.txt" sort between "a" and "a/", so the directory may be on a later page.
+	dir := page.Items[i].Key + "/"
+	if page.Next != "" && dir > page.Next {
+		return fs.hasKeys(ctx, dir)
+	}
+	_, found := slices.BinarySearchFunc(page.Items[i:], dir, func(it client.Item, key string) int { return strings.Compare(it.Key, key) })
+	return found, nil
 }

@@ -97,7 +97,7 @@ func (fs *fileSystem) openCached(ctx context.Context, e *entry) *file {
 	if err != nil || info.Written != e.written || info.Size != e.size {
 		return nil
 	}
-	f := &file{fs: fs, size: e.size, entry: entry{e.identity, info.Version, info.VersionID}}
+	f := &file{fs: fs, size: e.size, entry: entry{e.identity, info.Version, info.VersionID, e.name}}
 	f.useDisk(info, asked)
 	if !f.mayRead() {
 		return nil

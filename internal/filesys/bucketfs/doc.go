@@ -2,8 +2,8 @@
 // a path.
 //
 // A directory is a prefix of keys that ends in a slash. Every listing reads the bucket one page at a
-// time, so an open directory holds one page however many keys it has. A key that cannot be a path is
-// left out and logged; docs/reference/mounts.md has the rules.
+// time, so an open directory holds one page however many keys it has. A key that cannot be a path gets
+// an escaped name; see names_linux.go.
 //
 // Each version of an object is a separate inode for the kernel. The size and the cached pages of an
 // inode therefore never change, and an open file cannot return a mixture of two versions. When open

@@ -2,7 +2,6 @@ package bucketfs
 
 import (
 	"context"
-	"path"
 	"strings"
 	"sync"
 
@@ -15,6 +14,7 @@ import (
 // identity distinguishes inodes: a directory, or one version of an object.
 type identity struct {
 	key     string       // key ends in a slash for a directory, and is empty for the root.
+	isFile  bool         // isFile distinguishes an object whose key ends in a slash from its directory.
 	written foci.Version // written is when the content last changed. It is zero for a directory.
 	size    int64        // size reveals a delayed append by an earlier release, which leaves written unchanged.
 }
@@ -24,12 +24,23 @@ type entry struct {
 	identity
 	version   foci.Version
 	versionID client.VersionID
+	name      string // name is the last name of the entry's path.
 }
 
-func (e *entry) isDir() bool { return e.key == "" || strings.HasSuffix(e.key, "/") }
+func (e *entry) isDir() bool { return !e.isFile }
 
-// name returns the last component of the entry's path.
-func (e *entry) name() string { return path.Base(e.key) }
+// number returns the entry's st_ino.
+func (e *entry) number() uint64 {
+	if e.isFile && strings.HasSuffix(e.key, "/") {
+		return inodeNumber(e.key + "\x00") // No key has this byte.
+	}
+	return inodeNumber(e.key)
+}
+
+// entryOf describes an item of a listing.
+func entryOf(item *client.Item, name string) entry {
+	return entry{identity{item.Key, !item.Prefix, item.Written, item.Size}, item.Version, item.VersionID, name}
+}
 
 // inode is an entry that the kernel knows.
 type inode struct {
@@ -79,7 +90,7 @@ func (t *inodeTable) remember(parent uint64, e entry) uint64 {
 	n := t.byIdentity[e.identity]
 	if n == nil {
 		t.lastID++
-		e.key = strings.Clone(e.key) // The key may share its memory with a whole page.
+		e.key, e.name = strings.Clone(e.key), strings.Clone(e.name) // They may share their memory with a whole page.
 		n = &inode{entry: e, id: t.lastID}
 		t.byID[n.id], t.byIdentity[n.identity] = n, n
 		// Inodes that are in use stay in the table, so do not scan the table for each new inode.
@@ -153,7 +164,7 @@ func prune(kernel *fuse.Server, inodes []inode) {
 	// directories stay.
 	for i := range inodes {
 		if n := &inodes[i]; !n.isDir() {
-			kernel.EntryNotify(n.parent, n.name())
+			kernel.EntryNotify(n.parent, n.name)
 		}
 	}
 }

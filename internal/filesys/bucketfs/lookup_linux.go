@@ -2,6 +2,7 @@ package bucketfs
 
 import (
 	"context"
+	"strings"
 	"syscall"
 	"time"
 
@@ -26,34 +27,90 @@ func (fs *fileSystem) Lookup(cancel <-chan struct{}, in *fuse.InHeader, name str
 			return syscall.ENAMETOOLONG
 		}
 		asked := time.Now()
-		e, err := fs.find(ctx, fs.inodes.get(in.NodeId).key+name)
+		e, err := fs.find(ctx, fs.inodes.get(in.NodeId).key, name)
 		if err == nil {
+			e.name = name
 			fs.fillEntry(out, in.NodeId, e, asked)
 		}
 		return err
 	})
 }
 
-// find returns the directory key+"/" if any key begins with that prefix, and otherwise the object.
-func (fs *fileSystem) find(ctx context.Context, key string) (entry, error) {
-	if foci.ValidateKey(key) != nil {
+// find returns the entry with a name in the directory with the given prefix.
+func (fs *fileSystem) find(ctx context.Context, prefix, name string) (entry, error) {
+	component, isLong, isEscaped := parseName(name)
+	if isPlain(prefix, name) {
+		component = name
+	} else if !isEscaped {
 		return entry{}, syscall.ENOENT
 	}
-	var info client.Info
+	key := prefix + component
+	switch {
+	case foci.ValidateKey(key) != nil:
+		return entry{}, syscall.ENOENT
+	case !isEscaped:
+		return fs.findPlain(ctx, key)
+	case isLong:
+		return fs.findLong(ctx, prefix, component, name)
+	case !strings.HasSuffix(component, "/"):
+		// The name works even without a directory that shadows the object, which may have gone since the listing.
+		return fs.findObject(ctx, key)
+	case nameOf(prefix, component, false) != name: // The kernel allows only one name for a directory.
+		return entry{}, syscall.ENOENT
+	}
+	found, err := fs.hasKeys(ctx, key)
+	if err == nil && !found {
+		err = syscall.ENOENT
+	}
+	return entry{identity: identity{key: key}}, err
+}
+
+// findPlain returns the directory key+"/" if any key begins with that prefix, and otherwise the object.
+func (fs *fileSystem) findPlain(ctx context.Context, key string) (entry, error) {
+	var object entry
 	stat := make(chan error, 1)
 	go func() {
-		stat <- fs.retry(ctx, func() (err error) {
-			info, err = fs.session.Stat(ctx, foci.Name{Bucket: fs.bucket, Key: key})
-			return err
-		})
+		var err error
+		object, err = fs.findObject(ctx, key)
+		stat <- err
 	}()
 	if isDir, err := fs.hasKeys(ctx, key+"/"); isDir || err != nil {
 		return entry{identity: identity{key: key + "/"}}, err
 	}
-	if err := <-stat; err != nil {
-		return entry{}, err
+	err := <-stat
+	return object, err
+}
+
+func (fs *fileSystem) findObject(ctx context.Context, key string) (entry, error) {
+	var info client.Info
+	err := fs.retry(ctx, func() (err error) {
+		info, err = fs.session.Stat(ctx, foci.Name{Bucket: fs.bucket, Key: key})
+		return err
+	})
+	if err == nil && isMarker(key, info.Size) {
+		err = syscall.ENOENT
 	}
-	return entry{identity{key, info.Written, info.Size}, info.Version, info.VersionID}, nil
+	return entry{identity: identity{key, true, info.Written, info.Size}, version: info.Version, versionID: info.VersionID}, err
+}
+
+// findLong searches the components that begin with start for the component that has the given name.
+func (fs *fileSystem) findLong(ctx context.Context, prefix, start, name string) (entry, error) {
+	for after := ""; ; {
+		page, _, err := fs.listPage(ctx, prefix+start, after)
+		if err != nil {
+			return entry{}, err
+		}
+		for i := range page.Items {
+			item := &page.Items[i]
+			if nameOf(prefix, item.Key[len(prefix):], !item.Prefix) == name {
+				return entryOf(item, name), nil
+			}
+		}
+		if page.Next == "" {
+			return entry{}, syscall.ENOENT
+		}
+		after = page.Next
+	}
 }
 
 // hasKeys reports whether any key begins with prefix.
@@ -93,7 +150,7 @@ func (fs *fileSystem) GetAttr(_ <-chan struct{}, in *fuse.GetAttrIn, out *fuse.A
 // attr returns the attributes of an entry. The link count of a directory is 1, which tells programs
 // such as find that the number of subdirectories is unknown.
 func (fs *fileSystem) attr(e *entry) fuse.Attr {
-	a := fuse.Attr{Ino: inodeNumber(e.key), Mode: syscall.S_IFDIR | 0o755, Nlink: 1, Owner: fs.owner, Blksize: 128 << 10}
+	a := fuse.Attr{Ino: e.number(), Mode: syscall.S_IFDIR | 0o755, Nlink: 1, Owner: fs.owner, Blksize: 128 << 10}
 	modified := fs.started
 	if !e.isDir() {
 		a.Mode, a.Size, a.Blocks = syscall.S_IFREG|0o644, uint64(e.size), uint64(e.size+511)/512

@@ -61,7 +61,7 @@ type Stats struct {
 	Inodes     int   // Inodes is the number of files and directories that the kernel knows.
 	CacheBytes int64 // CacheBytes is the memory that read-ahead uses.
 	ReadBytes  int64 // ReadBytes counts the bytes that were read from the bucket.
-	Hidden     int64 // Hidden counts how often a listing left out a key or prefix that cannot be a path.
+	Escaped    int64 // Escaped counts how often a listing showed a key or prefix under an escaped name.
 	Retries    int64 // Retries counts the requests that were repeated because the cluster was unavailable.
 }
 
@@ -74,7 +74,7 @@ type Mounted struct {
 // Stats returns the current counters.
 func (m *Mounted) Stats() Stats {
 	fs := m.fs
-	return Stats{Inodes: fs.inodes.count(), CacheBytes: fs.cached.Load(), ReadBytes: fs.readBytes.Load(), Hidden: fs.hidden.Load(), Retries: fs.retries.Load()}
+	return Stats{Inodes: fs.inodes.count(), CacheBytes: fs.cached.Load(), ReadBytes: fs.readBytes.Load(), Escaped: fs.escaped.Load(), Retries: fs.retries.Load()}
 }
 
 // fileSystem serves the kernel's requests. The kernel refuses all changes, because the mount is
@@ -98,10 +98,10 @@ type fileSystem struct {
 	permit  *diskcache.Permit   // permit ends the opens of openRecent when the mount has lost its rights.
 	memory  *semaphore.Weighted // memory limits the bytes that are read ahead.
 
-	usage                              atomic.Pointer[client.Usage] // usage is the last known usage of the bucket.
-	unavailable                        atomic.Bool                  // unavailable reports that a wait for the cluster has been logged.
-	cached, readBytes, hidden, retries atomic.Int64
-	warnedOfEncryption                 sync.Once
+	usage                               atomic.Pointer[client.Usage] // usage is the last known usage of the bucket.
+	unavailable                         atomic.Bool                  // unavailable reports that a wait for the cluster has been logged.
+	cached, readBytes, escaped, retries atomic.Int64
+	warnedOfEncryption                  sync.Once
 }
 
 // Mount mounts a bucket at dir and returns when the mount serves requests.

@@ -46,7 +46,7 @@ func (fs *fileSystem) openRecent(ctx context.Context, id uint64, e *entry) *file
 	if last == nil || time.Since(last.asked) >= fs.opts.MaxStale || fs.permit.Check(ctx) != nil {
 		return nil
 	}
-	f := &file{fs: fs, size: e.size, entry: entry{e.identity, last.info.Version, last.info.VersionID}}
+	f := &file{fs: fs, size: e.size, entry: entry{e.identity, last.info.Version, last.info.VersionID, e.name}}
 	f.ctx, f.cancel = context.WithCancel(fs.ctx)
 	f.useDisk(last.info, time.Now())
 	return f

@@ -30,8 +30,8 @@ type MountOperation struct {
 
 // BucketMountStats holds the counters of a mounted ordinary bucket; see bucketfs.Stats.
 type BucketMountStats struct {
-	Inodes                                 int
-	CacheBytes, ReadBytes, Hidden, Retries int64
+	Inodes                                  int
+	CacheBytes, ReadBytes, Escaped, Retries int64
 }
 
 // The metrics of every mount.
@@ -46,7 +46,7 @@ var (
 // The metrics of a mounted ordinary bucket.
 var (
 	mountInodes = gauge("mount_bucket_inodes", "Files and directories of an ordinary bucket that the kernel knows.")
-	mountHidden = counter("mount_bucket_hidden_keys_total", "Times that a listing of an ordinary bucket left out a key or prefix that cannot be a path.")
+	mountHidden = counter("mount_bucket_hidden_keys_total", "Times that a listing of an ordinary bucket showed a key or prefix under an escaped name.")
 )
 
 // fileSystemMetrics lists the metrics of a mounted file system.
@@ -123,7 +123,7 @@ func (snapshot mountCollector) Collect(out chan<- prometheus.Metric) {
 		mountFetched.emit(out, float64(b.ReadBytes))
 		mountFailures.emit(out, float64(b.Retries))
 		mountInodes.emit(out, float64(b.Inodes))
-		mountHidden.emit(out, float64(b.Hidden))
+		mountHidden.emit(out, float64(b.Escaped))
 	}
 	if fs := s.FileSystem; fs != nil {
 		mountCache.emit(out, float64(fs.CacheBytes))

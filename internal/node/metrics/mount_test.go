@@ -14,7 +14,7 @@ func TestScrapeMounts(t *testing.T) {
 	var text string
 	for _, snapshot := range []MountSnapshot{
 		{Name: "home", Dir: "/mnt/\xff", FileSystem: &volume.Stats{BytesStored: 7}, Operations: map[MountOperation]latency.Counts{{"read", "EIO"}: {}}},
-		{Name: "photos", Dir: "/mnt/photos", ReadOnly: true, Bucket: &BucketMountStats{Hidden: 3}, DiskCache: &diskcache.Stats{Hits: 5}},
+		{Name: "photos", Dir: "/mnt/photos", ReadOnly: true, Bucket: &BucketMountStats{Escaped: 3}, DiskCache: &diskcache.Stats{Hits: 5}},
 	} {
 		s, err := ServeMount("127.0.0.1:0", nil, func() MountSnapshot { return snapshot }, slog.New(slog.DiscardHandler))
 		if err != nil {
