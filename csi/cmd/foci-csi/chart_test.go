@@ -8,6 +8,7 @@ import (
 	"io"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -26,6 +27,7 @@ type manifest struct {
 	Metadata   struct{ Name string }
 	Parameters map[string]string
 	Spec       struct {
+		FSGroupPolicy  string                `yaml:"fsGroupPolicy"`
 		UpdateStrategy struct{ Type string } `yaml:"updateStrategy"`
 		Template       struct {
 			Spec struct {
@@ -105,6 +107,32 @@ func TestChartRepeatsItsJob(t *testing.T) {
 	}
 	if reused, off := job("mounter.markUpdated=null"), job("mounter.markUpdated=false"); reused == "" || off != "" {
 		t.Errorf("the Job is %q with the values of 0.5.0, and %q if it is switched off", reused, off)
+	}
+}
+
+// With the policy File, the kubelet gives every file of any volume to the fsGroup of each pod that starts.
+func TestChartProtectsSharedFilesFromFSGroup(t *testing.T) {
+	if _, err := exec.LookPath("helm"); err != nil {
+		t.Skip("the test needs helm in PATH")
+	}
+	var policy string
+	var args []string
+	for _, m := range render(t) {
+		policy += m.Spec.FSGroupPolicy
+		for _, c := range m.Spec.Template.Spec.Containers {
+			args = append(args, c.Args...)
+		}
+	}
+	if policy != "ReadWriteOnceWithFSType" {
+		t.Errorf("the default policy is %q", policy)
+	}
+	if !slices.Contains(args, "--default-fstype=foci") {
+		t.Error("new volumes have no type, so the kubelet would not apply fsGroup to a ReadWriteOnce volume")
+	}
+	// helm upgrade --reuse-values keeps the value File, which was the default up to release 0.8.0.
+	text, err := exec.Command("helm", "template", chartDir, "--set=fsGroupPolicy=File,staticFileSystems={home}").CombinedOutput()
+	if err == nil || !bytes.Contains(text, []byte("--set fsGroupPolicy=ReadWriteOnceWithFSType")) {
+		t.Errorf("the policy File with an existing file system gives %v and %.200q", err, text)
 	}
 }
 

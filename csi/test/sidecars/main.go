@@ -25,6 +25,7 @@ type controller struct {
 	csi.ControllerClient
 	api    *kubeapi.Client
 	driver string
+	fsType string
 }
 
 func main() {
@@ -35,6 +36,7 @@ func main() {
 	socket := flags.String("csi-address", "", "path of the driver's socket")
 	kubeletPath := flags.String("kubelet-registration-path", "", "path of the driver's socket for the kubelet")
 	timeout := flags.Duration("timeout", time.Minute, "time limit of one poll")
+	fsType := flags.String("default-fstype", "", "file system type of new volumes")
 	flags.Bool("leader-election", false, "accepted without effect")
 	flags.Bool("extra-create-metadata", false, "accepted without effect")
 	check(flags.Parse(os.Args[2:]))
@@ -48,7 +50,7 @@ func main() {
 	}
 	api, err := kubeapi.InPod()
 	check(err)
-	c := &controller{csi.NewControllerClient(conn), api, info.Name}
+	c := &controller{csi.NewControllerClient(conn), api, info.Name, *fsType}
 	poll := map[string]func(context.Context) error{"attacher": c.syncAttachments, "provisioner": c.syncVolumes}[role]
 	if poll == nil {
 		log.Fatalf("the role %q is unknown", role)

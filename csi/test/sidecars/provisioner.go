@@ -80,7 +80,7 @@ func (c *controller) provision(ctx context.Context, q *claim) error {
 			"persistentVolumeReclaimPolicy": class.ReclaimPolicy,
 			"capacity":                      object{"storage": fmt.Sprint(r.Volume.CapacityBytes)},
 			"claimRef":                      object{"namespace": q.Metadata.Namespace, "name": q.Metadata.Name, "uid": q.Metadata.UID},
-			"csi":                           object{"driver": c.driver, "volumeHandle": r.Volume.VolumeId},
+			"csi":                           object{"driver": c.driver, "volumeHandle": r.Volume.VolumeId, "fsType": c.fsType},
 		},
 	}, nil)
 }

@@ -29,8 +29,9 @@ storageClasses:
 # Name of the VolumeSnapshotClass, or "" for none. The chart creates the class if the cluster has the snapshot CRDs.
 snapshotClass: foci
 
-# With File, the kubelet gives a pod's fsGroup access to every file of its volume. With None, it changes no file.
-fsGroupPolicy: File
+# The volumes in which the kubelet gives every file to a pod's fsGroup. ReadWriteOnceWithFSType selects the driver's own
+# ReadWriteOnce volumes. File also selects shared volumes, and is refused with staticFileSystems. None selects no volume.
+fsGroupPolicy: ReadWriteOnceWithFSType
 
 # The kubelet's directory on the Kubernetes nodes.
 kubeletDir: /var/lib/kubelet

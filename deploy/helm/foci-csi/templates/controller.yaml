@@ -1,5 +1,5 @@
 {{- $sidecars := dict
-  "provisioner" (list "--extra-create-metadata")
+  "provisioner" (list "--extra-create-metadata" "--default-fstype=foci")
   "attacher" (list)
   "resizer" (list "--handle-volume-inuse-error=false") }}
 {{- if .Capabilities.APIVersions.Has "snapshot.storage.k8s.io/v1" }}

@@ -6,7 +6,10 @@ spec:
   # Attaching a volume gives the node a credential for that volume.
   attachRequired: true
   podInfoOnMount: false
-  fsGroupPolicy: {{ .Values.fsGroupPolicy | default "File" }}
+  {{- if and (eq (toString .Values.fsGroupPolicy) "File") .Values.staticFileSystems }}
+  {{- fail "with the fsGroupPolicy File, a pod would change the group and the mode of every file in staticFileSystems: add --set fsGroupPolicy=ReadWriteOnceWithFSType" }}
+  {{- end }}
+  fsGroupPolicy: {{ .Values.fsGroupPolicy | default "ReadWriteOnceWithFSType" }}
   volumeLifecycleModes: [Persistent]
 {{- range .Values.storageClasses }}
 ---
