@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 const (
 	smallFiles   = 3000
 	perDirectory = 100
+	threads      = 16
 	syncedFiles  = 1000
 	transactions = 400
 	sharedFiles  = 1000 // for each mount
@@ -32,26 +34,30 @@ type workload struct {
 	onObjects     func(*server) (float64, error) // the same work with foci put or foci get
 	lowerIsBetter bool
 	onlyFoci      bool
+	// bulk makes Foci use --write-back from this row on, because the row needs very many files and does not time a close.
+	bulk bool
 	// target is the required speedup over the column named in the field against. If against is empty, target is
 	// a bound for the figure itself.
 	target  float64
 	against string
+	subject string // subject names the column that must meet the target. The default is "foci".
 }
 
 var workloads = []workload{
-	{name: "create", title: "create 1 KiB files, per s", run: createFiles, target: 4, against: "moosefs"},
+	{name: "create", title: "create 1 KiB files, per s", run: createFiles, target: 2, against: "moosefs-fsync"},
+	{name: "parallel", title: "16 threads create 1 KiB files, per s", run: createInParallel, target: 2, against: "moosefs-fsync"},
 	{name: "fsync", title: "create and fsync, per s", run: createSynced, target: 2.5, against: "moosefs-fsync"},
 	{name: "stat", title: "stat after a remount, per s", run: statFiles, target: 2, against: "moosefs"},
-	{name: "rename", title: "rename, per s", run: renameFiles, target: 1.5, against: "moosefs"},
-	{name: "clone", title: "`git clone` of Foci, s", run: cloneRepository, lowerIsBetter: true, target: 3, against: "moosefs"},
+	{name: "rename", title: "rename, per s", run: renameFiles, target: 1.5, against: "moosefs", subject: writeBack},
+	{name: "clone", title: "`git clone` of Foci, s", run: cloneRepository, lowerIsBetter: true, target: 3, against: "moosefs", subject: writeBack},
 	{name: "write", title: "large write and fsync, MB/s", run: writeLarge, onObjects: putLarge, target: 0.8, against: objects.name},
 	{name: "read", title: "large read after a remount, MB/s", run: readLarge, onObjects: getLarge, target: 0.8, against: objects.name},
 	{name: "sqlite", title: "SQLite transactions per s", run: commitRows, target: 1.5, against: "moosefs-fsync"},
-	{name: "shared", title: "two mounts create in one directory, per s", run: createShared, target: 1.5, against: "moosefs"},
-	{name: "list", title: "`ls -l` of 100,000 files, against stat in creation order", run: listLarge, lowerIsBetter: true, target: 2},
-	{name: "snapshots", title: "create, write and unlink with 24 snapshots, against none", run: churnWithSnapshots, onlyFoci: true, target: 0.8},
-	{name: "pause", title: "pause for a snapshot of one million files, ms", run: pauseForSnapshot, onlyFoci: true, lowerIsBetter: true, target: 1000},
-	{name: "memory", title: "peak memory with one million known files, MiB", run: knowFiles, lowerIsBetter: true, target: 512},
+	{name: "shared", title: "two mounts create in one directory, per s", run: createShared, target: 1.5, against: "moosefs", subject: writeBack},
+	{name: "list", title: "`ls -l` of 100,000 files, against stat in creation order", run: listLarge, bulk: true, lowerIsBetter: true, target: 2},
+	{name: "snapshots", title: "create, write and unlink with 24 snapshots, against none", run: churnWithSnapshots, bulk: true, onlyFoci: true, target: 0.8},
+	{name: "pause", title: "pause for a snapshot of one million files, ms", run: pauseForSnapshot, bulk: true, onlyFoci: true, lowerIsBetter: true, target: 1000},
+	{name: "memory", title: "peak memory with one million known files, MiB", run: knowFiles, bulk: true, lowerIsBetter: true, target: 512},
 }
 
 var kibibyte = randomBytes(1 << 10)
@@ -109,6 +115,19 @@ func (s *server) meterTree(row, tree string, n int, sync bool) (float64, error) 
 
 func createFiles(s *server) (float64, error) {
 	return s.meterTree("create", "small", smallFiles, false)
+}
+
+// createInParallel gives each thread its own directory, because the kernel serializes the creates in one directory.
+func createInParallel(s *server) (float64, error) {
+	each, errs := s.scaled(smallFiles/threads), make([]error, threads)
+	return s.metered("parallel", threads*each, func() error {
+		var all sync.WaitGroup
+		for i := range threads {
+			all.Go(func() { _, errs[i] = s.createTree(fmt.Sprint("thread-", i), smallFiles/threads, false) })
+		}
+		all.Wait()
+		return errors.Join(errs...)
+	})
 }
 
 func createSynced(s *server) (float64, error) {

@@ -35,8 +35,8 @@ type options struct {
 
 func main() {
 	var o options
-	flag.StringVar(&o.systems, "systems", "foci,moosefs,moosefs-fsync,loopback", "systems to measure; foci-tls is also available")
-	flag.StringVar(&o.rows, "rows", "create,fsync,stat,rename,clone,write,read,sqlite,shared", "rows to measure; list, snapshots, pause and memory are also available")
+	flag.StringVar(&o.systems, "systems", "foci,foci-write-back,moosefs,moosefs-fsync,loopback", "systems to measure; foci-tls is also available")
+	flag.StringVar(&o.rows, "rows", "create,parallel,fsync,stat,rename,clone,write,read,sqlite,shared", "rows to measure; list, snapshots, pause and memory are also available")
 	flag.IntVar(&o.runs, "runs", 1, "number of runs; the reported figures are medians")
 	flag.Float64Var(&o.scale, "scale", 1, "factor for the number of files, transactions and bytes")
 	flag.StringVar(&o.dir, "dir", "", "where the systems keep their data; it must be on a disk, not in memory (default: a temporary directory)")

@@ -57,18 +57,22 @@ func TestTable(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := results{
-		{"create", "foci"}: {900, 5000, 1000}, {"create", "moosefs"}: {500},
-		{"clone", "foci"}: {2}, {"clone", "moosefs"}: {7},
+		{"create", "foci"}: {700, 5000, 800}, {"create", writeBack}: {4000}, {"create", "moosefs-fsync"}: {500},
+		{"clone", "foci"}: {4}, {"clone", writeBack}: {2}, {"clone", "moosefs"}: {7},
 		{"write", "foci"}: {90}, {"write", "objects"}: {100},
 		{"shared", "foci"}: {199},
 	}
-	want := "| work | Foci | MooseFS | `foci put` or `get` | target |\n" +
-		"|---|---|---|---|---|\n" +
-		"| create 1 KiB files, per s | 1000 | 500 (2.00) |  | 4 × MooseFS: not met |\n" +
-		"| `git clone` of Foci, s | 2.00 | 7.00 (3.50) |  | 3 × MooseFS: met |\n" +
-		"| large write and fsync, MB/s | 90 |  | 100 (0.90) | 0.8 × `foci put` or `get`: met |\n" +
-		"| two mounts create in one directory, per s | 199 |  |  | 1.5 × MooseFS |\n"
-	if got := r.table([]system{systems[0], systems[3]}, rows); got != want {
+	columns, err := pick("-systems", "foci,foci-write-back,moosefs,moosefs-fsync", systems, func(y system) string { return y.name })
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := "| work | Foci | Foci with `--write-back` | MooseFS | MooseFS with fsync | `foci put` or `get` | target |\n" +
+		"|---|---|---|---|---|---|---|\n" +
+		"| create 1 KiB files, per s | 800 | 4000 (0.20) |  | 500 (1.60) |  | 2 × MooseFS with fsync: not met |\n" +
+		"| `git clone` of Foci, s | 4.00 | 2.00 (0.50) | 7.00 (1.75) |  |  | 3 × MooseFS, for Foci with `--write-back`: met |\n" +
+		"| large write and fsync, MB/s | 90 |  |  |  | 100 (0.90) | 0.8 × `foci put` or `get`: met |\n" +
+		"| two mounts create in one directory, per s | 199 |  |  |  |  | 1.5 × MooseFS, for Foci with `--write-back` |\n"
+	if got := r.table(columns, rows); got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -68,6 +69,12 @@ func (y system) measure(ctx context.Context, o options, rows []workload, r resul
 	for _, w := range rows {
 		if w.onlyFoci && !y.hasObjects {
 			continue
+		}
+		if w.bulk && strings.HasPrefix(y.name, "foci") {
+			s.mounter = mountWriteBack
+			if err := s.remount(); err != nil {
+				return err
+			}
 		}
 		figure, err := s.once(w.name, w.run)
 		if err != nil {

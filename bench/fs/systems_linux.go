@@ -19,8 +19,12 @@ import (
 
 var moosePrograms = []string{"mfsmaster", "mfschunkserver", "mfsmount", "mfssetgoal", "mfscheckfile"}
 
+// writeBack is the name of Foci with the flag --write-back.
+const writeBack = "foci-write-back"
+
 var systems = []system{
 	{name: "foci", title: "Foci", start: startFoci(false), mounter: mountFoci, hasObjects: true},
+	{name: writeBack, title: "Foci with `--write-back`", start: startFoci(false), mounter: mountWriteBack},
 	{name: "foci-tls", title: "Foci with TLS", start: startFoci(true), mounter: mountFoci},
 	{name: "baseline", title: "earlier Foci", start: startBaseline, mounter: mountFoci},
 	{name: "moosefs", title: "MooseFS", programs: moosePrograms, start: startMoose(0), mounter: mountMoose},
@@ -60,6 +64,10 @@ func startBaseline(s *server) error {
 }
 
 func mountFoci(s *server, dir string) *exec.Cmd { return s.command(s.foci, "mount", "bench", dir) }
+
+func mountWriteBack(s *server, dir string) *exec.Cmd {
+	return s.command(s.foci, "mount", "--write-back", "bench", dir)
+}
 
 // MooseFS servers need addresses outside 127.0.0.0/8, so the loopback interface of the private
 // network namespace also gets a network from the range that is reserved for benchmarks. The master

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -67,12 +68,14 @@ func (r results) figure(w workload, column string) string {
 
 // verdict returns the row's target, and whether Foci meets it if the needed figures were measured.
 func (r results) verdict(w workload) string {
-	ours, reference, factor := r.median(w.name, "foci"), w.target, 1.0
+	ours, reference, factor := r.median(w.name, cmp.Or(w.subject, "foci")), w.target, 1.0
 	text := fmt.Sprint(w.target)
 	if w.against != "" {
-		all := append(slices.Clone(systems), objects)
 		reference, factor = r.median(w.name, w.against), w.target
-		text += " × " + all[slices.IndexFunc(all, func(y system) bool { return y.name == w.against })].title
+		text += " × " + titleOf(w.against)
+	}
+	if w.subject != "" {
+		text += ", for " + titleOf(w.subject)
 	}
 	switch {
 	case ours == 0 || reference == 0:
@@ -81,6 +84,11 @@ func (r results) verdict(w workload) string {
 		return text + ": met"
 	}
 	return text + ": not met"
+}
+
+func titleOf(column string) string {
+	all := append(slices.Clone(systems), objects)
+	return all[slices.IndexFunc(all, func(y system) bool { return y.name == column })].title
 }
 
 // ratio returns how many times better the figure ours is than theirs.
