@@ -38,8 +38,9 @@
 // If the file system has other mounts, removals and renames wait until 1.25 s after [Open], so that
 // those mounts can stop trusting their cached names.
 //
-// Changes are stored in the background, and are durable after [File.Sync], [FS.Sync] or [FS.Close].
-// If the program dies, it loses only its most recent changes.
+// A file that was created or written is durable after [File.Close]. Other changes are durable when their
+// call returns, except for removals. With Options.WriteBack, all changes are stored in the background, and
+// are durable after [File.Sync], [FS.Sync] or [FS.Close]. If the program dies, it loses only its most recent changes.
 //
 // # Permissions
 //

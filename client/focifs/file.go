@@ -225,9 +225,9 @@ func (f *File) Sync() error { return pathError("sync", f.name, f.sync()) }
 
 func (f *File) sync() error { return f.do(func(c *mount.Call) error { return c.Sync(f.handle) }) }
 
-// Close closes the file and releases its locks. It fails if an earlier write to the file was lost.
-// It waits until the writes are durable only if the file system is nearly full or Options.SyncClose
-// is set. If the context ends while Close waits, the locks are released in the background.
+// Close waits until the file's content and name are durable, and releases its locks. It fails if a write
+// to the file was lost. With Options.WriteBack, Close waits only if the file system is nearly full.
+// If the context ends while Close waits, the locks are released in the background.
 func (f *File) Close() error {
 	if f.closed.Swap(true) {
 		return pathError("close", f.name, fs.ErrClosed)

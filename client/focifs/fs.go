@@ -106,8 +106,10 @@ type Options struct {
 	// MaxDirty is how many written bytes may wait to be stored before writers block. The default is
 	// 64 MiB.
 	MaxDirty int64
-	// SyncClose makes [File.Close] and [FS.WriteFile] wait until the file's changes are durable. By
-	// default they wait only while the file system is nearly full.
+	// WriteBack lets [File.Close] and the other calls return before their changes are durable, which is much faster
+	// for small files. A crash then loses about the last 100 ms of changes, unless they were synced.
+	WriteBack bool
+	// SyncClose states the default, in which [File.Close] waits until the file is durable. It excludes WriteBack.
 	SyncClose bool
 	// Owner owns the files that the FS creates. The default is the user and group of the process.
 	Owner *Owner
@@ -142,13 +144,16 @@ func Open(ctx context.Context, c *client.Client, name string, o Options) (*FS, e
 	if o.MaxStale != 0 && (o.AttrTimeout != 0 || o.Snapshot != "") {
 		return nil, foci.Errorf(foci.Invalid, "the option MaxStale excludes AttrTimeout and Snapshot")
 	}
+	if o.WriteBack && o.SyncClose {
+		return nil, foci.Errorf(foci.Invalid, "the option WriteBack excludes SyncClose")
+	}
 	cache, err := o.openDiskCache()
 	if err != nil {
 		return nil, err
 	}
 	v, err := volume.Open(ctx, c, name, volume.Options{
 		ReadOnly: o.ReadOnly, AttrTimeout: o.AttrTimeout, MaxStale: o.MaxStale, CacheBytes: o.CacheBytes, MaxDirty: o.MaxDirty,
-		SyncClose: o.SyncClose, Snapshot: o.Snapshot, Subdir: o.Subdir, Logger: o.Logger, DiskCache: cache,
+		WriteBack: o.WriteBack, Snapshot: o.Snapshot, Subdir: o.Subdir, Logger: o.Logger, DiskCache: cache,
 	})
 	if err != nil {
 		cache.Close()
@@ -169,8 +174,9 @@ func (o *Options) openDiskCache() (*diskcache.Cache, error) {
 }
 
 // WithContext returns a view of the same file system whose operations fail when ctx ends. Files that
-// are opened through the view inherit the context. An interrupted operation has changed nothing,
-// unless it has several steps, such as a large write or RemoveAll. Closing a view closes the file system.
+// are opened through the view inherit the context. An operation that is interrupted while it waits
+// for durability still takes effect. An operation with several steps, such as a large write or RemoveAll, may
+// have been done in part. Closing a view closes the file system.
 func (f *FS) WithContext(ctx context.Context) *FS { return &FS{f.mounted, ctx} }
 
 // Sync waits until all earlier changes through this file system are durable.

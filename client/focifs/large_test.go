@@ -34,7 +34,7 @@ func TestLargeDirectory(t *testing.T) {
 		peak = max(peak, m.HeapAlloc)
 		t.Logf("%s %d files after %v, live heap %d MiB", what, done, time.Since(began).Round(time.Second), m.HeapAlloc/mib)
 	}
-	fsys := x.open(focifs.Options{})
+	fsys := x.open(focifs.Options{WriteBack: true})
 	must(t, fsys.Mkdir("dir", 0o755))
 	for i := range entries {
 		must(t, fsys.WriteFile(fmt.Sprint("dir/", i), nil, 0o644))

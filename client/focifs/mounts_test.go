@@ -172,7 +172,7 @@ func TestMaxStale(t *testing.T) {
 	t.Parallel()
 	for _, format := range []int{1, 2} {
 		x := newFixture(t, focifs.CreateOptions{Format: format})
-		writer := x.open(focifs.Options{SyncClose: true})
+		writer := x.open(focifs.Options{})
 		must(t, writer.WriteFile("file", []byte("old"), 0o644))
 		stale, current := x.open(focifs.Options{ReadOnly: true, MaxStale: time.Hour}), x.open(focifs.Options{ReadOnly: true})
 		wantContent(t, stale, "file", []byte("old"))

@@ -133,6 +133,11 @@ func (f *FS) resolve(want freshness, op func(c *mount.Call) error, walks ...*wal
 	return err
 }
 
+// commit is like resolve for a change that must be durable when the call returns; see [mount.Durable].
+func (f *FS) commit(want freshness, change func(c *mount.Call) error, walks ...*walk) error {
+	return f.resolve(want, mount.Durable(change), walks...)
+}
+
 // resolution is the progress of resolve across the attempts of one call.
 //
 // Revalidating a path element by element would take a round trip for each. A fresh resolution

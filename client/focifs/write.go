@@ -16,7 +16,7 @@ import (
 )
 
 // WriteFile replaces the content of a file, and creates the file with perm if necessary. Like [os.WriteFile], it
-// is not atomic. It waits until the content is durable in the same cases as [File.Close].
+// is not atomic. It waits until the content is durable, as [File.Close] does.
 func (f *FS) WriteFile(name string, data []byte, perm fs.FileMode) error {
 	file, err := f.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, perm)
 	if err != nil {
@@ -40,7 +40,7 @@ func (f *FS) create(name string, node mount.NewNode) error {
 		_, err := c.Create(w.dir, w.name, node)
 		return err
 	}
-	return f.resolve(currentNames, create, &w)
+	return f.commit(currentNames, create, &w)
 }
 
 // Mkdir creates a directory.
@@ -81,7 +81,7 @@ func (f *FS) Symlink(oldname, newname string) error {
 // element of oldname.
 func (f *FS) Link(oldname, newname string) error {
 	from, to := walk{path: oldname, mode: noFollow}, walk{path: newname, mode: parentOnly}
-	return linkError("link", oldname, newname, f.resolve(fresh, func(c *mount.Call) error {
+	return linkError("link", oldname, newname, f.commit(fresh, func(c *mount.Call) error {
 		if to.name == "" {
 			return mount.EEXIST
 		}
@@ -103,7 +103,7 @@ func (f *FS) Exchange(a, b string) error { return f.rename(a, b, mount.Exchange)
 
 func (f *FS) rename(oldname, newname string, flags mount.RenameFlags) error {
 	from, to := walk{path: oldname, mode: parentOnly}, walk{path: newname, mode: parentOnly}
-	return linkError("rename", oldname, newname, f.resolve(fresh, func(c *mount.Call) error {
+	return linkError("rename", oldname, newname, f.commit(fresh, func(c *mount.Call) error {
 		if from.name == "" || to.name == "" {
 			return syscall.EBUSY
 		}
@@ -200,7 +200,7 @@ func ignoreMissing(err error) error {
 
 func (f *FS) setAttr(op, name string, mode walkMode, change mount.AttrChange) error {
 	w := walk{path: name, mode: mode}
-	return pathError(op, name, f.resolve(fresh, func(c *mount.Call) error {
+	return pathError(op, name, f.commit(fresh, func(c *mount.Call) error {
 		c.Unprivileged()
 		_, err := c.SetAttr(w.attr.Ino, nil, change)
 		return err
@@ -272,12 +272,12 @@ func (f *FS) SetXattr(name, attr string, value []byte) error {
 		return pathError("setxattr", name, err)
 	}
 	w := walk{path: name}
-	return pathError("setxattr", name, f.resolve(fresh, func(c *mount.Call) error { return c.SetXattr(w.attr.Ino, attr, value, 0) }, &w))
+	return pathError("setxattr", name, f.commit(fresh, func(c *mount.Call) error { return c.SetXattr(w.attr.Ino, attr, value, 0) }, &w))
 }
 
 // RemoveXattr removes an extended attribute. It fails with ENODATA if the file has no such attribute,
 // unless attr names an ACL.
 func (f *FS) RemoveXattr(name, attr string) error {
 	w := walk{path: name}
-	return pathError("removexattr", name, f.resolve(fresh, func(c *mount.Call) error { return c.RemoveXattr(w.attr.Ino, attr) }, &w))
+	return pathError("removexattr", name, f.commit(fresh, func(c *mount.Call) error { return c.RemoveXattr(w.attr.Ino, attr) }, &w))
 }

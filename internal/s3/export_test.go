@@ -36,7 +36,7 @@ func newExportDoor(t *testing.T) exportDoor {
 	d.must(err)
 	t.Cleanup(func() { d.must(c.Close()) })
 	d.must(focifs.Create(t.Context(), c, "home", focifs.CreateOptions{LeaseTTL: time.Minute, Encryption: client.Encryption{Key: client.DefaultKey}}))
-	d.mount, err = focifs.Open(t.Context(), c, "home", focifs.Options{SyncClose: true})
+	d.mount, err = focifs.Open(t.Context(), c, "home", focifs.Options{})
 	d.must(err)
 	t.Cleanup(func() { d.must(d.mount.Close()) })
 	d.must(errors.Join(

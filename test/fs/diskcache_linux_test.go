@@ -285,7 +285,7 @@ func TestWarmingFailsOnASmallDisk(t *testing.T) {
 	c, disk := startSmallCluster(t), t.TempDir()
 	must(t, syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=1m"))
 	t.Cleanup(func() { _ = syscall.Unmount(disk, syscall.MNT_DETACH) })
-	writer := c.mount()
+	writer := c.mount("--write-back")
 	for dir, files := range map[string]struct{ count, size int }{"large": {10, 200_000}, "small": {800, 2000}, "few": {128, 2000}} {
 		must(t, os.Mkdir(writer.path(dir), 0o755))
 		for i := range files.count {

@@ -19,7 +19,7 @@ func TestExportMatchesMount(t *testing.T) {
 	t.Parallel()
 	need(t, "rclone")
 	c := startWithSpareGroups(t, 1)
-	m := c.mount()
+	m := c.mount("--write-back")
 	many := 1100 // The directory has several pages, and so does its listing.
 	if os.Getenv("FOCI_FULL") != "" {
 		many = 100_000

@@ -104,7 +104,8 @@ func repeatFault(t *testing.T, clusters int, fault func(*round)) {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			t.Parallel()
 			c := startCluster(t)
-			s := &series{t: t, a: c.mount(), b: c.mount(), listings: map[[2]string]listing{}}
+			// With --write-back, mount a has changes to lose most of the time.
+			s := &series{t: t, a: c.mount(fmt.Sprint("--write-back=", i == 0)), b: c.mount(), listings: map[[2]string]listing{}}
 			for number := range (faultRounds(t) + clusters - 1) / clusters {
 				s.play(number, fault)
 			}

@@ -18,7 +18,7 @@ import (
 func TestCloseToOpen(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
-	mounts := []*mount{c.mount(), c.mount()}
+	mounts := []*mount{c.mount(), c.mount("--write-back")}
 	sizes := []int{10, 2048, 5000, 100, 70_000, 0, 3}
 	var want []byte
 	began := time.Now()

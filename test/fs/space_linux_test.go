@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -134,7 +135,7 @@ func TestDisksFillAfterClose(t *testing.T) {
 	t.Parallel()
 	// The write needs valid leases while the nodes are stopped. With the default TTL, a busy machine would block it forever.
 	c := startWithDisks(t, "100g", "--lease-ttl", "2m")
-	m := c.mount()
+	m := c.mount("--write-back")
 	size := 48 << 20
 	if process.Coded() { // Each disk holds a third of the shards, which are half of the content.
 		size *= 2
@@ -168,13 +169,27 @@ func TestDisksFillAfterClose(t *testing.T) {
 	m.finish()
 }
 
-func TestSyncClose(t *testing.T) {
+// TestMovedTreeSurvivesAKill kills the mount as soon as mv has deleted its source. The tree has no regular file whose
+// close could store the rest.
+func TestMovedTreeSurvivesAKill(t *testing.T) {
 	t.Parallel()
-	c := startSmallCluster(t)
-	m := c.mount("--sync-close")
-	must(t, os.WriteFile(m.path("f"), content(0, 1<<20), 0o644))
+	c, local := startSmallCluster(t), t.TempDir()
+	m := c.mount()
+	must(t, os.WriteFile(local+"/file", content(0, 1<<20), 0o644))
+	must(t, os.MkdirAll(local+"/tree/empty", 0o751))
+	must(t, os.Symlink("target", local+"/tree/link"))
+	describe := func(dir string) string {
+		lines := strings.Split(run(t, dir, "find", "tree", "-printf", "%p %M %T@ %l.\n"), "\n")
+		return fmt.Sprint(slices.Sorted(slices.Values(lines)))
+	}
+	want := describe(local)
+	run(t, local, "mv", "file", "tree", m.Dir)
 	m.Kill()
-	c.mount("--read-only").expect("f", content(0, 1<<20))
+	reader := c.mount("--read-only")
+	reader.expect("file", content(0, 1<<20))
+	if got := describe(reader.Dir); got != want {
+		t.Errorf("the moved tree is %s, want %s", got, want)
+	}
 }
 
 func TestQuota(t *testing.T) {

@@ -79,7 +79,7 @@ func stressorSize(options []string) []string {
 
 func TestStressNG(t *testing.T) {
 	need(t, "stress-ng")
-	m := startSmallCluster(t).mount()
+	m := startSmallCluster(t).mount("--write-back")
 	for _, stressor := range stressors {
 		// The symlink stressor cleans up thousands of names, however short its run was. TestRsync also verifies symlinks.
 		if stressor == "symlink" && !isFull() {

@@ -69,7 +69,7 @@ func smallRepository(t *testing.T, top string) string {
 func TestRsync(t *testing.T) {
 	parallelUnlessFull(t)
 	need(t, "rsync")
-	m := startSmallCluster(t).mount()
+	m := startSmallCluster(t).mount("--write-back")
 	goSource := filepath.Join(run(t, ".", "go", "env", "GOROOT"), sized("src/encoding", "."))
 	trees := map[string]string{"go": goSource, "kinds": everyKindOfFile(t)}
 	// By default, rsync does not set the time of a directory, symlink or special file if the time is

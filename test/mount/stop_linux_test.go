@@ -34,7 +34,7 @@ func TestEveryWayToStopStoresTheChanges(t *testing.T) {
 		"umount(2)":     func(*daemon) { m.check(unix.Unmount(m.dir, 0)) },
 		"umount --lazy": func(*daemon) { m.foci("umount", "--lazy", "mnt") },
 	} {
-		d := m.mount("home")
+		d := m.mount("home", "--write-back")
 		m.write(name, content)
 		stop(d)
 		d.wantExit(0)
@@ -44,7 +44,7 @@ func TestEveryWayToStopStoresTheChanges(t *testing.T) {
 
 func TestForegroundMount(t *testing.T) {
 	m := start(t)
-	cmd, stderr := m.command(binary, "mount", "home", "mnt"), new(bytes.Buffer)
+	cmd, stderr := m.command(binary, "mount", "home", "mnt", "--write-back"), new(bytes.Buffer)
 	cmd.Stderr = stderr
 	mounted, err := process.Mount(cmd, m.dir, patience)
 	m.check(err)
@@ -57,7 +57,7 @@ func TestForegroundMount(t *testing.T) {
 
 func TestUmountWaitsForTheSessionToEnd(t *testing.T) {
 	m := start(t)
-	d := m.mount("home")
+	d := m.mount("home", "--write-back")
 	m.write("file", content)
 	if out := m.foci("fs", "stat", "home", "--json"); !bytes.Contains(out, []byte(m.dir)) {
 		t.Errorf("the mount is not listed: %s", out)
@@ -96,7 +96,7 @@ func TestStoppingABusyMount(t *testing.T) {
 
 func TestBindMountKeepsTheProcessRunning(t *testing.T) {
 	m := start(t)
-	d, other := m.mount("home"), t.TempDir()
+	d, other := m.mount("home", "--write-back"), t.TempDir()
 	m.check(unix.Mount(m.dir, other, "", unix.MS_BIND, ""))
 	defer unix.Unmount(other, unix.MNT_DETACH)
 	m.expect(0, "has another mount point", binary, "umount", "mnt")
@@ -106,7 +106,7 @@ func TestBindMountKeepsTheProcessRunning(t *testing.T) {
 	m.wantStored("file", content)
 }
 
-// writeWithoutQuorum leaves content in a file that the mount cannot store.
+// writeWithoutQuorum leaves content in a file that the mount cannot store. The mount needs --write-back.
 func (m *machine) writeWithoutQuorum(name string) {
 	m.t.Helper()
 	f, err := os.Create(m.dir + "/" + name)
@@ -119,7 +119,7 @@ func (m *machine) writeWithoutQuorum(name string) {
 
 func TestStopWaitsForAQuorum(t *testing.T) {
 	m := start(t)
-	d := m.mount("home")
+	d := m.mount("home", "--write-back")
 	m.writeWithoutQuorum("file")
 	d.signal(syscall.SIGTERM)
 	d.awaitLog("a second signal gives up")
@@ -130,7 +130,7 @@ func TestStopWaitsForAQuorum(t *testing.T) {
 
 func TestSecondSignalGivesUpWithoutAQuorum(t *testing.T) {
 	m := start(t)
-	d := m.mount("home")
+	d := m.mount("home", "--write-back")
 	m.writeWithoutQuorum("file")
 	umount, stderr := m.command(binary, "umount", "--force", "mnt"), new(bytes.Buffer)
 	umount.Stderr = stderr

@@ -57,16 +57,16 @@ func testCredentialReachesOneVolume(t *testing.T, x *fixture, a, b *kubeNode) {
 
 func testReadOnly(t *testing.T, x *fixture, a, b *kubeNode) {
 	id, script := x.create(t, claim(64*mib, nil)), []byte("#!/bin/sh\n")
-	at, dir := a.mount(t, id, capability("noexec,sync_close", "cache_size=8MiB", "attr_timeout=0"))
+	at, dir := a.mount(t, id, capability("noexec,write_back", "cache_size=8MiB", "attr_timeout=0"))
 	must(t, os.WriteFile(dir+"/script", script, 0o755))
 	if err := unix.Access(dir+"/script", unix.X_OK); err != unix.EACCES {
 		t.Errorf("executing a file despite noexec: %v", err)
 	}
 	commandLine, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", x.mountPID(t, id)))
-	if want := "--attr-timeout=0s\x00--cache-size=8388608\x00--sync-close=true"; err != nil || !bytes.Contains(commandLine, []byte(want)) {
+	if want := "--attr-timeout=0s\x00--cache-size=8388608\x00--write-back=true"; err != nil || !bytes.Contains(commandLine, []byte(want)) {
 		t.Errorf("the mount runs as %q (%v)", commandLine, err)
 	}
-	readers := capability("sync_close")
+	readers := capability("write_back")
 	readers.AccessMode.Mode = csi.VolumeCapability_AccessMode_MULTI_NODE_READER_ONLY
 	reader, readerDir := b.mount(t, id, readers)
 	for _, readOnly := range []string{at.addPod(t, true), readerDir} {

@@ -110,7 +110,7 @@ func (n *kubeNode) restartDriver(t *testing.T) {
 
 func testDeadMountsAreReplaced(t *testing.T, x *fixture, a, _ *kubeNode) {
 	id, data := x.create(t, quickRecovery()), []byte("durable")
-	at, writer := a.mount(t, id, capability("sync_close"))
+	at, writer := a.mount(t, id, capability())
 	reader := at.addPod(t, true)
 	must(t, errors.Join(os.Mkdir(writer+"/dir", 0o755), os.Mkdir(writer+"/link", 0o755), os.WriteFile(writer+"/dir/file", data, 0o644)))
 	subDir, twin, subFile := addSubPath(t, writer, "dir"), addSubPath(t, writer, "dir"), addSubPath(t, writer, "dir/file")
@@ -148,7 +148,7 @@ func testDeadMountsAreReplaced(t *testing.T, x *fixture, a, _ *kubeNode) {
 // failed in the dead mount.
 func testDeletedSubPaths(t *testing.T, x *fixture, a, _ *kubeNode) {
 	id, data := x.create(t, quickRecovery()), []byte("durable")
-	at, writer := a.mount(t, id, capability("sync_close", "attr_timeout=1h"))
+	at, writer := a.mount(t, id, capability("attr_timeout=1h"))
 	reader := at.addPod(t, true)
 	must(t, errors.Join(os.Mkdir(writer+"/dir", 0o755), os.WriteFile(writer+"/file", nil, 0o644), os.WriteFile(writer+"/new", data, 0o644)))
 	subFile, subDir := addSubPath(t, writer, "file"), addSubPath(t, reader, "dir")
@@ -189,7 +189,7 @@ func canMountBeneath(t *testing.T) bool {
 // testReadOnlyFollower has the mount that a container gets for readOnly with mountPropagation: HostToContainer.
 func testReadOnlyFollower(t *testing.T, x *fixture, a, _ *kubeNode) {
 	id := x.create(t, quickRecovery())
-	_, target := a.mount(t, id, capability("sync_close"))
+	_, target := a.mount(t, id, capability())
 	follower := a.path("container")
 	must(t, errors.Join(os.Mkdir(follower, 0o750), unix.Mount(target, follower, "", unix.MS_BIND, "")))
 	t.Cleanup(func() {
@@ -214,7 +214,7 @@ func testReadOnlyFollower(t *testing.T, x *fixture, a, _ *kubeNode) {
 
 func testMounterIsKilled(t *testing.T, x *fixture, a, _ *kubeNode) {
 	id, data := x.create(t, quickRecovery()), []byte("durable")
-	at, dir := a.mount(t, id, capability("sync_close"))
+	at, dir := a.mount(t, id, capability())
 	leaving := at.addPod(t, false)
 	must(t, os.WriteFile(dir+"/file", data, 0o644))
 	defer watchForOwnDisk(t, a, dir)()
@@ -250,7 +250,7 @@ func testMounterIsKilled(t *testing.T, x *fixture, a, _ *kubeNode) {
 // testMountsOfOldDriver uses plain bind mounts, as release 0.5.0 does. A mount on top of one would propagate to the others.
 func testMountsOfOldDriver(t *testing.T, x *fixture, a, _ *kubeNode) {
 	id, data := x.create(t, quickRecovery()), []byte("durable")
-	at, writer := a.mount(t, id, capability("sync_close"))
+	at, writer := a.mount(t, id, capability())
 	reader, current := at.addPod(t, true), at.addPod(t, false)
 	for _, dir := range []string{writer, reader} {
 		must(t, errors.Join(mounter.Detach(dir), unix.Mount(at.stage.StagingTargetPath, dir, "", unix.MS_BIND, "")))

@@ -117,7 +117,7 @@ func quickRecovery() *csi.CreateVolumeRequest {
 
 func testUnpublishFlushes(t *testing.T, x *fixture, a, _ *kubeNode) {
 	id, data := x.create(t, claim(1<<30, nil)), randomBytes(3*mib)
-	at, dir := a.mount(t, id, capability())
+	at, dir := a.mount(t, id, capability("write_back"))
 	pid := x.mountPID(t, id)
 	// The file is not synced, and the mount has no time for its periodic flush.
 	must(t, errors.Join(os.WriteFile(dir+"/file", data, 0o644), at.unpublish(dir), unix.Kill(pid, unix.SIGKILL)))
@@ -133,7 +133,7 @@ func testUnpublishFlushes(t *testing.T, x *fixture, a, _ *kubeNode) {
 
 func testMountServiceStops(t *testing.T, x *fixture, a, _ *kubeNode) {
 	id, data := x.create(t, claim(1<<30, nil)), randomBytes(mib)
-	at, dir := a.mount(t, id, capability())
+	at, dir := a.mount(t, id, capability("write_back"))
 	wantCode(t, "unstaging a published volume", at.unstage(), codes.FailedPrecondition)
 	must(t, errors.Join(os.WriteFile(dir+"/file", data, 0o644), a.mounter.stop(unix.SIGTERM)))
 	if s, err := fsadmin.Summarize(t.Context(), x.admin, id); err != nil || len(s.Mounts) != 0 {

@@ -42,7 +42,7 @@ func parseCapability(c *csi.VolumeCapability) (o mountOptions, err error) {
 	case mount.FsType != "" && mount.FsType != "foci":
 		return o, invalid("the file system type %.80q is not supported: leave the type out, or use foci", mount.FsType)
 	case mount.VolumeMountGroup != "":
-		return o, invalid("a volume mount group is not supported: give the CSIDriver the fsGroupPolicy File")
+		return o, invalid("a volume mount group is not supported: give the CSIDriver the fsGroupPolicy ReadWriteOnceWithFSType")
 	}
 	if o, err = parseMountFlags(c.GetMount().MountFlags); err != nil {
 		return o, err
@@ -91,8 +91,10 @@ func (o *mountOptions) set(option string) error {
 	case option == "noexec", option == "exec":
 		o.noExec = option == "noexec"
 	case slices.Contains([]string{"nosuid", "nodev", "noatime", "nodiratime", "allow_other"}, option): // These are always in effect.
-	case option == "sync_close":
-		o.values["sync-close"] = "true"
+	case option == "write_back":
+		o.values["write-back"] = "true"
+	case option == "sync_close": // This is the default. Kubernetes keeps the options of a class in its volumes.
+		delete(o.values, "write-back")
 	case hasValue && name == "attr_timeout":
 		timeout, err := display.ParseDuration(value)
 		if err != nil || timeout < 0 {
@@ -112,7 +114,7 @@ func (o *mountOptions) set(option string) error {
 		}
 		o.values[strings.ReplaceAll(name, "_", "-")] = fmt.Sprint(int64(size))
 	default:
-		return errors.New("the driver supports ro, noexec, sync_close, attr_timeout=DURATION, max_stale=DURATION, cache_size=SIZE and max_dirty=SIZE")
+		return errors.New("the driver supports ro, noexec, write_back, attr_timeout=DURATION, max_stale=DURATION, cache_size=SIZE and max_dirty=SIZE")
 	}
 	return nil
 }
@@ -133,7 +135,7 @@ func (o *mountOptions) processFlags() (flags []string) {
 // applies reports whether a flag suits the mount. One class can serve writable and read-only claims.
 func (o *mountOptions) applies(flag string) bool {
 	switch flag {
-	case "sync-close", "max-dirty":
+	case "write-back", "max-dirty":
 		return !o.readOnly
 	case "max-stale":
 		return o.readOnly

@@ -8,10 +8,10 @@ import (
 
 // No mount option can become a flag that selects a credential, a cluster or a file of the node.
 func FuzzMountFlags(f *testing.F) {
-	for _, flags := range []string{"ro,sync_close,max_dirty=8MiB", "attr_timeout=1d,cache_size=1GB", "ro,max_stale=5m", "cache_size=1", "log=file", "attr_timeout=1s --log=file", ","} {
+	for _, flags := range []string{"ro,sync_close,max_dirty=8MiB", "write_back", "attr_timeout=1d,cache_size=1GB", "ro,max_stale=5m", "cache_size=1", "log=file", "attr_timeout=1s --log=file", ","} {
 		f.Add(flags)
 	}
-	allowed := regexp.MustCompile(`^--(read-only|sync-close=true|(attr-timeout|max-stale)=[0-9.hmsµn]+|(cache-size|max-dirty)=[0-9]{7,13})$`)
+	allowed := regexp.MustCompile(`^--(read-only|write-back=true|(attr-timeout|max-stale)=[0-9.hmsµn]+|(cache-size|max-dirty)=[0-9]{7,13})$`)
 	f.Fuzz(func(t *testing.T, flags string) {
 		o, err := parseMountFlags([]string{flags})
 		for _, flag := range o.processFlags() {
@@ -20,6 +20,17 @@ func FuzzMountFlags(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestWriteBackIsOptional(t *testing.T) {
+	for options, want := range map[string][]string{
+		"rw": nil, "sync_close": nil, "write_back": {"--write-back=true"}, "write_back,sync_close": nil, "ro,write_back": {"--read-only"},
+	} {
+		o, err := parseMountFlags([]string{options})
+		if got := o.processFlags(); err != nil || !slices.Equal(got, want) {
+			t.Errorf("%s: flags %q, error %v; want %q", options, got, err, want)
+		}
+	}
 }
 
 func TestMaxStaleAppliesOnlyToReadOnlyMounts(t *testing.T) {

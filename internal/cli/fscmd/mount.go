@@ -1,6 +1,7 @@
 package fscmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,6 +44,7 @@ type mountFlags struct {
 	diskCacheSize       settings.Size
 	token, log          string
 	background          bool
+	syncClose           bool
 	spawned             bool // spawned reports that this process is the child of foci mount --background.
 }
 
@@ -64,6 +66,10 @@ read-only, and its keys appear as paths. Mounting needs Linux with FUSE.
   # Browse the objects of a bucket
   foci mount photos /mnt/photos
 
+When close returns, the file's content and name are durable. New directories, links, renames and
+attributes are durable when their call returns. With --write-back, only fsync waits, which is much
+faster for small files. The command sync does not wait for a mount unless it names a file there.
+
 After SIGINT, SIGTERM, SIGHUP or an unmount, the process stores all changes and exits. Without a
 quorum the process waits, and a second signal makes it give up. If changes are lost, the exit
 status is not 0.
@@ -73,7 +79,7 @@ In /etc/fstab, use the type foci:
   home /mnt/home foci _netdev,foci_context=prod,allow_other,nosuid,nodev 0 0
 
 The options there are ro, allow_other, nosuid, nodev, noexec and foci_context, and these flags with
-underscores: attr_timeout, max_stale, cache_size, max_dirty, sync_close, snapshot, metrics,
+underscores: attr_timeout, max_stale, cache_size, max_dirty, write_back, snapshot, metrics,
 metrics_token, log, remote, cluster, credential, tables, sniff, timeout, stall, resends, forward,
 disk_cache, disk_cache_size and disk_cache_encrypted.`
 
@@ -103,7 +109,9 @@ func mountCommand(a *command.App) *cobra.Command {
 	command.DurationVar(f, &m.cfg.MaxStale, "max-stale", 0, "let a read-only mount miss changes for up to this long, so that opening a cached file needs no request")
 	f.Var(&m.cacheSize, "cache-size", "memory for cached file content and read-ahead")
 	m.addDiskCacheFlags(f)
-	f.BoolVar(&m.cfg.SyncClose, "sync-close", false, "make closing a changed file wait until the changes are durable")
+	f.BoolVar(&m.cfg.WriteBack, "write-back", false, "let close and other calls return before their changes are durable; a crash then loses the last changes")
+	f.BoolVar(&m.syncClose, "sync-close", false, "the opposite of --write-back")
+	f.Lookup("sync-close").Hidden = true
 	f.Var(&m.maxDirty, "max-dirty", "written data that may wait in memory before writers block (default 64MiB)")
 	f.Lookup("max-dirty").DefValue = "0" // This keeps pflag from printing a second default.
 	f.StringSliceVarP(&m.cfg.Kernel, "options", "o", nil, "options for the kernel: suid, dev or noexec (default: nosuid,nodev,exec)")
@@ -135,6 +143,18 @@ func (m *mountFlags) checkDiskCache(f *pflag.FlagSet) error {
 	case o.Size < diskcache.MinSize:
 		return command.Usagef("--disk-cache-size %v: want at least %v", m.diskCacheSize, settings.Size(diskcache.MinSize))
 	}
+	return nil
+}
+
+// checkSyncClose translates --sync-close, which selects the default.
+func (m *mountFlags) checkSyncClose(f *pflag.FlagSet) error {
+	if !f.Changed("sync-close") {
+		return nil
+	}
+	if f.Changed("write-back") {
+		return command.Usagef("--sync-close is the opposite of --write-back; leave one of the flags out")
+	}
+	m.cfg.WriteBack = !m.syncClose && !m.cfg.ReadOnly
 	return nil
 }
 
@@ -177,8 +197,8 @@ func (m *mountFlags) check(f *pflag.FlagSet, name, dir string) (err error) {
 		return command.Usagef("--cache-size %v: want %v to %v", m.cacheSize, minMountMemory, maxMountMemory)
 	case f.Changed("max-dirty") && (m.maxDirty < minMountMemory || m.maxDirty > maxMountMemory):
 		return command.Usagef("--max-dirty %v: want %v to %v", m.maxDirty, minMountMemory, maxMountMemory)
-	case cfg.SyncClose && cfg.ReadOnly:
-		return command.Usagef("--sync-close does not apply to a read-only mount; leave one of the flags out")
+	case cfg.WriteBack && cfg.ReadOnly:
+		return command.Usagef("--write-back does not apply to a read-only mount; leave one of the flags out")
 	case f.Changed("max-dirty") && cfg.ReadOnly:
 		return command.Usagef("--max-dirty does not apply to a read-only mount; leave one of the flags out")
 	case unknown >= 0:
@@ -186,7 +206,7 @@ func (m *mountFlags) check(f *pflag.FlagSet, name, dir string) (err error) {
 	case m.token != "" && cfg.Metrics == "":
 		return command.Usagef("--metrics-token needs --metrics")
 	}
-	if err := m.checkMaxStale(f); err != nil {
+	if err := cmp.Or(m.checkSyncClose(f), m.checkMaxStale(f)); err != nil {
 		return err
 	}
 	if err := errors.Join(command.CheckLocalPath("DIR", dir), command.CheckLocalPath("--log", m.log)); err != nil {

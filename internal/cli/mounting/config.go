@@ -27,7 +27,7 @@ type Config struct {
 	CacheBytes  int64
 	DiskCache   diskcache.Options // DiskCache has an empty Dir if the mount has no disk cache.
 	MaxDirty    int64             // MaxDirty is zero for the default.
-	SyncClose   bool              // SyncClose makes every close of a changed file wait for the flush.
+	WriteBack   bool              // WriteBack lets closes and other calls return before their changes are durable.
 	Kernel      []string          // Kernel lists options from [KernelOptions]. A later option overrides an earlier one.
 	Metrics     string            // Metrics is the address for metrics, or empty.
 	Token       *metrics.Token

@@ -89,6 +89,8 @@ func (r *Request) add(option string, sloppy bool) error {
 		r.Flags = append(r.Flags, "--read-only")
 	case option == "rw":
 		r.Flags = append(r.Flags, "--read-only=false")
+	case option == "write_back":
+		r.Flags = append(r.Flags, "--write-back")
 	case option == "sync_close":
 		r.Flags = append(r.Flags, "--sync-close")
 	case option == "disk_cache_encrypted":

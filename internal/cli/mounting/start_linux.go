@@ -99,7 +99,7 @@ func (m *Mount) open(ctx context.Context) (err error) {
 	cfg := &m.cfg
 	m.volume, err = volume.Open(ctx, m.client, cfg.Bucket, volume.Options{
 		ReadOnly: cfg.ReadOnly, AttrTimeout: m.attrTimeout(), MaxStale: cfg.MaxStale, CacheBytes: cfg.CacheBytes, MaxDirty: cfg.MaxDirty,
-		SyncClose: cfg.SyncClose, Snapshot: cfg.Snapshot, Subdir: cfg.Subdir, Path: cfg.Dir, Logger: cfg.Logger, DiskCache: m.diskCache,
+		WriteBack: cfg.WriteBack, Snapshot: cfg.Snapshot, Subdir: cfg.Subdir, Path: cfg.Dir, Logger: cfg.Logger, DiskCache: m.diskCache,
 	})
 	if !errors.Is(err, volume.ErrNotFileSystem) {
 		return err
@@ -113,8 +113,8 @@ func (m *Mount) open(ctx context.Context) (err error) {
 		return refusal(foci.Invalid, cfg.Bucket, "a part of a bucket cannot be mounted, unless the bucket is a file system", "mount the whole bucket")
 	case cfg.Snapshot != "":
 		return refusal(foci.Invalid, cfg.Bucket, "--snapshot does not apply to an ordinary bucket, which has no snapshots", "leave the flag out")
-	case cfg.SyncClose:
-		return refusal(foci.Invalid, cfg.Bucket, "--sync-close does not apply to an ordinary bucket, which is mounted read-only", "leave the flag out")
+	case cfg.WriteBack:
+		return refusal(foci.Invalid, cfg.Bucket, "--write-back does not apply to an ordinary bucket, which is mounted read-only", "leave the flag out")
 	case cfg.MaxDirty != 0:
 		return refusal(foci.Invalid, cfg.Bucket, "--max-dirty does not apply to an ordinary bucket, which is mounted read-only", "leave the flag out")
 	}

@@ -28,6 +28,8 @@ type Call struct {
 	unprivileged bool
 	deleting     bool // deleting reports that the call deletes a file, which must work during a stall.
 	locking      bool // locking reports that the call changes a lock, which must work beyond the quota.
+	// beyondClose reports that the call has changed an inode for which no close is going to wait.
+	beyondClose bool
 	// ignoresContent reports that the attempt neither reads nor changes inline rows of the pages that it leases.
 	ignoresContent bool
 

@@ -132,7 +132,7 @@ func TestLateCarriedBlockChangesNoFile(t *testing.T) {
 }
 
 func TestCarriedDataDoesNotHoldUpDeletionsOnAFullStore(t *testing.T) {
-	a, f := carryingMount(t, Config{})
+	a, f := carryingMount(t, Config{WriteBack: true})
 	a.save("big", strings.Repeat("x", 3*maxSlotData))
 	a.must(syncing(nil))
 	a.fill(NoSpace)

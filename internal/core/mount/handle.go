@@ -18,7 +18,9 @@ type Handle struct {
 
 	hold    *Call // hold pins the lease between the parts of an append.
 	wrote   bool
-	changed bool // changed reports that the handle has created the file or set its attributes.
+	changed bool // changed reports that a close of the handle must store the file's changes.
+	// closeSlot-1 is the last slot that a close has to wait for. closeSlot is 0 unless the caller uses MarkClose.
+	closeSlot uint64
 }
 
 // Ino returns the handle's inode number.
@@ -47,6 +49,7 @@ type openFile struct {
 	locks     []fsformat.Lock
 	origins   lockOrigins
 	changing  bool  // changing reports that a call has needed the file's lease.
+	closeDue  bool  // closeDue reports that a handle has changed the file since the last close that stores changes.
 	original  bool  // original reports that the file counts among the [originals].
 	kept      bool  // kept reports that Inode.Keeper names this session.
 	lost      Errno // lost is the error of every operation after the file has lost changes or locks.
@@ -276,14 +279,14 @@ func (c *Call) awaitEarlierChanges() {
 }
 
 // Flush handles the close of a file descriptor. It drops the owner's fcntl locks on the file, and reports lost
-// writes. If the handle has changed the file, Flush waits for the journal while space is low, or always with
-// Config.SyncClose. Other mounts do not need that wait, because they recall the lease.
+// writes. If the handle has changed the file, Flush waits until the file's content and name are committed. With
+// Config.WriteBack, it waits only while space is low. Other mounts do not need the wait, because they recall the lease.
 func (c *Call) Flush(h *Handle, owner uint64) (err error) {
 	defer c.finish(&err)
 	c.require(h.file != nil, EBADF)
-	changed := h.wrote || h.changed
-	if changed && !c.closeWaited {
-		errno := c.awaitFile(h.file)
+	if h.changed && !c.closeWaited {
+		h.file.closeDue = false
+		errno := c.awaitFile(h)
 		c.closeWaited, c.closeErrno = true, errno
 	}
 	c.dropOwnerLocks(h, owner)
@@ -298,8 +301,8 @@ func (c *Call) Flush(h *Handle, owner uint64) (err error) {
 
 // awaitFile waits until a file's changes are committed, if a close must wait for them. It returns an error
 // instead of failing the call, because a close that fails must still drop its locks.
-func (c *Call) awaitFile(f *openFile) Errno {
-	m := c.m
+func (c *Call) awaitFile(h *Handle) Errno {
+	m, f := c.m, h.file
 	if f.lost != 0 || f.changedIn <= m.journal.committed {
 		return 0
 	}
@@ -308,10 +311,13 @@ func (c *Call) awaitFile(f *openFile) Errno {
 	}
 	if c.enter(); c.syncSlot == 0 {
 		c.syncSlot = f.changedIn + 1
+		if h.closeSlot != 0 {
+			c.syncSlot = min(c.syncSlot, h.closeSlot) // The mark may be from an earlier session, with higher slots.
+		}
 	}
 	switch slot := c.syncSlot - 1; {
 	case slot <= m.journal.committed:
-	case !m.cfg.SyncClose && !m.space.isLow():
+	case m.cfg.WriteBack && !m.space.isLow():
 		m.originals.noteUnflushedClose(slot)
 	case m.retrier.denied:
 		return EACCES

@@ -31,7 +31,7 @@ func (c *Call) CreateFile(dir Ino, name string, spec NewNode) (h *Handle, a Attr
 	defer c.finish(&err)
 	a = c.create(dir, name, spec)
 	h = c.m.files.newHandle(a.Ino, c.start)
-	h.changed = true
+	h.noteChanged()
 	return h, a, nil
 }
 

@@ -102,8 +102,12 @@ func (c *Call) saveNodes() {
 			continue
 		}
 		m.journal.setRow(n.page, n.ino.RowKey(fsformat.InodeRow), n.Encode())
-		if f := m.files.open[n.ino]; f != nil && !n.ino.IsDir() {
+		f := m.files.open[n.ino]
+		if f != nil && !n.ino.IsDir() {
 			f.changedIn = m.journal.batch.slot
+		}
+		if f == nil || n.ino.IsDir() || !f.closeDue {
+			c.beyondClose = true
 		}
 	}
 }
@@ -166,7 +170,7 @@ func (c *Call) SetAttr(ino Ino, h *Handle, change AttrChange) (a Attr, err error
 		c.dropPrivileges(n)
 	}
 	if h != nil {
-		h.changed = true
+		h.noteChanged()
 	}
 	c.touch(n)
 	if change.Mode != nil {

@@ -47,7 +47,7 @@ const (
 	metadataCost = 256
 	// shortageMemory is how long after a refusal the store still counts as nearly full.
 	shortageMemory = time.Minute
-	// LowSpace is the free space below which a close waits for the flush.
+	// LowSpace is the free space below which a close waits for the flush despite Config.WriteBack.
 	LowSpace = 256 << 20
 	// reportLife is how long the mount trusts a report of the free space.
 	reportLife = 3 * time.Second

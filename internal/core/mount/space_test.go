@@ -174,14 +174,3 @@ func TestCloseWaitsWhenSpaceIsShort(t *testing.T) {
 		}
 	}
 }
-
-func TestSyncCloseSurvivesACrash(t *testing.T) {
-	w := newWorld(t)
-	a := w.mountWith(Config{SyncClose: true})
-	a.save("f", longText)
-	a.save("empty", "")
-	a.paused = true
-	b := w.mount()
-	b.expect("f", longText, nil)
-	b.expect("empty", "", nil)
-}

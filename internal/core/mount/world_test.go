@@ -68,7 +68,8 @@ func (w *world) keys(prefix string) []string {
 	})
 }
 
-func (w *world) mount() *host { return w.mountWith(Config{}) }
+// mount returns a mount whose closes do not wait, so that a test can stop it with changes that are not committed.
+func (w *world) mount() *host { return w.mountWith(Config{WriteBack: true}) }
 
 func (w *world) mountWith(cfg Config) *host {
 	cfg.Super, cfg.Nonce = w.super, uint64(len(w.hosts))

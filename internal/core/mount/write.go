@@ -68,6 +68,7 @@ func (c *Call) write(h *Handle, off int64, data []byte, onlyAtEnd bool) (end int
 		c.writeStripes(n, stripes, off, data)
 	}
 	n.Size, h.wrote = max(n.Size, end), true
+	h.noteChanged()
 	c.dropPrivileges(n)
 	c.modify(n)
 	return end, nil
@@ -145,5 +146,6 @@ func (c *Call) Fallocate(h *Handle, mode uint32, off, length int64) (err error) 
 		c.modify(n)
 	}
 	h.wrote = true
+	h.noteChanged()
 	return nil
 }

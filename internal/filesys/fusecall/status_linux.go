@@ -52,6 +52,30 @@ func (s Status) signals(name string) uint64 {
 	return set
 }
 
+// Killed reports whether a thread is exiting because a signal has ended its process. Such a thread still closes its
+// files, but it has no pending signal, and the kernel does not interrupt its requests.
+func Killed(thread uint32) bool {
+	if procIsForeign() {
+		return false
+	}
+	stat, _ := os.ReadFile("/proc/" + strconv.FormatUint(uint64(thread), 10) + "/stat")
+	return isKilled(string(stat))
+}
+
+// isKilled evaluates a thread's file stat. The flag PF_SIGNALED is no help, because the kernel also uses a signal to
+// end the other threads of a process that exits normally.
+func isKilled(stat string) bool {
+	// proc_pid_stat(5) numbers the fields from 1. Field 2 is the thread's name in parentheses, which can hold any text.
+	const first, flagsField, exitCodeField, pfExiting = 3, 9, 52, 0x4
+	fields := strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:])
+	if len(fields) <= exitCodeField-first {
+		return false
+	}
+	flags, _ := strconv.ParseUint(fields[flagsField-first], 10, 32)
+	code, _ := strconv.ParseUint(fields[exitCodeField-first], 10, 32)
+	return flags&pfExiting != 0 && syscall.WaitStatus(code).Signaled()
+}
+
 // harmlessSignals holds the signals whose default action does not end a process.
 const harmlessSignals = 1<<(syscall.SIGCHLD-1) | 1<<(syscall.SIGURG-1) | 1<<(syscall.SIGWINCH-1) | 1<<(syscall.SIGCONT-1) |
 	1<<(syscall.SIGSTOP-1) | 1<<(syscall.SIGTSTP-1) | 1<<(syscall.SIGTTIN-1) | 1<<(syscall.SIGTTOU-1)

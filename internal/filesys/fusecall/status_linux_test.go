@@ -1,6 +1,10 @@
 package fusecall
 
-import "testing"
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
 
 func TestDying(t *testing.T) {
 	for _, c := range []struct {
@@ -31,6 +35,33 @@ func FuzzStatus(f *testing.F) {
 	f.Fuzz(func(t *testing.T, rest string) {
 		if Status("SigPnd:\t0\nShdPnd:\t0\n" + rest).dying() {
 			t.Error("a thread without pending signals counts as dying")
+		}
+	})
+}
+
+func statWith(name string, flags, exitCode int) string {
+	return fmt.Sprintf("7 (%s) D 1 1 1 0 -1 %d %s%d\n", name, flags, strings.Repeat("0 ", 42), exitCode)
+}
+
+func TestIsKilled(t *testing.T) {
+	const exiting, signaled = 0x4, 0x400
+	for stat, want := range map[string]bool{
+		statWith("cp", exiting|signaled, 15): true, statWith("a) b", exiting|signaled, 0x86): true,
+		statWith("cp", exiting, 1<<8): false, statWith("thread", exiting|signaled, 0): false,
+		statWith("traced", 0, 5): false, "": false,
+	} {
+		if isKilled(stat) != want {
+			t.Errorf("isKilled(%q) = %v", stat, !want)
+		}
+	}
+}
+
+func FuzzIsKilled(f *testing.F) {
+	f.Add("cp) 4 9")
+	f.Fuzz(func(t *testing.T, name string) {
+		isKilled(name)
+		if isKilled(statWith(name, 0, 0)) {
+			t.Errorf("a running thread with the name %q counts as killed", name)
 		}
 	})
 }

@@ -117,7 +117,7 @@ func (r *request) setACL(name string, value []byte, flags uint32) error {
 		return mount.EOPNOTSUPP // Such a kernel has not checked that the caller owns the inode.
 	}
 	format2 := false
-	err := r.do(func(c *mount.Call) error {
+	err := r.commit(func(c *mount.Call) error {
 		drop, err := r.dropsSetgid(c, flags)
 		if err != nil {
 			return err

@@ -89,16 +89,23 @@ func (r *request) setAttr(in *fuse.SetAttrIn) (a mount.Attr, err error) {
 		lose = capabilities
 	}
 	var h *mount.Handle
+	run := r.commit
 	if id, ok := in.GetFh(); ok {
-		h = r.fs.handles.get(id).Handle
+		h, run = r.fs.handles.get(id).Handle, r.do // The handle's close stores the change.
 	}
-	cleared, err := r.modify(lose, func(c *mount.Call) (err error) {
+	var changedAt time.Time
+	cleared, err := r.modifyWith(run, lose, func(c *mount.Call) (err error) {
 		if a, err = c.SetAttr(r.ino, h, change); err == nil {
 			r.fs.nodes.noteACL(&a)
+			changedAt = time.Now()
 		}
 		return err
 	})
+	if err != nil && !changedAt.IsZero() {
+		r.fs.dropAttrs(r.ino) // The kernel assumes that a failed call has changed nothing.
+	}
 	a.Mode &^= cleared
+	a.Valid = max(a.Valid-time.Since(changedAt), 0) // The kernel counts its timeout from the response.
 	return a, err
 }
 
@@ -142,8 +149,13 @@ const (
 // modify applies a change to the request's inode, and then removes privileges from it. It returns the mode
 // bits that it has cleared. The change takes the inode's lease, so both steps nearly always succeed in one attempt.
 func (r *request) modify(lose privileges, change func(c *mount.Call) error) (cleared uint32, err error) {
+	return r.modifyWith(r.do, lose, change)
+}
+
+// modifyWith is like modify. run is r.do or r.commit.
+func (r *request) modifyWith(run func(func(*mount.Call) error) error, lose privileges, change func(*mount.Call) error) (cleared uint32, err error) {
 	if lose == 0 || r.ino.IsDir() {
-		return 0, r.do(change)
+		return 0, run(change)
 	}
 	changed := false
 	attempt := func(c *mount.Call) (err error) {
@@ -163,7 +175,7 @@ func (r *request) modify(lose privileges, change func(c *mount.Call) error) (cle
 		}
 		return err
 	}
-	if err = r.do(attempt); changed && interrupted(err) {
+	if err = run(attempt); changed && interrupted(err) {
 		err = r.fs.volume.DoCancel(nil, attempt) // A signal must not leave a changed file with its privileges.
 	}
 	return cleared, err

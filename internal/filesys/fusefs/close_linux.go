@@ -8,6 +8,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"github.com/foci-store/foci/internal/core/mount"
+	"github.com/foci-store/foci/internal/filesys/fusecall"
 	"github.com/foci-store/foci/internal/filesys/volume"
 )
 
@@ -46,8 +47,8 @@ func (t *nodeTable) flushing(h *handle, owner uint64) (previous <-chan struct{},
 	return t.queueClose(h.file)
 }
 
-// Flush handles every close(2). It drops the byte-range locks of the process and reports a lost write. It waits for
-// the journal if [mount.Call.Flush] does.
+// Flush handles every close(2). It stores the file, drops the byte-range locks of the process and reports a lost
+// write; see [mount.Call.Flush].
 func (fs *fileSystem) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Status {
 	if fs.readOnly {
 		return fuse.ENOSYS // The kernel then stops sending this request.
@@ -55,20 +56,42 @@ func (fs *fileSystem) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Statu
 	r := fs.begin("flush", cancel, &in.InHeader)
 	h, owner := fs.handles.get(in.Fh), in.LockOwner
 	fs.nodes.used(h)
+	if h.writes {
+		// The kernel may have written this process's mapped pages through another handle. If the volume is closed, the
+		// flush below reports the error.
+		_ = fs.volume.DoCancel(nil, func(c *mount.Call) error { return c.MarkClose(h.Handle) })
+	}
 	previous, done := fs.nodes.flushing(h, owner)
 	flush := func(c *mount.Call) error { return c.Flush(h.Handle, owner) }
-	err := r.wait(func(cancel <-chan struct{}) error {
-		if err := await(previous, cancel); err != nil {
-			return err
-		}
-		return r.attempt(cancel, flush)
-	})
+	abandoned, stop := r.watchCloser()
+	err := await(previous, abandoned)
+	if err == nil {
+		err = r.attempt(abandoned, flush)
+	}
+	stop()
 	if interrupted(err) {
 		fs.finish(previous, flush, func() { close(done) })
 	} else {
 		close(done)
 	}
 	return r.end(err)
+}
+
+// watchCloser returns a channel that is closed when nobody needs the response to a close. It replaces request.wait,
+// because a killed process closes its files without an interrupt, and could not end while the cluster has no quorum.
+// A process that exits normally waits, since its parent may rely on the output. Call stop when the close has ended.
+func (r *request) watchCloser() (abandoned <-chan struct{}, stop func()) {
+	server, thread, interrupt := r.fs.server, r.caller.Pid, r.cancel
+	abort, done := make(chan struct{}), make(chan struct{})
+	timer := time.AfterFunc(fusecall.SignalPoll, func() {
+		if fusecall.Killed(thread) || await(interrupt, done) == nil && fusecall.AwaitAbandoned(server, thread, done) {
+			close(abort)
+		}
+	})
+	return abort, func() {
+		timer.Stop()
+		close(done)
+	}
 }
 
 // Release handles the last close of a file, which drops its flock and open file description locks. The kernel

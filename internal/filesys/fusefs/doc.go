@@ -41,8 +41,8 @@
 //
 // # Goroutines and locks
 //
-// go-fuse runs each request on a goroutine of its own. A request that has been interrupted starts a
-// goroutine that watches the caller's signals. A close that cannot finish at once continues on another
+// go-fuse runs each request on a goroutine of its own. An interrupted request and a slow close start a
+// goroutine that watches the caller's signals. A close whose caller is dying continues on another
 // goroutine, until it succeeds or the volume is closed. The mount's own lookups also have goroutines.
 //
 // The volume's lock comes before the mutexes of the tables, which never nest. Notifications to the kernel

@@ -105,12 +105,31 @@ func (fs *fileSystem) Symlink(cancel <-chan struct{}, in *fuse.InHeader, target,
 // create makes an inode that belongs to the caller.
 func (r *request) create(name string, n mount.NewNode, out *fuse.EntryOut) error {
 	n.UID, n.GID = r.caller.Uid, r.caller.Gid
-	return r.do(func(c *mount.Call) error {
-		a, err := c.Create(r.ino, name, n)
-		if err == nil {
-			r.fs.entry(link{r.ino, name}, &a, out)
-		}
+	return r.addName(name, out, func(c *mount.Call) (mount.Attr, error) { return c.Create(r.ino, name, n) })
+}
+
+// addName commits a change that adds a name to the request's directory, and gives the kernel a reference to the inode.
+func (r *request) addName(name string, out *fuse.EntryOut, add func(c *mount.Call) (mount.Attr, error)) error {
+	var added mount.Attr
+	addDurably := mount.Durable(func(c *mount.Call) (err error) {
+		added, err = add(c)
 		return err
+	})
+	outdated := false
+	return r.do(func(c *mount.Call) (err error) {
+		if err := addDurably(c); err != nil {
+			outdated = added.Ino != 0
+			return err
+		}
+		a := added
+		// The kernel counts its timeouts from the response, and the leases may have ended during the wait.
+		if outdated {
+			if a, err = c.GetAttr(added.Ino); err != nil {
+				return err
+			}
+		}
+		r.fs.entry(link{r.ino, name}, &a, out)
+		return nil
 	})
 }
 
@@ -130,12 +149,8 @@ func (fs *fileSystem) Link(cancel <-chan struct{}, in *fuse.LinkIn, name string,
 	if err := r.admit(mount.Ino(in.Oldnodeid)); err != nil {
 		return r.end(err)
 	}
-	return r.end(r.do(func(c *mount.Call) error {
-		a, err := c.Link(mount.Ino(in.Oldnodeid), r.ino, name)
-		if err == nil {
-			fs.entry(link{r.ino, name}, &a, out)
-		}
-		return err
+	return r.end(r.addName(name, out, func(c *mount.Call) (mount.Attr, error) {
+		return c.Link(mount.Ino(in.Oldnodeid), r.ino, name)
 	}))
 }
 
@@ -186,7 +201,8 @@ func (fs *fileSystem) Rename(cancel <-chan struct{}, in *fuse.RenameIn, oldName,
 	if err := r.protectSnapshotsDir(from, to); err != nil {
 		return r.end(err)
 	}
-	return r.end(r.do(func(c *mount.Call) error {
+	renamed := false
+	err := r.commit(func(c *mount.Call) error {
 		c.ActAs(r.caller)
 		moved, other, err := c.Rename(from.dir, from.name, to.dir, to.name, flags)
 		if err != nil {
@@ -198,6 +214,19 @@ func (fs *fileSystem) Rename(cancel <-chan struct{}, in *fuse.RenameIn, oldName,
 			fs.nodes.moved(other, to, link{})
 		}
 		fs.nodes.moved(moved, from, to)
+		renamed = true
 		return nil
-	}))
+	})
+	if renamed && err != nil {
+		// The kernel assumes that a failed rename has changed nothing. It locks both directories until the response.
+		go fs.dropNames(from, to)
+	}
+	return r.end(err)
+}
+
+// dropNames makes the kernel look names up again.
+func (fs *fileSystem) dropNames(links ...link) {
+	for _, l := range links {
+		fs.server.EntryNotify(fs.nodeID(l.dir), l.name) // The call fails if the kernel has not cached the name.
+	}
 }

@@ -9,11 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/filesys/volume"
-	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -78,15 +75,8 @@ func requireUmount(t *testing.T) {
 func TestUmountCommandDoesNotHideALoss(t *testing.T) {
 	requireUmount(t)
 	c := newCluster(t)
-	m := c.mount()
-	// A seal in the first slot of the journal makes the mount lose its first change.
-	s, seal := c.client.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata}), (&fsformat.Slot{Seal: true}).Encode()
-	for item, err := range s.List(t.Context(), bucket, client.ListOptions{Prefix: fsformat.SessionPrefix}) {
-		must(t, err)
-		id, _ := fsformat.ParseSessionKey(item.Key)
-		_, err = s.Put(t.Context(), foci.Name{Bucket: bucket, Key: id.SlotKey(1)}, bytes.NewReader(seal), int64(len(seal)), client.PutOptions{})
-		must(t, err)
-	}
+	m := c.mountWith(volume.Options{WriteBack: true})
+	c.sealJournals()
 	must(t, os.Mkdir(m.path("lost"), 0o755))
 	testwait.True(t, patience, "the loss of the session", func() bool { return m.volume.Stats().Mount.SessionsLost > 0 })
 	run(t, exec.Command("umount", m.dir))
@@ -95,7 +85,7 @@ func TestUmountCommandDoesNotHideALoss(t *testing.T) {
 
 func TestUmountCommandWaitsForFlush(t *testing.T) {
 	requireUmount(t)
-	m := newCluster(t).mount()
+	m := newCluster(t).mountWith(volume.Options{WriteBack: true})
 	write(t, m.path("f"), "content")
 	run(t, exec.Command("umount", m.dir))
 	if m.ended("statfs") == 0 {

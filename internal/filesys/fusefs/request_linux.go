@@ -62,6 +62,9 @@ func (r *request) do(f func(c *mount.Call) error) error {
 	return r.wait(func(cancel <-chan struct{}) error { return r.attempt(cancel, f) })
 }
 
+// commit is like do for a change that must be durable when the request ends; see [mount.Durable].
+func (r *request) commit(change func(c *mount.Call) error) error { return r.do(mount.Durable(change)) }
+
 // wait calls run, which must be repeatable. The kernel reports every signal as an interrupt, so wait calls
 // run again after an interrupt. That second call is aborted only if the request is interruptible or its caller
 // has abandoned it.

@@ -72,7 +72,8 @@ func (fs *fileSystem) SetXAttr(cancel <-chan struct{}, in *fuse.SetXAttrIn, name
 	if fsformat.IsACL(name) {
 		return r.end(r.setACL(name, value, in.SetXAttrFlags))
 	}
-	return r.end(r.doXattr(name, func(c *mount.Call) error { return c.SetXattr(r.ino, name, value, in.Flags) }))
+	set := func(c *mount.Call) error { return c.SetXattr(r.ino, name, value, in.Flags) }
+	return r.end(r.doXattr(name, mount.Durable(set)))
 }
 
 func (fs *fileSystem) RemoveXAttr(cancel <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
@@ -80,5 +81,5 @@ func (fs *fileSystem) RemoveXAttr(cancel <-chan struct{}, in *fuse.InHeader, nam
 	if fsformat.IsACL(name) {
 		return r.end(r.setACL(name, nil, 0))
 	}
-	return r.end(r.doXattr(name, func(c *mount.Call) error { return c.RemoveXattr(r.ino, name) }))
+	return r.end(r.doXattr(name, mount.Durable(func(c *mount.Call) error { return c.RemoveXattr(r.ino, name) })))
 }

@@ -47,8 +47,8 @@ type Options struct {
 	DiskCache *diskcache.Cache
 	// MaxDirty is how many written bytes may wait to be stored before writers block.
 	MaxDirty int64
-	// SyncClose makes the close of a changed file wait until the changes are durable.
-	SyncClose bool
+	// WriteBack is as in [mount.Config].
+	WriteBack bool
 	// Limited protects a node from the bucket's writers, who control every object. It bounds the volume's memory, CPU
 	// time and request rate. The volume stops if the objects exceed a limit, or if they make the machine panic.
 	Limited bool
@@ -179,7 +179,7 @@ func start(s *store, super fsformat.Superblock, snapshot fsformat.Generation, o 
 		Super: super, SuperVersion: s.incarnation, Origin: s.origin,
 		MaxStale: o.MaxStale, ReadOnly: o.ReadOnly, Snapshot: snapshot, Nonce: rand.Uint64(),
 		Host: host, Path: o.Path, PID: uint32(os.Getpid()),
-		AttrTimeout: max(cmp.Or(o.AttrTimeout, DefaultAttrTimeout), 0), MaxDirty: o.MaxDirty, SyncClose: o.SyncClose,
+		AttrTimeout: max(cmp.Or(o.AttrTimeout, DefaultAttrTimeout), 0), MaxDirty: o.MaxDirty, WriteBack: o.WriteBack,
 		Limited: o.Limited, Patient: o.Patient, Fenced: IsFenced(s.metadata.Client(), s.bucket), CacheBytes: pageCache,
 	})
 }

@@ -30,7 +30,7 @@ func TestFileSystemRounds(t *testing.T) {
 	target := newFileSystemTarget(src, to, Spec{ID: "id", Bucket: "copy"})
 	_, err := target.Prepare(ctx)
 	r.must(err)
-	mount, err := focifs.Open(ctx, from, "home", focifs.Options{SyncClose: true})
+	mount, err := focifs.Open(ctx, from, "home", focifs.Options{})
 	r.must(err)
 	defer mount.Close()
 	idle := func() bool {

@@ -70,7 +70,7 @@ func (s *sim) startHost(config mount.Config) *host {
 		known: []link{{Ino: fsformat.Root}},
 	}
 	h.Nonce, h.Host = s.Rand.Uint64(), h.String()
-	h.SyncClose = h.Nonce%4 == 0
+	h.WriteBack = h.Nonce%4 != 0
 	h.LocalPages = h.Nonce%5 < 3
 	if h.ReadOnly && h.Snapshot == 0 && h.Nonce%3 != 0 {
 		h.MaxStale = h.AttrTimeout

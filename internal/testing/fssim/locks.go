@@ -117,7 +117,7 @@ func (w *worker) flush(h *handle) {
 	c.patience, c.onlyLocks = 0, true
 	mustWait := true
 	c.do(func() error {
-		mustWait = mustWait && (c.host.SyncClose || c.host.stalled)
+		mustWait = mustWait && (!c.host.WriteBack || c.host.stalled)
 		err := c.Flush(h.Handle, h.owner)
 		if err == mount.ErrWait {
 			return err
