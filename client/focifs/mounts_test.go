@@ -140,6 +140,22 @@ func TestCrashedMount(t *testing.T) {
 	must(t, fsys.Mkdir("late", 0o755))
 }
 
+// A read-only FS sees only the changes that are in the journal.
+func TestChangesAreDurableOnReturn(t *testing.T) {
+	t.Parallel()
+	x := newFixture(t, focifs.CreateOptions{})
+	writer, reader := x.open(focifs.Options{}), x.open(focifs.Options{ReadOnly: true})
+	must(t, writer.WriteFile("temporary", []byte("content"), 0o644))
+	wantContent(t, reader, "temporary", []byte("content"))
+	must(t, writer.Rename("temporary", "file"))
+	wantContent(t, reader, "file", []byte("content"))
+	must(t, writer.Symlink("file", "link"))
+	wantContent(t, reader, "link", []byte("content"))
+
+	_, err := focifs.Open(t.Context(), x.admin, bucket, focifs.Options{WriteBack: true, SyncClose: true})
+	wantError(t, "contradicting options", err, foci.Invalid)
+}
+
 func TestReadOnlyCredential(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()

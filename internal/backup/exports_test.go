@@ -68,7 +68,7 @@ func TestRestoredExportHasNewETags(t *testing.T) {
 	_, c := start(t, 1, 1)
 	ctx, content := t.Context(), strings.Repeat("frame", 50_000)
 	must(t, volume.Create(ctx, c, home, volume.CreateOptions{}))
-	m := check[*focifs.FS](t)(focifs.Open(ctx, c, home, focifs.Options{}))
+	m := check[*focifs.FS](t)(focifs.Open(ctx, c, home, focifs.Options{WriteBack: true}))
 	must(t, m.WriteFile("video", []byte(content), 0o644))
 	must(t, m.Close())
 	must(t, c.AddExport(ctx, "videos", home, 0, 0, client.ExportOptions{}))

@@ -61,7 +61,7 @@ func startHomeOf(t *testing.T, nodes, format int) (*testcluster.Cluster, *client
 
 func mountHome(t *testing.T, c *client.Client) *focifs.FS {
 	t.Helper()
-	m, err := focifs.Open(t.Context(), c, home, focifs.Options{})
+	m, err := focifs.Open(t.Context(), c, home, focifs.Options{WriteBack: true})
 	must(t, err)
 	t.Cleanup(func() { _ = m.WithContext(t.Context()).Close() }) // The context has ended, so Close does not wait.
 	return m

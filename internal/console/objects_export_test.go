@@ -19,7 +19,7 @@ func (f *fixture) addExport(t *testing.T) {
 	if err := volume.Create(ctx, c, "files", volume.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	m, err := focifs.Open(ctx, c, "files", focifs.Options{})
+	m, err := focifs.Open(ctx, c, "files", focifs.Options{WriteBack: true})
 	if err != nil {
 		t.Fatal(err)
 	}

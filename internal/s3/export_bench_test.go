@@ -30,7 +30,7 @@ func BenchmarkExportGet(b *testing.B) {
 	c, content := d.s.s.Client(), make([]byte, 256<<20)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(content) // never fails
 	must(focifs.Create(ctx, c, "home", focifs.CreateOptions{}))
-	mount, err := focifs.Open(ctx, c, "home", focifs.Options{})
+	mount, err := focifs.Open(ctx, c, "home", focifs.Options{WriteBack: true})
 	must(err)
 	must(mount.WriteFile("large", content, 0o644))
 	must(mount.Close())

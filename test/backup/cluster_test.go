@@ -185,7 +185,7 @@ func (c *cluster) versions(bucket string) (all []string) {
 // withFiles calls use with a file system.
 func (c *cluster) withFiles(bucket string, use func(*focifs.FS) error) {
 	c.t.Helper()
-	m, err := focifs.Open(c.t.Context(), c.conn, bucket, focifs.Options{})
+	m, err := focifs.Open(c.t.Context(), c.conn, bucket, focifs.Options{WriteBack: true})
 	must(c.t, err)
 	must(c.t, errors.Join(use(m), m.Close()))
 }

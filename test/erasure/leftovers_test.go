@@ -133,7 +133,7 @@ func (c *backupTarget) records() (byDisk map[string]uint64, largestLog uint64) {
 func (c *backupTarget) round(round int, kept foci.Name) {
 	ctx, brief := c.t.Context(), fmt.Sprint("brief-", round)
 	must(c.t, c.conn.CreateBucket(ctx, brief, client.BucketOptions{}))
-	fsys, err := focifs.Open(ctx, c.conn, "files", focifs.Options{})
+	fsys, err := focifs.Open(ctx, c.conn, "files", focifs.Options{WriteBack: true})
 	must(c.t, err)
 	must(c.t, fsys.Mkdir("round", 0o755))
 	deletions := make([]func() error, *churnObjects)

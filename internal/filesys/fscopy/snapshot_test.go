@@ -33,7 +33,7 @@ func startHome(t *testing.T) *client.Client {
 func TestChangesDuringTheCopyAreLeftOut(t *testing.T) {
 	t.Parallel()
 	ctx, c := t.Context(), startHome(t)
-	m, err := focifs.Open(ctx, c, "home", focifs.Options{})
+	m, err := focifs.Open(ctx, c, "home", focifs.Options{WriteBack: true})
 	must(t, err)
 	must(t, m.WriteFile("earlier", make([]byte, 5000), 0o644))
 	f, err := openFreezer(ctx, c, "home", Options{})
@@ -65,7 +65,7 @@ func TestExportedCounterCoversSessionsThatStartDuringTheCopy(t *testing.T) {
 	s, err := Take(ctx, c, "home", Options{})
 	must(t, err)
 	defer s.Close()
-	m, err := focifs.Open(ctx, c, "home", focifs.Options{})
+	m, err := focifs.Open(ctx, c, "home", focifs.Options{WriteBack: true})
 	must(t, err)
 	if err := errors.Join(m.Remove("missing"), m.Close()); !errors.Is(err, fs.ErrNotExist) {
 		t.Fatal(err)

@@ -60,7 +60,7 @@ func newRigOn(t *testing.T, count int, erasure string) *rig {
 }
 
 func (r *rig) open() {
-	m, err := focifs.Open(r.Context(), r.client, "home", focifs.Options{Owner: &focifs.Owner{UID: owner, GID: owner}})
+	m, err := focifs.Open(r.Context(), r.client, "home", focifs.Options{Owner: &focifs.Owner{UID: owner, GID: owner}, WriteBack: true})
 	r.must(err)
 	r.mount = m
 	r.Cleanup(func() { r.must(m.Close()) })

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
 	"github.com/foci-store/foci/internal/filesys/volume"
@@ -31,8 +32,12 @@ func createFiles(b *testing.B, m *mounted) {
 func measure(b *testing.B, m *mounted, work func()) {
 	b.ReportAllocs()
 	b.ResetTimer()
+	before := m.volume.Stats()
 	requests := m.count(work)
 	b.StopTimer()
+	after := m.volume.Stats()
+	requests["slots"] = int(after.Mount.SlotsWritten - before.Mount.SlotsWritten)
+	requests["store-requests"] = int(after.Requests - before.Requests)
 	for op, n := range requests {
 		if n*100 >= b.N {
 			b.ReportMetric(float64(n)/float64(b.N), op+"/op")
@@ -43,6 +48,20 @@ func measure(b *testing.B, m *mounted, work func()) {
 func BenchmarkCreate(b *testing.B) {
 	m := newCluster(b).mountWith(volume.Options{})
 	measure(b, m, func() { createFiles(b, m) })
+}
+
+// BenchmarkCreateInParallel shows how many closes share a slot.
+func BenchmarkCreateInParallel(b *testing.B) {
+	const threads = 16
+	m := newCluster(b).mountWith(volume.Options{})
+	measure(b, m, func() {
+		var all errgroup.Group
+		all.SetLimit(threads)
+		for i := range b.N {
+			all.Go(func() error { return os.WriteFile(m.path(fmt.Sprint(i)), []byte(kibibyte), 0o644) })
+		}
+		must(b, all.Wait())
+	})
 }
 
 func BenchmarkRename(b *testing.B) {

@@ -59,7 +59,7 @@ func newFixtureOf(t *testing.T, format int, grace time.Duration) *fixture {
 }
 
 func (f *fixture) mount() *focifs.FS {
-	m, err := focifs.Open(f.Context(), f.client, bucket, focifs.Options{})
+	m, err := focifs.Open(f.Context(), f.client, bucket, focifs.Options{WriteBack: true})
 	f.must(err)
 	f.Cleanup(func() { kill(m) })
 	return m

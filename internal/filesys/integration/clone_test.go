@@ -25,7 +25,7 @@ import (
 func startHome(t *testing.T) (*client.Client, *focifs.FS) {
 	c := startNode(t, testcluster.Config{})
 	must(t, focifs.Create(t.Context(), c, "home", focifs.CreateOptions{Encryption: client.Encryption{Key: client.DefaultKey}}))
-	home, err := focifs.Open(t.Context(), c, "home", focifs.Options{})
+	home, err := focifs.Open(t.Context(), c, "home", focifs.Options{WriteBack: true})
 	must(t, err)
 	t.Cleanup(func() { must(t, home.Close()) })
 	return c, home

@@ -68,7 +68,7 @@ func TestReplica(t *testing.T) {
 			}
 			r.must(volume.Create(t.Context(), from, name, o))
 			r.must(r.Prepare(t.Context(), from, name, false))
-			r.mount = r.open(from, focifs.Options{})
+			r.mount = r.open(from, focifs.Options{WriteBack: true})
 			test(r)
 		})
 	}
