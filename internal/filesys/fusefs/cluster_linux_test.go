@@ -158,6 +158,13 @@ func twoMounts(t *testing.T) (a, b *mounted) {
 	return c.mount(), c.mount()
 }
 
+// twoQuickMounts is like twoMounts with write-back, for tests that create many files.
+func twoQuickMounts(t *testing.T) (a, b *mounted) {
+	t.Helper()
+	c, o := newCluster(t), volume.Options{AttrTimeout: time.Hour, WriteBack: true}
+	return c.mountWith(o), c.mountWith(o)
+}
+
 func (m *mounted) path(name string) string { return filepath.Join(m.dir, name) }
 
 // count returns the number of requests of each type that f causes.

@@ -58,7 +58,7 @@ func currentCtime(t *testing.T, path string) unix.StatxTimestamp {
 func TestCallsByPathUseCurrentNames(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	a, b := twoMounts(t)
+	a, b := twoQuickMounts(t)
 	for _, kind := range []string{"directory", "symlink"} {
 		for name, call := range callsByPath {
 			t.Run(kind+"/"+name, func(t *testing.T) {

@@ -168,7 +168,7 @@ func TestWritesCauseNoOtherRequests(t *testing.T) {
 func TestListingWhileDirectoryChanges(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	a, b := twoMounts(t)
+	a, b := twoQuickMounts(t)
 	must(t, os.MkdirAll(a.path("parent/d"), 0o755))
 	want := map[string]uint64{".": stat(t, a.path("parent/d")).Ino, "..": stat(t, a.path("parent")).Ino}
 	for i := range 600 {
