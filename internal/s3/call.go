@@ -88,7 +88,8 @@ func (c *call) serveAPI() error {
 	if origin := c.req.HTTP.Header.Get("Origin"); origin != "" {
 		bucketCORS(c).AddHeaders(origin)
 	}
-	if err := c.req.Route(level); err != nil {
+	routeErr := c.req.Route(level) // The logs name the operation even if the host is refused.
+	if err := cmp.Or(c.checkHost(), routeErr); err != nil {
 		return err
 	}
 	if !c.server.cfg.Ready() {

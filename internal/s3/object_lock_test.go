@@ -128,7 +128,8 @@ func TestEveryWriteAppliesItsLock(t *testing.T) {
 		}
 		d.want(d.do("DELETE", b+key+"?versionId="+versionOf(head), "", bypass), 403, isLocked)
 	}
-	d.want(d.do("DELETE", d.putVersion(b+"plain", request.CopySourceHeader+": "+b+"large"), ""), 204, "") // A copy does not inherit a lock.
+	copied := d.want(d.do("PUT", b+"plain", "", request.CopySourceHeader+": "+b+"large"), 200, "")
+	d.want(d.do("DELETE", b+"plain?versionId="+versionOf(copied), ""), 204, "") // A copy does not inherit a lock.
 }
 
 // Tags and ACLs can change under a lock, also for encrypted objects and those of the Go client. The lock

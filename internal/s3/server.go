@@ -46,6 +46,9 @@ type Config struct {
 	Domain string // Domain, if set, enables virtual-hosted addressing as BUCKET.Domain.
 	TLS    *tls.Config
 
+	// Names lists the machine's host names. The server refuses their subdomains outside Domain; see [call.checkHost].
+	Names []string
+
 	// WebsiteDomain, if set, enables websites at BUCKET.WebsiteDomain. It must not overlap Domain.
 	WebsiteDomain string
 	// WebsiteHosts maps further host names, in lower case, to the buckets whose websites they show.
@@ -102,6 +105,7 @@ func (c *Config) sites() sitehost.Sites {
 // Server handles S3 clients.
 type Server struct {
 	cfg     Config
+	names   []string // names is the result of [Config.configuredNames].
 	s       *client.Session
 	budget  *limit.Budget
 	catalog *catalog.Catalog
@@ -131,7 +135,7 @@ func New(cfg Config) *Server {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	s := &Server{cfg: cfg, s: cfg.Session, budget: cmp.Or(cfg.budget, limit.NewBudget())}
+	s := &Server{cfg: cfg, names: cfg.configuredNames(), s: cfg.Session, budget: cmp.Or(cfg.budget, limit.NewBudget())}
 	if s.s != nil {
 		s.s = s.s.With(client.SessionOptions{CustomerSealed: true}) // The gateway decrypts SSE-C content itself.
 	}

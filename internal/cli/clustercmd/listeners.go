@@ -7,6 +7,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -198,6 +199,11 @@ func (f *listeners) serveS3(c *settings.Node, n *instrumentedNode, log *slog.Log
 	}
 	cfg.Clients.Log = cfg.Log
 	cfg.Rates, cfg.Traffic, cfg.Console = n.rates, n.traffic, consoleFinder(&c.Console)
+	hostname, _ := os.Hostname() // The gateway ignores an empty name.
+	cfg.Names = []string{hostname}
+	for _, a := range c.Addresses {
+		cfg.Names = append(cfg.Names, a.Addr)
+	}
 	if c.S3.LinksToNode {
 		cfg.Host = func() string { return container.Host(c) }
 	}

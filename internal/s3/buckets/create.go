@@ -18,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/objlock"
 	"github.com/foci-store/foci/internal/s3/request"
 	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/s3op"
 	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
@@ -31,6 +32,10 @@ func (h Handlers) Create() error {
 		return err
 	}
 	body, err := h.readCreateBucket()
+	if errors.Is(err, s3err.MalformedXML) {
+		fault := s3err.Of(err)
+		return s3op.OtherCall(fault, "The path selects CreateBucket, but the body does not fit: "+strings.TrimSuffix(fault.Msg, ".")+".")
+	}
 	if err != nil {
 		return err
 	}

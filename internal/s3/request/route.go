@@ -30,7 +30,10 @@ func (r *Request) Route(level s3op.Level) error {
 		return err
 	}
 	if r.Op = s3op.Find(r.HTTP, level, r.Query); r.Op == nil {
-		return s3op.NotAllowed(r.HTTP.Method, "SERVICE")
+		return r.noOperation(level)
+	}
+	if err := r.Op.CheckIntent(r.HTTP, r.Query); err != nil {
+		return err
 	}
 	switch {
 	case r.Op.Name == "PostObject":
@@ -44,6 +47,15 @@ func (r *Request) Route(level s3op.Level) error {
 		r.dropPlaceholderChecksum()
 	}
 	return nil
+}
+
+// noOperation returns the error for a request that matches no operation.
+func (r *Request) noOperation(level s3op.Level) error {
+	fault := s3op.NotAllowed(r.HTTP.Method, "SERVICE")
+	if level != s3op.Service || r.HTTP.Method == http.MethodPost && len(r.Query) == 0 { // Test suites compare S3's message.
+		return fault
+	}
+	return s3op.OtherCall(fault, "The request's path names no bucket.")
 }
 
 // refuseUnsignedParameters fails if the query has parameters that stand for headers. It is called when

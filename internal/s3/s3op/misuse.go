@@ -46,6 +46,6 @@ func Misuse(r *http.Request, level Level, query url.Values) error {
 }
 
 // NotAllowed returns a MethodNotAllowed error for a method and a type of resource.
-func NotAllowed(method, resource string) error {
+func NotAllowed(method, resource string) *s3err.Fault {
 	return s3err.MethodNotAllowed.About("Method", method).About("ResourceType", resource)
 }

@@ -1,6 +1,7 @@
 package s3xml
 
 import (
+	"bufio"
 	"encoding/xml"
 	"errors"
 	"io"
@@ -92,7 +93,12 @@ type NewBucket struct {
 
 // ReadCreateBucket reads the body of CreateBucket, which may be empty. It accepts any region.
 func ReadCreateBucket(r io.Reader) (b NewBucket, err error) {
-	err = read(r, "CreateBucketConfiguration", func(x *xml.Decoder, e *xml.StartElement) error {
+	// The XML decoder skips text, so it would take the content of a misdirected upload for an empty body.
+	body := bufio.NewReader(r)
+	if _, err := body.Peek(1); errors.Is(err, io.EOF) {
+		return b, nil
+	}
+	err = read(body, "CreateBucketConfiguration", func(x *xml.Decoder, e *xml.StartElement) error {
 		switch e.Name.Local {
 		case "Tags":
 		case "LocationConstraint":
@@ -107,9 +113,6 @@ func ReadCreateBucket(r io.Reader) (b NewBucket, err error) {
 		b.Tags = append(b.Tags, set.Tag...)
 		return err
 	})
-	if errors.Is(err, io.EOF) {
-		return NewBucket{}, nil
-	}
 	return b, err
 }
 
