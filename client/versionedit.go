@@ -69,8 +69,8 @@ func (s *Session) DeleteVersion(ctx context.Context, n foci.Name, id VersionID) 
 // fails with PreconditionFailed if the version is that content, or is a current delete marker above
 // other versions. Lifecycle rules use it.
 //
-// ExpireVersion never deletes a version that a concurrent [Session.Undelete] has restored. It may delete
-// a version that becomes current because newer content is deleted by ID at the same moment.
+// ExpireVersion never deletes a version that a concurrent [Session.Undelete] or [Session.DeleteVersion] has made
+// current. To ensure that, it stores the record of the current version again, but copies no chunk.
 func (s *Session) ExpireVersion(ctx context.Context, n foci.Name, id VersionID) error {
 	if _, err := ParseVersionID(string(id)); err != nil {
 		return err

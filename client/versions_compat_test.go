@@ -117,6 +117,22 @@ func TestExpireVersionKeepsWhatReadsReturn(t *testing.T) {
 	wantVersions(t, s, "k")
 }
 
+// An expiry stores the current version again, which must not fail the condition of another writer.
+func TestExpireVersionKeepsConditionsTrue(t *testing.T) {
+	t.Parallel()
+	s := versionedSession(t)
+	write := func(o client.PutOptions) client.Result {
+		return checked(s.Put(t.Context(), name("k"), strings.NewReader("x"), 1, o))(t)
+	}
+	a, b, c := write(client.PutOptions{}), write(client.PutOptions{}), write(client.PutOptions{Meta: client.Meta([]byte("meta"))})
+	checked(0, s.ExpireVersion(t.Context(), name("k"), a.VersionID))(t)
+	checked(0, s.ExpireVersion(t.Context(), name("k"), b.VersionID))(t)
+	if info := checked(s.Stat(t.Context(), name("k")))(t); info.Written != c.Version || string(info.Meta) != "meta" {
+		t.Errorf("the current version has changed: %+v", info)
+	}
+	wantVersions(t, s, "k", write(client.PutOptions{IfVersion: c.Version}).VersionID, c.VersionID)
+}
+
 // TestVersionsWithLargeMetadata uses metadata that leaves little or no room for a version's header.
 func TestVersionsWithLargeMetadata(t *testing.T) {
 	testmain.Slow(t)

@@ -68,6 +68,7 @@ func (p *Page) IsFull() bool { return len(p.reply.Records) == wire.MaxChanges }
 // For a Keep fact, kept is the record that the fact names, or nil if the replica lacks that record.
 func (p *Page) Add(r, kept *record.Record) {
 	c := wire.Changed{Key: r.Name.Key, Kind: wire.ChangePut, Record: r.Version, At: r.Version, Size: r.Size, Fact: r.Op.IsFact()}
+	hasRevision := r.Op.IsBallot()
 	switch {
 	case r.Op == record.OpChunk:
 		return
@@ -85,10 +86,15 @@ func (p *Page) Add(r, kept *record.Record) {
 		}
 		p.dropFloor(r, &h)
 		describeVersion(&c, r, &h)
+		// An expiry stores the current version again, and keeps its revision. Under that revision, the
+		// record would pass for the write of the version.
+		if h.ID == h.PrevID && !h.Replaces.ID.IsZero() {
+			hasRevision = false
+		}
 	case r.Op.IsTombstone():
 		c.Kind = wire.ChangeRemove
 	}
-	if r.Op.IsBallot() {
+	if hasRevision {
 		c.At, _ = record.RevisionOf(r.Version, r.Meta)
 	}
 	p.reply.Records = append(p.reply.Records, c)

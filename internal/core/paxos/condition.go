@@ -19,6 +19,9 @@ type Condition struct {
 	// Revision requires that the object is versioned and that its base has this revision; see
 	// [record.RevisionOf]. Unlike the other conditions, Revision can identify a delete marker.
 	Revision foci.Version
+	// Base, if not zero, is the base in which the caller has read Revision. It requires that no newer record has erased a
+	// version. Such a record keeps the revision; see [Edit.Erase].
+	Base foci.Version
 	// NoVersion requires that the object has neither content nor a delete marker.
 	NoVersion bool
 	// NoHistory requires that the object has neither content nor a versioned record. Unlike NoVersion,
@@ -36,6 +39,8 @@ type Condition struct {
 func (c *Condition) holds(u *union) bool {
 	switch {
 	case !u.admits(&c.Fence):
+		return false
+	case !c.Base.IsZero() && c.Base != u.replicaState.Base && !u.header.Replaces.ID.IsZero():
 		return false
 	case !c.Revision.IsZero():
 		return u.replicaState.BaseOp.IsVersioned() && u.state().Newest == c.Revision

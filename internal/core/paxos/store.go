@@ -57,6 +57,9 @@ func (p *Proposer) apply(now time.Duration, recs []record.Record, meta []byte) q
 	switch {
 	case p.change.Edit.Kind == Describe:
 		meta = c.Meta
+		if !p.change.Edit.Erase.IsZero() {
+			l.Of = *p.union.state()
+		}
 	case c.Op == record.OpPut:
 		recs, meta = []record.Record{*c}, c.Meta
 	case c.Op == record.OpAppend:

@@ -70,16 +70,20 @@ func NewSettle(cfg quorum.Config, n foci.Name) *Machine[Current] {
 	m := newMachine[Current](cfg, n)
 	m.start = func(now time.Duration) quorum.Out {
 		return m.settle(now, func(now time.Duration, c Current) quorum.Out {
-			done := func(now time.Duration) quorum.Out { return m.finish(now, c) }
 			return m.eraseReplaced(now, &c, func(now time.Duration) quorum.Out {
-				if c.ID.IsZero() {
-					return done(now)
-				}
-				return m.store(now, record.Keep{ID: c.ID, At: c.State.Base}.Record(m.id, n), done)
+				return m.keepCurrent(now, &c, func(now time.Duration) quorum.Out { return m.finish(now, c) })
 			})
 		})
 	}
 	return m
+}
+
+// keepCurrent stores the Keep fact of the current record, which lets replicas drop the earlier records of that version.
+func (o *operation) keepCurrent(now time.Duration, c *Current, next step) quorum.Out {
+	if c.ID.IsZero() {
+		return next(now)
+	}
+	return o.store(now, record.Keep{ID: c.ID, At: c.State.Base}.Record(o.id, o.name), next)
 }
 
 // find looks up a version that is not erased, and passes nil to next if there is none. The current
@@ -184,7 +188,8 @@ func (o *operation) newestIn(now time.Duration, r Range, next stepWith[*Version]
 // replace makes version v current in place of c, or leaves the object empty if v is nil. It
 // continues with again whether or not the change takes effect.
 func (o *operation) replace(now time.Duration, c *Current, v *Version, again step) quorum.Out {
-	change := paxos.Change{If: paxos.Condition{Revision: c.Revision}, Edit: paxos.Edit{Kind: paxos.Clear, Above: c.State.Base}}
+	unchanged := paxos.Condition{Revision: c.Revision, Base: c.State.Base} // Base shows whether v may have expired.
+	change := paxos.Change{If: unchanged, Edit: paxos.Edit{Kind: paxos.Clear, Above: c.State.Base}}
 	if v == nil {
 		change.Record.Op = record.OpRemove
 		return o.propose(now, change, again, again)

@@ -14,10 +14,9 @@ var errInUse = foci.Errorf(foci.PreconditionFailed, "the version is the current 
 // object's only version. It fails with PreconditionFailed for any other version, and its other
 // errors are those of [NewDelete].
 //
-// Below a delete marker, the version is erased by a compare-and-set on that marker. A concurrent
-// undelete therefore either makes the version current first, or finds it erased. Below content, the
-// machine stores a plain erasure, because a compare-and-set would copy the content and change the
-// version that conditions compare.
+// The version is erased by a compare-and-set that stores the current version again. A concurrent deletion of the
+// newer versions therefore either makes the version current first, or finds it erased. A plain erasure could arrive
+// after the version has become current.
 func NewExpire(cfg quorum.Config, n foci.Name, s Selector) *Machine[Version] {
 	m := newMachine[Version](cfg, n)
 	var sent *Version // sent is the version, once a compare-and-set may have erased it.
@@ -35,17 +34,19 @@ func NewExpire(cfg quorum.Config, n foci.Name, s Selector) *Machine[Version] {
 					return m.fail(errNoVersion)
 				}
 				done := func(now time.Duration) quorum.Out {
-					return m.settle(now, func(now time.Duration, _ Current) quorum.Out { return m.finish(now, *v) })
+					return m.settle(now, func(now time.Duration, c Current) quorum.Out {
+						return m.keepCurrent(now, &c, func(now time.Duration) quorum.Out { return m.finish(now, *v) })
+					})
 				}
 				erase := func(now time.Duration) quorum.Out { return m.erase(now, &c, v.ID, done) }
 				switch {
-				case c.State.Exists() || c.ID.IsZero():
+				case c.ID.IsZero():
 					return erase(now)
 				case v.ID == c.ID:
 					return m.ifOnlyVersion(now, &c, erase)
 				}
 				sent = v
-				return m.describeCurrent(now, &c, nil, paxos.Edit{Erase: v.ID}, erase, m.start)
+				return m.describeCurrent(now, &c, c.Meta, paxos.Edit{Erase: v.ID}, erase, m.start)
 			})
 		})
 	}

@@ -30,6 +30,8 @@ type replica struct {
 	watermark record.Watermark
 	// before, if not nil, runs once before the next versioned record is stored.
 	before func()
+	// beforeStore, if not nil, runs once before the next record of any kind is stored.
+	beforeStore func()
 	// beforeFloor, if not nil, runs once before the next floor is stored.
 	beforeFloor func()
 	// beforePrepare, if not nil, runs once before the next promise.
@@ -99,6 +101,7 @@ func runOnce(hook *func()) {
 }
 
 func (r *replica) store(m *wire.Store) quorum.Answer {
+	runOnce(&r.beforeStore)
 	if m.Record.Op.IsVersioned() {
 		runOnce(&r.before)
 	}
@@ -243,6 +246,54 @@ func TestExpiryDuringUndelete(t *testing.T) {
 	r.before = func() { result(r, NewExpire(r.config(), name, b)) }
 	r.delete(marker)
 	r.want("a")
+}
+
+func TestNewerContentIsDeletedDuringExpiry(t *testing.T) {
+	r := newReplica(t)
+	a, b, c := r.put("a"), r.put("b"), r.put("c")
+	r.beforeStore = func() {
+		r.delete(c)
+		r.delete(b)
+	}
+	m := NewExpire(r.config(), name, a)
+	r.run(m)
+	if _, err := m.Result(); foci.KindOf(err) != foci.PreconditionFailed {
+		t.Errorf("expiring a version that became current: got %v, want PreconditionFailed", err)
+	}
+	r.want("a")
+}
+
+// The deletion has chosen the version to reinstate when that version expires. No reader may see that version again.
+func TestExpiredVersionIsNeverReinstated(t *testing.T) {
+	r := newReplica(t)
+	r.put("a")
+	b, c := r.put("b"), r.put("c")
+	r.beforePrepare = func() {
+		rec := record.Record{Entry: record.Entry{Op: record.OpPut}, ID: foci.ObjectID(name), Name: name, Meta: []byte("c")}
+		edit := paxos.Edit{Kind: paxos.Describe, Erase: b.ID}
+		r.run(paxos.New(r.config(), paxos.Change{Record: rec, If: paxos.Condition{Revision: c.ID}, Edit: edit}))
+	}
+	r.delete(c)
+	r.want("a")
+	for _, rec := range r.log.From(foci.Version{}) {
+		if h, _ := record.VersionHeaderOf(rec.Meta); rec.Op == record.OpVersion && h.ID == b.ID && rec.Version != b.ID {
+			t.Errorf("record %v has made the expired version current", rec.Version)
+		}
+	}
+}
+
+// Notification rules report only the erasures that the current record does not imply.
+func TestExpiryBelowANullVersionIsADeletion(t *testing.T) {
+	r := newReplica(t)
+	a, b := r.put("a"), r.put("b")
+	r.plan.Versioning = record.VersioningSuspended
+	r.put("null")
+	result(r, NewExpire(r.config(), name, a))
+	result(r, NewExpire(r.config(), name, b))
+	if c := result(r, NewCurrent(r.config(), name)); c.Implies(a.ID) || c.Implies(b.ID) {
+		t.Errorf("the header %+v implies an expiry", c.Header)
+	}
+	r.want("null")
 }
 
 // A read repair copies only the tombstone, and may reach a replica that has just destroyed the object's erasures.
