@@ -233,6 +233,17 @@ func (u *Upload) storeAgain(ctx context.Context, s *Session, parts []Part, selec
 	return parts, nil
 }
 
+// ReadPart writes the content of a stored part to w. It fails with Gone if the part has been freed.
+func (u *Upload) ReadPart(ctx context.Context, p Part, w io.Writer) error {
+	if err := u.check([]Part{p}); err != nil || p.Size == 0 {
+		return err
+	}
+	r := u.s.readChunks(ctx, u.name, p.manifests())
+	defer r.Close()
+	_, err := io.Copy(w, r)
+	return annotate(fmt.Sprintf("read part %d of", p.Number), u.name, err)
+}
+
 // readChunks returns a reader for the chunks that a head lists.
 func (s *Session) readChunks(ctx context.Context, n foci.Name, head record.Head) io.ReadCloser {
 	rec := headRecord(n, head, nil)

@@ -132,20 +132,26 @@ func checkCopy(source, target Encryption) error {
 	}
 }
 
-// chunkEncryption looks up how the chunks of one manifest are encrypted. They were all written by one
+// chunkMark looks up how the chunks of one manifest are encrypted. They were all written by one
 // session, so the first chunk stands for all.
-func (s *Session) chunkEncryption(ctx context.Context, n foci.Name, m *record.Manifest) (Encryption, error) {
+func (s *Session) chunkMark(ctx context.Context, n foci.Name, m *record.Manifest) (record.Encryption, error) {
 	first := paging.Chunk{Upload: m.Upload, Version: m.Version, Size: uint32(m.ChunkLen(0))}
 	fetch, op, err := s.newFetch(ctx, n, paging.Request{Fetch: first.Fetch(n.Bucket)}, wire.ChunkScope(n.Bucket, m.Upload, 0), nil)
 	if err != nil {
-		return Encryption{}, err
+		return "", err
 	}
 	s.run(ctx, fetch, op)
 	reply, body, err := fetch.Result()
 	if err = first.Check(reply, body, orCanceled(ctx, err)); err != nil {
-		return Encryption{}, err
+		return "", err
 	}
-	return encryptionOf(reply.Entries[0].Encryption), nil
+	return reply.Entries[0].Encryption, nil
+}
+
+// chunkEncryption returns the encryption of [Session.chunkMark].
+func (s *Session) chunkEncryption(ctx context.Context, n foci.Name, m *record.Manifest) (Encryption, error) {
+	mark, err := s.chunkMark(ctx, n, m)
+	return encryptionOf(mark), err
 }
 
 var errOtherEncryption = errors.New("the chunks have another encryption")
@@ -161,8 +167,9 @@ func (s *Session) shareable(ctx context.Context, n foci.Name, head record.Head) 
 	eg.SetLimit(presenceWindow)
 	for i := range head {
 		eg.Go(func() error {
-			has, err := s.chunkEncryption(ctx, n, &head[i])
-			if err == nil && has != want {
+			// Without a salt, the mark may come from a repair that has encrypted only this copy of this chunk.
+			has, err := s.chunkMark(ctx, n, &head[i])
+			if err == nil && (encryptionOf(has) != want || want.Key != "" && !has.IsSalted()) {
 				return errOtherEncryption
 			}
 			return err

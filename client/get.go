@@ -31,8 +31,12 @@ type Info struct {
 	// or becomes current again. For unversioned content without appends, Written equals Version. With appends, the
 	// times are equal but the nonces may differ, because a delayed write also changes the nonce of Written.
 	Written foci.Version
-	// Encryption says how the put is encrypted at rest, or the first append if there is no put.
+	// Encryption says how the record of the put is encrypted at rest, or that of the first append if there is no put.
+	// [Session.StoredEncryption] says whether the content is encrypted too.
 	Encryption Encryption
+
+	// isEncryptedInline reports that the record holds its own content, and that every replica has encrypted the record.
+	isEncryptedInline bool
 }
 
 // GetOptions select a version and a byte range. The zero value selects all of the newest content.

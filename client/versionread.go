@@ -225,7 +225,7 @@ func (s *Session) retainedAt(ctx context.Context, n foci.Name, current quorum.Fo
 
 // describe fills in the fields that come from the object's base record.
 func (i *Info) describe(e *record.Entry, meta []byte) error {
-	i.Encryption = encryptionOf(e.Encryption)
+	i.Encryption, i.isEncryptedInline = encryptionOf(e.Encryption), e.Encryption.IsSalted() && !e.Manifest
 	if i.Meta = record.ContentMeta(e.Op, meta); !e.Op.IsVersioned() {
 		return nil
 	}

@@ -169,6 +169,17 @@ func testSpecialObjects(t *testing.T, _ *testCluster, f *fixture) {
 		f.confirm(t, page.actions("delete")[0], nil).want(t, http.StatusSeeOther)
 	}
 
+	// New metadata is encrypted under the bucket's default, but the chunks of an older object stay plain.
+	old := refOf("special", "plain chunks")
+	f.putObject(t, old, strings.Repeat("x", foci.MaxPayload+1))
+	if err := f.client.SetBucket(t.Context(), "special", client.BucketSettings{Encryption: &client.Encryption{Key: client.DefaultKey}}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := f.session.SetMeta(t.Context(), old.Name, "", func([]byte) ([]byte, error) { return []byte("{}"), nil }); err != nil {
+		t.Fatal(err)
+	}
+	f.get(t, old.URL("object")).want(t, http.StatusOK, `<dt>Encryption</dt><dd><span class="muted">None`)
+
 	log := refOf("logs", "a")
 	for _, line := range []string{"one,", "two"} {
 		if _, err := f.session.Append(t.Context(), log.Name, strings.NewReader(line), -1); err != nil {

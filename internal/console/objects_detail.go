@@ -77,6 +77,7 @@ type objectPage struct {
 
 	Shown                                client.ObjectVersion // Shown is the version that Ref selects. It may be a delete marker.
 	Info                                 client.Info
+	EncryptionErr                        error // EncryptionErr says why Info.Encryption is unknown.
 	Attributes                           *objmeta.Attributes
 	Modified                             time.Time
 	Preview                              objectPreview
@@ -155,6 +156,7 @@ func (h *objectHandlers) loadObjectPage(r *http.Request) (*objectPage, error) {
 	if err != nil {
 		p.Preview = objectPreview{Err: err}
 	}
+	p.Info.Encryption, p.EncryptionErr = s.StoredEncryption(ctx, &p.Info)
 	p.ShowsTags = h.policy.allows(ctx, ref.queryOn("GetObjectTagging", p.Info))
 	p.Attributes = objmeta.Of(&p.Info)
 	if !p.ShowsTags {

@@ -65,6 +65,9 @@ the value for --if-version, and also changes with an append or new tags.
 				if err != nil {
 					return err
 				}
+				if info.Encryption, err = s.StoredEncryption(c.Context(), &info); err != nil {
+					a.Message("cannot tell whether the content is encrypted: %s", a.ErrorText(err))
+				}
 				if !isVersioned(s, name.Bucket) {
 					info.VersionID = ""
 				}

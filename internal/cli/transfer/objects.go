@@ -198,7 +198,11 @@ func (o session) copy(ctx context.Context, from, to foci.Name, mark bool) (int64
 	defer obj.Close()
 	if from == to && o.meta == nil {
 		want := o.s.Options().Encryption
-		switch current, err := o.s.Stat(ctx, to); {
+		current, err := o.s.Stat(ctx, to)
+		if err == nil && !want.IsZero() {
+			current.Encryption, err = o.s.StoredEncryption(ctx, &current)
+		}
+		switch {
 		case err == nil && current.Written == obj.Info().Written && (want.IsZero() || want == current.Encryption):
 			return 0, errSame
 		case err != nil && foci.KindOf(err) != foci.NotFound:
@@ -281,5 +285,8 @@ func (o session) Describe(ctx context.Context, n foci.Name, item *Listed, edit f
 
 func (o session) Encryption(ctx context.Context, n foci.Name) (client.Encryption, error) {
 	info, err := o.s.Stat(ctx, n)
-	return info.Encryption, err
+	if err != nil {
+		return client.Encryption{}, err
+	}
+	return o.s.StoredEncryption(ctx, &info)
 }

@@ -18,6 +18,7 @@ import (
 const (
 	maxBuckets  = 10_000
 	maxSettings = 20_000
+	maxVerified = 1000
 )
 
 // Catalog reads, changes and caches the state of buckets. It is safe for concurrent use.
@@ -27,6 +28,8 @@ type Catalog struct {
 	buckets  *ttlcache.Map[struct{}] // buckets caches the buckets that are known to exist.
 	seen     *ttlcache.Map[string]   // seen caches one recently seen key per bucket.
 	settings *ttlcache.Map[any]      // settings caches parsed bucket settings.
+	// verified caches the results of [Catalog.StoredEncryption].
+	verified *ttlcache.Map[client.Encryption]
 
 	exports *fsexport.Pool // exports is nil unless the catalog reads exports.
 
@@ -42,6 +45,7 @@ func New(session *client.Session, now func() time.Time) *Catalog {
 		buckets:  ttlcache.New[struct{}](maxBuckets, bucketCacheTime),
 		seen:     ttlcache.New[string](maxBuckets, seenCacheTime),
 		settings: ttlcache.New[any](maxSettings, bucketCacheTime),
+		verified: ttlcache.New[client.Encryption](maxVerified, time.Hour),
 	}
 }
 

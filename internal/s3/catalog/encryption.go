@@ -19,6 +19,23 @@ func (c *Catalog) DefaultEncryption(bucket string) client.Encryption {
 	return c.session.Client().Bucket(bucket).Encryption
 }
 
+// StoredEncryption is [client.Session.StoredEncryption] with a cache, because clients read a large object in many ranges.
+// It returns the zero value if the encryption cannot be verified, so that a response header does not fail a read.
+func (c *Catalog) StoredEncryption(ctx context.Context, info *client.Info) client.Encryption {
+	if info.Encryption.Key == "" {
+		return info.Encryption
+	}
+	key := info.Version.String() + info.Name.String()
+	if e, ok := c.verified.Get(key, c.now()); ok {
+		return e
+	}
+	e, err := c.session.StoredEncryption(ctx, info)
+	if err == nil {
+		c.verified.Set(key, e, c.now())
+	}
+	return e
+}
+
 // EncryptionRule returns the bucket's rule, given its default. The rule may be a second old.
 func (c *Catalog) EncryptionRule(ctx context.Context, bucket string, fallback client.Encryption) (s3xml.EncryptionRule, error) {
 	v, err := c.Setting(ctx, bucket, Encryption)

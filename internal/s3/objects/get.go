@@ -210,8 +210,8 @@ func (h Reads) show(info *client.Info, a *objmeta.Attributes, id string) {
 	if h.Req.Client.IsShareLink() {
 		sandboxShared(h.Req.W.Header())
 	}
-	h.SSE.Show(info.Encryption, a.KMS)
-	if id == "" && info.Appends == 0 { // Expiration applies only to current objects without appends.
+	h.SSE.Show(h.Catalog.StoredEncryption(h.Req.Context(), info), a.KMS)
+	if id == "" { // Expiration applies only to current objects.
 		rules, _ := h.Catalog.Rules(h.Req.Context(), h.Req.Bucket) // An informational header must not fail the request.
 		lifecycle.ShowExpiry(h.Req.W.Header(), rules, h.Req.Key, a.Created(info), info.Size, a.Tags)
 	}

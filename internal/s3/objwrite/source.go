@@ -151,7 +151,8 @@ func (src *Sources) CanShare(from *Source) bool {
 
 // ChangesEncryption reports whether a copy asks for encryption or changes the encryption of its source.
 func (src *Sources) ChangesEncryption(from *Source) bool {
-	return src.Req.HTTP.Header.Get(request.SSEHeader) != "" || src.SSE.Customer != nil || from.Info.Encryption != src.SSE.Mark
+	asks := src.Req.HTTP.Header.Get(request.SSEHeader) != "" || src.SSE.Customer != nil
+	return asks || src.Catalog.StoredEncryption(src.Req.Context(), &from.Info) != src.SSE.Mark
 }
 
 // SourceError converts the error of a copy whose source lost its content after it was opened. The

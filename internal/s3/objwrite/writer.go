@@ -135,6 +135,7 @@ func (w *Writer) storeBytes(r io.Reader, size int64, when Precondition, a *objme
 		}
 	}
 	if size < 0 || size > foci.MaxPayload {
+		isPlain := w.SSE.Mark.IsZero() && w.Catalog.DefaultEncryption(w.Req.Bucket).IsZero()
 		u, err := w.ContentSession().Upload(w.Req.Name())
 		if err != nil {
 			return client.Result{}, err
@@ -149,6 +150,9 @@ func (w *Writer) storeBytes(r io.Reader, size int64, when Precondition, a *objme
 		}
 		if err != nil {
 			Free(ctx, u)
+		}
+		if isPlain { // A default that was set during the upload has not encrypted the first chunks.
+			res.Encryption = client.Encryption{}
 		}
 		return res, err
 	}
