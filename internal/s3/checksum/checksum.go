@@ -106,7 +106,7 @@ func (a Algorithm) Composite(parts []Part) string {
 	for _, p := range parts {
 		h.Write(decode(p.Sum))
 	}
-	return encode(h) + "-" + strconv.Itoa(len(parts))
+	return Encode(h) + "-" + strconv.Itoa(len(parts))
 }
 
 // Whole returns the checksum of the concatenated content of all parts. [Algorithm.Linear] must be true
@@ -139,4 +139,5 @@ func decode(sum string) []byte {
 	return b
 }
 
-func encode(h hash.Hash) string { return base64.StdEncoding.EncodeToString(h.Sum(nil)) }
+// Encode returns the sum of h in base64.
+func Encode(h hash.Hash) string { return base64.StdEncoding.EncodeToString(h.Sum(nil)) }

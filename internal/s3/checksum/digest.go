@@ -42,7 +42,7 @@ func (d *Digest) Kept() string {
 	if d.kept == nil {
 		return d.Sum()
 	}
-	return encode(d.kept)
+	return Encode(d.kept)
 }
 
 // Stored returns the checksum to store with the content: the requested one, or else the default
@@ -80,5 +80,5 @@ func (d *Digest) Sum() string {
 	if d.sum == nil {
 		return ""
 	}
-	return encode(d.sum)
+	return Encode(d.sum)
 }

@@ -37,7 +37,7 @@ func TestAbortAfterTheCommit(t *testing.T) {
 		h, _ := f.request("POST", f.query, "")
 		u, err := h.upload()
 		f.check(err)
-		_, err = h.assemble(u, []s3xml.Part{part}, nil, "", "")
+		_, err = h.assemble(u, []s3xml.Part{part}, nil, objectSum{})
 		f.check(err)
 		if isListedFirst { // The upload's version need not be the current one.
 			f.check(f.session.Client().SetBucket(t.Context(), testObject.Bucket, client.BucketSettings{Versioning: client.VersioningEnabled}))
@@ -61,7 +61,7 @@ func TestReplacedUploadIsNotFound(t *testing.T) {
 	h, _ := f.request("POST", f.query, "")
 	u, err := h.upload()
 	f.check(err)
-	_, err = h.assemble(u, []s3xml.Part{part}, nil, "", "")
+	_, err = h.assemble(u, []s3xml.Part{part}, nil, objectSum{})
 	f.check(err)
 	ctx := testcluster.AfterFirstStat(t.Context(), func() {
 		f.check(h.Uploads.EndReplaced(t.Context(), testObject, u.ID))

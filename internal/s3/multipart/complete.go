@@ -45,7 +45,7 @@ func (h Handlers) Complete() error {
 	if err != nil {
 		return err
 	}
-	kind, sum, err := checkHeaders(h.Req.HTTP.Header)
+	want, err := checkHeaders(h.Req.HTTP.Header)
 	if err != nil {
 		return err
 	}
@@ -66,20 +66,20 @@ func (h Handlers) Complete() error {
 	u, err := h.upload()
 	if err != nil {
 		if done, ok := h.completed(); ok {
-			return h.answerCompleted(done)
+			return h.answerCompleted(done, want)
 		}
 		return err
 	}
 	if err := h.SSE.ResumeUpload(u); err != nil {
 		return err
 	}
-	return h.completeOnce(u, func() (*completion, error) { return h.assemble(u, named, when, kind, sum) })
+	return h.completeOnce(u, want, func() (*completion, error) { return h.assemble(u, named, when, want) })
 }
 
 // completeOnce completes an upload and sends the response. A concurrent request may complete the
 // same upload and remove its records, so that the complete callback fails with InvalidPart or
 // NoSuchUpload. completeOnce then sends the same response as that request.
-func (h Handlers) completeOnce(u *upload.Upload, complete func() (*completion, error)) error {
+func (h Handlers) completeOnce(u *upload.Upload, want objectSum, complete func() (*completion, error)) error {
 	a, ok := h.completed()
 	if !ok {
 		var err error
@@ -87,15 +87,15 @@ func (h Handlers) completeOnce(u *upload.Upload, complete func() (*completion, e
 			if a, ok = h.completed(); !ok {
 				return err
 			}
-			return h.answerCompleted(a)
+			return h.answerCompleted(a, want)
 		}
 	}
 	h.end(u, a.used)
-	return h.answerCompleted(a)
+	return h.answerCompleted(a, want)
 }
 
 // assemble validates the parts that the client listed and makes them the object's content.
-func (h Handlers) assemble(u *upload.Upload, named []s3xml.Part, when *objmeta.Expected, kind checksum.Algorithm, sum string) (*completion, error) {
+func (h Handlers) assemble(u *upload.Upload, named []s3xml.Part, when *objmeta.Expected, want objectSum) (*completion, error) {
 	parts, err := h.choose(u, named)
 	if err != nil {
 		return nil, err
@@ -108,7 +108,7 @@ func (h Handlers) assemble(u *upload.Upload, named []s3xml.Part, when *objmeta.E
 		err = h.Writer.ResumeLock(u.Headers)
 	}
 	if err == nil {
-		err = h.checkObjectSum(u, a, parts, kind, sum)
+		err = h.checkObjectSum(u, a, parts, want)
 	}
 	if err != nil {
 		return nil, err
@@ -128,8 +128,12 @@ func (h Handlers) completed() (*completion, bool) {
 		return nil, false
 	}
 	a := objmeta.Of(&info)
+	if a.Upload == "" || a.Upload != h.Req.Query.Get("uploadId") {
+		return nil, false
+	}
 	h.SSE.UnsealCompleted(&info, a)
-	return &completion{Attributes: a, id: info.VersionID, written: info.Written, mark: info.Encryption}, a.Upload != "" && a.Upload == h.Req.Query.Get("uploadId")
+	mark := h.Catalog.StoredEncryption(h.Req.Context(), &info)
+	return &completion{Attributes: a, id: info.VersionID, written: info.Written, mark: mark}, true
 }
 
 // end removes the records of a completed upload and frees its unused parts. If the upload's record cannot be removed
@@ -148,7 +152,11 @@ func (h Handlers) end(u *upload.Upload, used map[string]bool) {
 	})
 }
 
-func (h Handlers) answerCompleted(a *completion) error {
+// answerCompleted sends the response. Another request may have completed the upload, without the wanted checksum.
+func (h Handlers) answerCompleted(a *completion, want objectSum) error {
+	if want.algorithm == a.Algorithm && a.Sum != "" && !want.matches(a.Sum) {
+		return want.mismatch()
+	}
 	objwrite.ShowVersion(h.Req.W.Header(), a.id)
 	h.SSE.Show(a.mark, a.KMS)
 	h.Writer.ShowExpiration(a.written, a.Attributes)
@@ -262,53 +270,6 @@ func joined(u *upload.Upload, parts []*upload.Part) (*objmeta.Attributes, error)
 		a.KeepPartSums(sums)
 	}
 	return a, nil
-}
-
-// checkHeaders validates the checksum headers of a completion and returns the object's checksum, if
-// any. At most one is allowed.
-func checkHeaders(h http.Header) (kind checksum.Algorithm, sum string, err error) {
-	if t := strings.ToUpper(h.Get("X-Amz-Checksum-Type")); t != "" && t != objmeta.FullObject && t != objmeta.Composite {
-		return "", "", s3err.InvalidRequest.With("Value for x-amz-checksum-type header is invalid.")
-	}
-	if size := h.Get("X-Amz-Mp-Object-Size"); strings.HasPrefix(size, "-") {
-		return "", "", s3err.InvalidRequest.With("Value for x-amz-mp-object-size header is less than zero: '%.20s'", size)
-	}
-	for _, a := range checksum.All {
-		text := h.Get(a.Header())
-		if text == "" {
-			continue
-		}
-		if kind != "" {
-			return "", "", s3err.ManyChecksums
-		}
-		var count string
-		kind = a
-		sum, count, _ = strings.Cut(text, "-")
-		if n, err := strconv.ParseUint(count, 10, 16); !a.Valid(sum) || strings.Contains(text, "-") && (err != nil || n == 0) {
-			return "", "", s3err.InvalidRequest.With("Value for %s header is invalid.", a.Header())
-		}
-	}
-	return kind, sum, nil
-}
-
-// checkObjectSum compares the object's size and checksum with the values in the request. The checksum
-// is ignored if the upload has no checksum algorithm.
-func (h Handlers) checkObjectSum(u *upload.Upload, a *objmeta.Attributes, parts []*upload.Part, kind checksum.Algorithm, sum string) error {
-	header := h.Req.HTTP.Header
-	if t := header.Get("X-Amz-Checksum-Type"); t != "" && u.Algorithm != "" && !strings.EqualFold(t, objmeta.SumType(a.Sum)) {
-		return s3err.InvalidRequest.With("The upload was created using the %s checksum mode. The complete request must use the same checksum mode.", objmeta.SumType(a.Sum))
-	}
-	var size int64
-	for _, p := range parts {
-		size += u.ContentSize(p)
-	}
-	if want := header.Get("X-Amz-Mp-Object-Size"); want != "" && want != strconv.FormatInt(size, 10) {
-		return s3err.InvalidRequest.With("The provided 'x-amz-mp-object-size' header value %.20s does not match what was computed: %d", want, size)
-	}
-	if whole, _, _ := strings.Cut(a.Sum, "-"); kind != "" && u.Algorithm != "" && (kind != a.Algorithm || sum != whole) {
-		return s3err.BadDigest.With("The %s you specified did not match the calculated checksum.", kind)
-	}
-	return nil
 }
 
 // join makes the parts the content of the object. It fails if the upload has ended, because another

@@ -45,10 +45,10 @@ func TestPartsAreGoneDuringCompletion(t *testing.T) {
 	late, w := f.request("POST", f.query, "")
 	u, err := late.upload()
 	f.check(err)
-	f.check(late.completeOnce(u, func() (*completion, error) {
+	f.check(late.completeOnce(u, objectSum{}, func() (*completion, error) {
 		f.complete(part)
 		f.cleaner.Wait()
-		a, err := late.assemble(u, []s3xml.Part{part}, nil, "", "")
+		a, err := late.assemble(u, []s3xml.Part{part}, nil, objectSum{})
 		if !errors.Is(err, s3err.InvalidPart) {
 			t.Errorf("a completion without parts returns %v, want InvalidPart", err)
 		}

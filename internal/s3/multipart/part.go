@@ -1,7 +1,9 @@
 package multipart
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"strconv"
@@ -74,14 +76,22 @@ func (h Handlers) partNumber() (int, error) {
 	return n, nil
 }
 
-// addPart records a stored part, and frees the parts that it replaces.
+// addPart records a stored part, and frees the parts that it replaces. It fails with NoSuchUpload if the upload has ended.
+//
+// An abort or a completion ends the upload, and then discards the recorded parts. addPart records the part, and then
+// looks for the upload. At least one of the two therefore sees the other, and discards the part.
 func (h Handlers) addPart(u *upload.Upload, p *upload.Part, earlier []string) error {
-	replaced, err := h.Uploads.AddPart(h.Req.Context(), u.ID, h.SSE.SealPart(u, p), earlier)
+	ctx := context.WithoutCancel(h.Req.Context()) // A client that aborts an upload also closes its connections.
+	replaced, err := h.Uploads.AddPart(ctx, u.ID, h.SSE.SealPart(u, p), earlier)
 	if len(replaced) > 0 {
 		session, n := h.Session, u.Name
 		h.Cleaner.Go(u.ID, func(ctx context.Context) error { return session.Release(ctx, n, replaced...) })
 	}
-	return err
+	_, findErr := h.Uploads.Find(ctx, u.Name, u.ID)
+	if errors.Is(findErr, s3err.NoSuchUpload) {
+		h.discardParts(u, nil) // The parts that a completed object uses are not freed.
+	}
+	return cmp.Or(err, findErr)
 }
 
 // storePart stores the content of a part. If storing or verification fails, it frees the stored
