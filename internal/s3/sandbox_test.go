@@ -41,6 +41,7 @@ type sandboxT interface {
 // advances. Tests use it through the S3 API, so they do not depend on how versions are stored.
 type sandbox struct {
 	t       sandboxT
+	cluster *testcluster.Cluster
 	server  *Server
 	http    *http.Client
 	session *client.Session
@@ -57,6 +58,7 @@ func newSandbox(t sandboxT) *sandbox {
 	}})
 	s.check(err)
 	t.Cleanup(func() { s.check(c.Close()) })
+	s.cluster = c
 	own := client.Hosted(c.Nodes[0].Peer())
 	s.session = own.Session(client.SessionOptions{})
 	s.server, err = Serve(Config{

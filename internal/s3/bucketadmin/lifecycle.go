@@ -8,10 +8,12 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/oldversions"
 	"github.com/foci-store/foci/internal/s3/s3xml"
 )
@@ -170,12 +172,12 @@ func ruleSpans(text []byte) (rules []span, end int64, err error) {
 	}
 }
 
-// Save stores the rules. It fails with PreconditionFailed if the stored rules have changed since they were read.
+// Save stores the rules, and defines the job that applies them.
+// It fails with PreconditionFailed if the stored rules have changed since they were read.
 func (l *Lifecycle) Save(ctx context.Context, s *client.Session) error {
-	record := reserved.Name(reserved.Lifecycle, l.bucket)
+	settings := catalog.New(s, time.Now)
 	if len(l.Rules) == 0 {
-		_, err := s.RemoveIf(ctx, record, client.Condition{IfVersion: l.Version})
-		return err
+		return settings.RemoveIf(ctx, l.bucket, catalog.Lifecycle, l.Version)
 	}
 	if _, err := s.StatBucket(ctx, l.bucket); err != nil {
 		return err
@@ -183,11 +185,5 @@ func (l *Lifecycle) Save(ctx context.Context, s *client.Session) error {
 	if err := s.CheckWritable(ctx, l.bucket); err != nil { // The bucket of a file system cannot have rules.
 		return err
 	}
-	// Without a marker, a bucket could vanish with its last object and leave its rules to the next bucket of that name.
-	_, err := s.Put(ctx, reserved.Name(reserved.Marker, l.bucket), strings.NewReader(""), 0, client.PutOptions{IfAbsent: true})
-	if err != nil && foci.KindOf(err) != foci.PreconditionFailed {
-		return err
-	}
-	_, err = s.Put(ctx, record, bytes.NewReader(l.text), int64(len(l.text)), client.PutOptions{IfAbsent: l.Version.IsZero(), IfVersion: l.Version})
-	return err
+	return settings.StoreIf(ctx, l.bucket, catalog.Lifecycle, l.text, l.Version)
 }

@@ -102,10 +102,26 @@ func (b *Bucket) removeAll(ctx context.Context, r rule, expired []client.Info) e
 
 // removeCurrent removes an object unless it has changed since it was listed.
 func (b *Bucket) removeCurrent(ctx context.Context, r rule, info *client.Info) error {
+	remove := func(ctx context.Context) (client.Result, error) {
+		return b.Session.Delete(ctx, info.Name, client.Condition{IfVersion: info.Version})
+	}
+	// No version identifies content with appends, because a delayed append can be older than the newest one. The
+	// condition of an opened object covers all its transactions, and so does Written.
+	if info.Appends > 0 {
+		o, err := b.Session.Open(ctx, info.Name, client.OpenOptions{})
+		if err != nil {
+			return ignoreNotFound(err)
+		}
+		defer o.Close()
+		if opened := o.Info(); opened.Written != info.Written || opened.Appends != info.Appends {
+			return nil
+		}
+		remove = o.RemoveIfUnchanged
+	}
 	if err := b.inForce(ctx, r); err != nil {
 		return err
 	}
-	_, err := b.Session.Delete(ctx, info.Name, client.Condition{IfVersion: info.Version})
+	_, err := remove(ctx)
 	if foci.KindOf(err) == foci.PreconditionFailed {
 		return nil
 	}

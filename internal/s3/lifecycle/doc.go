@@ -6,10 +6,10 @@
 //
 // A run keeps three invariants:
 //
-//  1. A current object is removed only by a compare-and-set on the version that was found to be
-//     expired, so an object that is overwritten during the run stays.
-//  2. A version is deleted by the ID that the store gave it, never as "null", and only if its
-//     successor still existed just before. A version that is written during the run stays.
+//  1. A current object is removed only by a compare-and-set on the content that was found to be
+//     expired, so an object that is overwritten or appended to during the run stays.
+//  2. A version is deleted by the ID that the store gave it, never as "null", and only by a compare-and-set
+//     on the current version. A version that is written or becomes current during the run stays.
 //  3. The bucket's rules are read again before each removal, because a run can take hours.
 //
 // A run saves its [Progress], so that another process can continue the run. Two concurrent runs are safe.

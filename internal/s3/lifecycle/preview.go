@@ -140,16 +140,10 @@ func (s *stage) add(v *client.ObjectVersion) {
 	s.sieve.add(v)
 }
 
-// expired reports whether the rule expires the current version v. A listing of versions does not show
-// appends, which only unversioned content can have, so expired looks up a null version.
+// expired reports whether the rule expires the current version v.
 func (s *stage) expired(v *client.ObjectVersion) bool {
 	info := objmeta.VersionInfo(s.p.Name, v)
-	if expired := s.sieve.expired(&info); !expired || v.ID != client.NullVersion {
-		return expired
-	}
-	info, err := s.p.Session.Stat(s.p.ctx, info.Name)
-	s.p.err = cmp.Or(s.p.err, ignoreNotFound(err))
-	return err == nil && s.sieve.expired(&info)
+	return s.sieve.expired(&info)
 }
 
 func (s *stage) endKey() {

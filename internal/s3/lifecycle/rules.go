@@ -58,10 +58,9 @@ func (r rule) expiresVersions() bool {
 	return r.NoncurrentDays > 0 || r.ExpireMarkers || r.ExpireDays > 0
 }
 
-// expired reports whether the rule expires a current object. An object with unconditional appends
-// never expires, because it has no version for a compare-and-set.
+// expired reports whether the rule expires a current object. The age counts from the last append, if there is one.
 func (r rule) expired(info *client.Info) bool {
-	if !r.expiresObjects() || info.Appends > 0 {
+	if !r.expiresObjects() {
 		return false
 	}
 	created := objmeta.Of(info).Created(info)

@@ -88,15 +88,19 @@ func ContentOf(d *checksum.Digest) Content {
 }
 
 // Of decodes the metadata of an object. The attributes are empty if another program wrote the
-// metadata. If the object has been appended to, Of drops the stale Content fields. A plain append is
-// detected through info.Appends. A conditional append leaves a single record, so it is detected only
+// metadata. If the object has been appended to, Of drops the stale Content fields and Written. A plain
+// append is detected through info.Appends. A conditional append leaves a single record, so it is detected only
 // through the changed size.
 //
 // For an SSE-C object, Of also sets info.Size to the size of the plaintext.
 func Of(info *client.Info) *Attributes {
 	a := Decode(info.Meta)
 	a.usePlainSize(info)
-	if info.Appends > 0 || a.Size != nil && *a.Size != info.Size {
+	isAppended := info.Appends > 0 || a.Size != nil && *a.Size != info.Size
+	if isAppended || a.Size == nil && a.Rewrite != nil && a.Rewrite.Size != info.Size {
+		a.Written, a.WrittenFor = 0, 0 // Lifecycle rules would count the new content as old.
+	}
+	if isAppended {
 		a.Content = Content{Upload: a.Upload}
 	}
 	return a

@@ -29,6 +29,9 @@ const LineageRoom = 512
 func (a *Attributes) EncodeRewrite(ctx context.Context, s *client.Session, info *client.Info) ([]byte, error) {
 	a.KeepAge(info)
 	a.Rewrite = nil
+	if info.Appends > 0 {
+		a.Size = new(info.Size) // Without a mark, only Size lets [Of] detect the next conditional append.
+	}
 	// No condition identifies content with appends.
 	if info.Appends > 0 || !peer.Of(s.Client()).Layout().Allows(feature.Autonomy) {
 		return a.EncodeChanged()
