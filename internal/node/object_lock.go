@@ -134,7 +134,7 @@ func (rs *replicaService) checkRoom(b *store.Backend, m *wire.Store) error {
 	if ticket.end(); err != nil {
 		return err
 	}
-	if err = b.CheckSpace(int64(r.Length)); err == nil {
+	if err = b.CheckSpace(m); err == nil {
 		return nil
 	}
 	// A refusal states that the record is not stored, which is false for a resent record.

@@ -103,9 +103,10 @@ func TestWritesToFullDisks(t *testing.T) {
 	c := newDiskCluster(t)
 	c.setFree(60)
 	for _, bucket := range []string{"plain", "versioned"} {
-		for _, size := range []int{1, 5 << 20} {
-			want507(t, c.put(t, foci.Name{Bucket: bucket, Key: "k"}, size))
-		}
+		n := foci.Name{Bucket: bucket, Key: "k"}
+		want507(t, c.put(t, n, 100<<10))
+		want507(t, c.put(t, n, 5<<20))
+		noError(t, c.put(t, n, 200)) // A lock file still fits.
 	}
 }
 
@@ -149,7 +150,7 @@ func TestDeleteAppendedObjectsWithoutSpace(t *testing.T) {
 	want507(t, err)
 
 	c.setFree(60)
-	if c.put(t, marked, 1) == nil {
+	if c.put(t, marked, 100<<10) == nil {
 		t.Error("a put succeeded on a full disk")
 	}
 	_, err = c.s.Delete(ctx, marked, client.Condition{})

@@ -72,7 +72,7 @@ func TestRefusedPutsLeaveNoLockRecords(t *testing.T) {
 	refused := func(want error) {
 		t.Helper()
 		before := c.lockRecords()
-		if _, err := c.s.Put(ctx, name("more"), strings.NewReader("x"), 1, client.PutOptions{}); !errors.Is(err, want) {
+		if _, err := c.s.Put(ctx, name("more"), bytes.NewReader(make([]byte, 64<<10)), 64<<10, client.PutOptions{}); !errors.Is(err, want) {
 			t.Errorf("a put: %v, want %v", err, want)
 		}
 		if after := c.lockRecords(); after != before {
@@ -90,6 +90,7 @@ func TestRefusedPutsLeaveNoLockRecords(t *testing.T) {
 	c.restart(func(cfg *node.Config) { cfg.FS = fillable{vfs.OS(), &full} }, 0, 1, 2)
 	full.Store(true)
 	refused(foci.ErrNoSpace)
+	c.put("lock", []byte("small"), client.ObjectLock{})
 	c.must(c.s.SetLegalHold(ctx, old.name, old.id, false))
 	c.must(errors.Join(c.delete(c.bypass, current), c.delete(c.bypass, old)))
 }

@@ -33,6 +33,15 @@ func runProgram(ctx context.Context, dir, name string, args ...string) (string, 
 
 // runProgramWith runs a program whose credentials come from the given environment variables.
 func runProgramWith(ctx context.Context, credentials []string, dir, name string, args ...string) (string, error) {
+	out, err := command(ctx, credentials, dir, name, args...).CombinedOutput()
+	if err != nil {
+		err = fmt.Errorf("%s %s: %w\n%s", name, strings.Join(args, " "), err, out)
+	}
+	return string(out), err
+}
+
+// command prepares a program for [runProgramWith].
+func command(ctx context.Context, credentials []string, dir, name string, args ...string) *exec.Cmd {
 	c := exec.CommandContext(ctx, name, args...)
 	c.Dir, c.Env = dir, slices.Clone(credentials)
 	for _, v := range os.Environ() {
@@ -44,11 +53,7 @@ func runProgramWith(ctx context.Context, credentials []string, dir, name string,
 		c.Env = append(c.Env, name+"="+value)
 	}
 	c.Env = append(c.Env, "HOME="+dir, "AWS_DEFAULT_REGION=us-east-1", "RESTIC_PASSWORD=x", "RCLONE_CONFIG="+filepath.Join(dir, "rclone.conf"))
-	out, err := c.CombinedOutput()
-	if err != nil {
-		err = fmt.Errorf("%s %s: %w\n%s", name, strings.Join(args, " "), err, out)
-	}
-	return string(out), err
+	return c
 }
 
 // rcloneConfig has rclone in a directory know a server as foci.

@@ -202,7 +202,7 @@ func fillDisk(c *faultyCluster) {
 	c.put("docs/large", strings.Repeat("x", 32<<20))
 	c.disk.capacity.Store(90 << 20) // The reserve takes 64 MiB.
 	testwait.True(c.t, time.Minute, "the disk to refuse writes", func() bool {
-		c.try("put --ack all docs/refused", "x")
+		c.try("put --ack all docs/refused", strings.Repeat("x", 64<<10))
 		return c.Nodes[2].Status().Backends[0].ReadOnly != ""
 	})
 }

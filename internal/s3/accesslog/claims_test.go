@@ -67,7 +67,7 @@ type fillableDisk struct {
 func (d fillableDisk) GetDiskUsage(string) (pebblevfs.DiskUsage, error) {
 	u := pebblevfs.DiskUsage{AvailBytes: 1 << 39, TotalBytes: 1 << 40}
 	if d.full.Load() {
-		u.AvailBytes = 48 << 20
+		u.AvailBytes = 32 << 20
 	}
 	return u, nil
 }

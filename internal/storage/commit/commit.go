@@ -346,12 +346,17 @@ func (c *committer) refuseRegular(batch *commitBatch, err error) {
 	for _, it := range batch.taken {
 		// The file system does not enforce the size limit, so this check must stop a compaction that would exceed the limit.
 		exceedsLimit := c.disk.IsLimited() && it.From != (segment.Loc{}) && it.bytes > max(left, 0)
-		if leave := c.disk.ToLeave(it.Store, it.bytes); it.Reserved && !exceedsLimit || leave < reserve && left-it.bytes >= leave {
-			it.Reserved = true // storing this item does not show that the disk has space again
-			kept, left = append(kept, it), left-it.bytes
-		} else {
+		leave := c.disk.ToLeave(it.Store, it.bytes)
+		switch {
+		case it.Reserved && !exceedsLimit, leave < reserve && left-it.bytes >= leave:
+		case c.disk.FitsAllowance(it.Store, it.bytes, left):
+			c.disk.SpendAllowance(it.bytes)
+		default:
 			c.queue.refuse([]Item{it}, err)
+			continue
 		}
+		it.Reserved = true // storing this item does not show that the disk has space again
+		kept, left = append(kept, it), left-it.bytes
 	}
 	clear(batch.taken[len(kept):])
 	batch.taken = kept

@@ -95,6 +95,7 @@ func (d *Disk) Check(bytes int64) error {
 	}
 	free, ok := d.Free()
 	if !ok || free >= uint64(bytes+d.reserve) {
+		d.pool.spent.Store(0)
 		return nil
 	}
 	e := &foci.Error{

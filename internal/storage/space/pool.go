@@ -20,6 +20,7 @@ const (
 type Pool struct {
 	claimed atomic.Int64 // claimed is the size of the batches that are being written.
 	limit   atomic.Int64
+	spent   atomic.Int64 // spent is the used part of the allowance for small writes. It is reset when an ordinary write fits.
 
 	measuring sync.Mutex // measuring is held during a measurement. Acquire it before mu.
 

@@ -12,6 +12,7 @@ import (
 // Ordinary writes stop when the free space falls to the reserve. The rest of the disk is for
 // the records that free space or take access away:
 //
+//   - Small objects, such as lock files, have an allowance of a sixteenth of the reserve; see [Disk.FitsAllowance].
 //   - The records of jobs may use an eighth of the reserve, so that lifecycle rules can free space.
 //   - File content that a file system has already accepted may use a quarter of the reserve.
 //   - Copies that a read or a delete depends on may use three eighths of the reserve.

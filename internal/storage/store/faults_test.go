@@ -399,7 +399,7 @@ func TestReserveIsKept(t *testing.T) {
 	m := storetest.NewModel()
 	stores(t, b, m, newRecord(1, 100))
 	disk.free.Store(64 << 20)
-	_, err := storetest.Put(b, newRecord(2, 100))
+	_, err := storetest.Put(b, newRecord(2, 64<<10))
 	wantKind(t, err, foci.ReadOnly)
 	if b.Stats().ReadOnly == "" {
 		t.Error("stats do not say that the disk is full")

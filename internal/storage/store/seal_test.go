@@ -149,7 +149,7 @@ func TestSealByRange(t *testing.T) {
 func TestSealOnAFullDisk(t *testing.T) {
 	t.Parallel()
 	disk := &smallDisk{FS: vfs.NewCrashable()}
-	disk.free.Store(64 << 20)
+	disk.free.Store(32 << 20) // Even small objects do not fit.
 	b := open(t, testOptions(disk))
 	defer closeIt(t, b)
 	_, err := storetest.PutStore(b, storeAt(0, "k", 1))

@@ -279,8 +279,18 @@ func (b *Backend) awaitEnd() {
 // indexRecheckInterval is how often Close checks whether the index has been replaced.
 const indexRecheckInterval = time.Second
 
-// CheckSpace fails with the cause [foci.ErrNoSpace] if an ordinary write of the given size would not fit.
-func (b *Backend) CheckSpace(bytes int64) error { return b.disk.Check(bytes) }
+// CheckSpace fails with the cause [foci.ErrNoSpace] if an ordinary write would not fit.
+func (b *Backend) CheckSpace(s *wire.Store) error {
+	bytes := (&commit.Item{Store: s}).Space()
+	err := b.disk.Check(bytes)
+	if err == nil {
+		return nil
+	}
+	if free, _ := b.disk.Free(); b.disk.FitsAllowance(s, bytes, int64(free)) {
+		return nil
+	}
+	return err
+}
 
 // addUsageStats fills in the usage fields of s, which stay zero if the index cannot be read. The
 // compaction fields of s must be set.

@@ -74,7 +74,7 @@ func TestDeletesUseTheReserve(t *testing.T) {
 		freeMiB  uint64
 		accepted bool
 	}{
-		{record.OpPut, 1, 60, false},
+		{record.OpPut, 64 << 10, 60, false},
 		{record.OpChunk, 1, 60, false},
 		{record.OpRemove, 0, 9, true},
 		{record.OpChunk, 0, 9, true},
