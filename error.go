@@ -73,8 +73,8 @@ func (k Kind) Error() string { return k.String() }
 func (k Kind) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
 
 // ErrQuotaExceeded is the cause of an error if a replica refused a write because of the bucket's
-// quota. Test for it with [errors.Is]. The error's kind is TooLarge if all replicas refused the write.
-// If the replicas disagreed or some did not respond, the kind may be OutcomeUnknown or NoQuorum.
+// quota. Test for it with [errors.Is]. The error's kind is TooLarge, and the write has had no effect. If a
+// replica received the write and did not respond, the kind is OutcomeUnknown or NoQuorum instead.
 var ErrQuotaExceeded = errors.New("the bucket's quota is exceeded")
 
 // ErrNoSpace is the cause of an error if a replica refused a write because its disk is full. Test

@@ -305,8 +305,11 @@ func (m *mutation) Ended() {
 	if err != nil {
 		r.mark = m.sentMark
 	}
-	if p, ok := w.(*paxos.Proposer); ok {
-		err = m.proposed(p, &r, err)
+	switch w := w.(type) {
+	case *paxos.Proposer:
+		err = m.proposed(w, &r, err)
+	case *quorum.Write:
+		r.unsent = w.Untaken() && m.rec.Version.IsZero() // A repeat says nothing about the earlier attempts.
 	}
 	if (r.needsCopy || r.needsHead) && !m.isStep {
 		go m.writeInSteps(r)

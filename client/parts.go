@@ -261,7 +261,7 @@ func (u *Upload) complete(ctx context.Context, parts []Part, o *PutOptions) (Res
 		u.freeUnused(ctx)
 	case repeat && kind != foci.OutcomeUnknown:
 		err = &foci.Error{Kind: foci.OutcomeUnknown, Msg: "an earlier attempt may have taken effect; this attempt failed: " + err.Error(), Err: foci.Cause(err), Fix: "call Complete again"}
-	case kind == foci.PreconditionFailed && !res.unsent:
+	case isDecidedRefusal(err) && !res.unsent:
 		head, _ := record.DecodeHead(rec.Payload) // nil when there is no chunk
 		u.named = append(u.named, head...)
 	case kind == foci.OutcomeUnknown:

@@ -33,7 +33,7 @@ type Result struct {
 	ballot    foci.Version      // ballot is the last ballot of a failed compare-and-set.
 	needsCopy bool              // needsCopy reports that the write failed because [Session.convert] must run first.
 	needsHead bool              // needsHead reports that an append failed because it needs [Session.extend].
-	unsent    bool              // unsent reports that a write failed before its record was sent to any replica.
+	unsent    bool              // unsent reports that a write has failed, and that no replica has stored its record.
 }
 
 // PutOptions are the options of a put. The zero value is an unconditional put without metadata.

@@ -64,13 +64,13 @@ func (s *Session) chunked(ctx context.Context, c *change) (Result, error) {
 	}
 	u.cancelChunks()
 	own := []record.Manifest{u.manifest}
-	isOverQuota := errors.Is(err, foci.ErrQuotaExceeded) && (res.unsent || foci.KindOf(err) == foci.TooLarge)
-	if !res.unsent && !isOverQuota {
+	if !res.unsent {
 		s.abandon(c.name, nil, own)
 		return res, err
 	}
 	// After a chunk has failed, the groups may be down, and freeing at once would delay the error.
-	if groupsRespond := isOverQuota || res.Chunks > 0; !groupsRespond || s.free(ctx, c.name, own) != nil {
+	groupsRespond := errors.Is(err, foci.ErrQuotaExceeded) || res.Chunks > 0
+	if !groupsRespond || s.free(ctx, c.name, own) != nil {
 		s.abandon(c.name, own, nil)
 	}
 	return res, err

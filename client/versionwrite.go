@@ -85,7 +85,7 @@ func (m *mutation) proposed(p *paxos.Proposer, r *Result, err error) error {
 	if !m.s.isVersioned(m.rec.Name) {
 		return err
 	}
-	if r.sent = m.earlier.with(p); foci.KindOf(err) == foci.PreconditionFailed {
+	if r.sent = m.earlier.with(p); isDecidedRefusal(err) {
 		r.sent = &attempts{} // None of the records can take effect.
 	}
 	r.needsHead = !r.needsCopy && m.rec.Op == record.OpAppend && errors.Is(err, foci.TooLarge) && !errors.Is(err, foci.ErrQuotaExceeded)
@@ -93,6 +93,12 @@ func (m *mutation) proposed(p *paxos.Proposer, r *Result, err error) error {
 		return &foci.Error{Kind: foci.Denied, Msg: err.Error(), Err: foci.Cause(err), Fix: "use a credential with the rights to read and to write: a write to a versioned bucket needs both"}
 	}
 	return err
+}
+
+// isDecidedRefusal reports whether a compare-and-set has failed in a way that also keeps its earlier attempts from taking effect.
+func isDecidedRefusal(err error) bool {
+	kind := foci.KindOf(err)
+	return kind == foci.PreconditionFailed || kind == foci.TooLarge && errors.Is(err, foci.ErrQuotaExceeded)
 }
 
 // writeInSteps continues a mutation that failed with the given result because it needs several

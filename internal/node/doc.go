@@ -64,6 +64,6 @@
 //   - evidenceFinder.mu before slots.mu.
 //   - slowRequests.mu before the locks of a diskwatch.Disk and of a pace.Device.
 //
-// No lock is acquired while diskState.mu, quotaGuard.mu, ownerResponses.mu, hintBudget.mu or round.mu is held.
+// No lock is acquired while diskState.mu, quotaGuard.mu, refreshQueue.mu, pendingDeletes.mu, ownerResponses.mu, hintBudget.mu or round.mu is held.
 // No mutex is held while a response is sent.
 package node

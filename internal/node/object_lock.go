@@ -128,7 +128,7 @@ func (rs *replicaService) checkRoom(b *store.Backend, m *wire.Store) error {
 	}
 	ticket, err := rs.quotas.admit(b, m, admission{isTrial: true})
 	if err == quota.ErrOutdated {
-		rs.quotas.prefixes.await(r.Name.Bucket)
+		rs.quotas.await(b.ID(), r.Name.Bucket)
 		ticket, err = rs.quotas.admit(b, m, admission{isTrial: true, hasWaited: true})
 	}
 	if ticket.end(); err != nil {

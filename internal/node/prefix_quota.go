@@ -22,8 +22,6 @@ import (
 const (
 	// idlePrefixes is the maximum number of idle prefixes with outdated usage that one poll queues for a refresh.
 	idlePrefixes = 200
-	// minRoundPause limits the rate of the rounds of refreshes.
-	minRoundPause = 50 * time.Millisecond
 	// maxPartListings limits the concurrent calls of a [PartCounter].
 	maxPartListings = 16
 )
@@ -42,23 +40,19 @@ type prefixGuard struct {
 	*env
 	call       bucketusage.Call
 	countParts atomic.Pointer[PartCounter]
-	began      time.Time     // began is the zero of the accounts' clock.
-	woken      chan struct{} // woken starts a round of refreshes.
+	began      time.Time // began is the zero of the accounts' clock.
+	queue      *refreshQueue
 	listings   *semaphore.Weighted
 
 	mu       sync.Mutex // mu guards the fields below.
 	accounts map[string]*quota.Account
 	written  map[string]time.Time // written holds the time of this node's last write to each recently used prefix.
-	// due holds the prefixes that wait for a refresh. Each channel is closed when its refresh has ended.
-	due map[string]chan struct{}
-	// refreshing holds the prefixes whose refresh is running. Their next refresh must not begin yet.
-	refreshing map[string]chan struct{}
 }
 
 func newPrefixGuard(e *env, call bucketusage.Call) *prefixGuard {
 	return &prefixGuard{
-		env: e, call: call, began: time.Now(), woken: make(chan struct{}, 1), listings: semaphore.NewWeighted(maxPartListings),
-		accounts: map[string]*quota.Account{}, written: map[string]time.Time{}, due: map[string]chan struct{}{}, refreshing: map[string]chan struct{}{},
+		env: e, call: call, began: time.Now(), queue: newRefreshQueue(), listings: semaphore.NewWeighted(maxPartListings),
+		accounts: map[string]*quota.Account{}, written: map[string]time.Time{},
 	}
 }
 
@@ -110,35 +104,9 @@ func (g *prefixGuard) admit(l *layout.Snapshot, prefixes []string, w quota.Write
 	return nil
 }
 
-// request queues a refresh of some prefixes, and returns channels that are closed when those refreshes have ended.
-func (g *prefixGuard) request(prefixes []string) (ended []chan struct{}) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for _, prefix := range prefixes {
-		if g.due[prefix] == nil {
-			g.due[prefix] = make(chan struct{})
-		}
-		ended = append(ended, g.due[prefix])
-	}
-	g.wake()
-	return ended
-}
-
-func (g *prefixGuard) wake() {
-	select {
-	case g.woken <- struct{}{}:
-	default:
-	}
-}
-
-// await returns when a new refresh of a bucket's prefixes has succeeded or failed.
-func (g *prefixGuard) await(bucket string) {
-	for _, ended := range g.request(g.use(g.layout.Load(), bucket)) {
-		select {
-		case <-ended:
-		case <-g.running.Done():
-		}
-	}
+// request queues a refresh of a bucket's prefixes; see [refreshQueue.request].
+func (g *prefixGuard) request(bucket string) (ended []chan struct{}) {
+	return g.queue.request(g.use(g.layout.Load(), bucket)...)
 }
 
 // limitFor returns the limit that the quotas of prefixes leave to a bucket. It may wait for a refresh.
@@ -156,7 +124,7 @@ func (g *prefixGuard) limitFor(bucket string) quota.Limit {
 		if isFresh || hasWaited {
 			return left
 		}
-		g.await(bucket)
+		awaitAll(g.running, g.request(bucket))
 	}
 }
 
@@ -169,9 +137,7 @@ func (g *prefixGuard) poll(ctx context.Context) {
 		}
 		polled := time.Since(g.began)
 		written, isComplete := bucketusage.WrittenPrefixes(ctx, g.usageRequest(l))
-		if due := g.review(l, polled, written, isComplete); len(due) > 0 {
-			g.request(due)
-		}
+		g.queue.request(g.review(l, polled, written, isComplete)...)
 	}
 }
 
@@ -205,7 +171,7 @@ func (g *prefixGuard) run(ctx context.Context) {
 	for wait.For(ctx, minRoundPause) {
 		select {
 		case <-ctx.Done():
-		case <-g.woken:
+		case <-g.queue.woken:
 			var collecting sync.WaitGroup
 			for some := range slices.Chunk(g.beginRound(), wire.MaxBuckets) {
 				collecting.Go(func() { g.refresh(ctx, some, &listing) })
@@ -216,31 +182,24 @@ func (g *prefixGuard) run(ctx context.Context) {
 }
 
 // beginRound returns the prefixes whose refresh begins. The caller must call [prefixGuard.endRefresh] for each of them.
-func (g *prefixGuard) beginRound() (prefixes []string) {
+func (g *prefixGuard) beginRound() []string {
+	prefixes := g.queue.begin()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for prefix, ended := range g.due {
-		if g.refreshing[prefix] == nil {
-			g.refreshing[prefix], prefixes = ended, append(prefixes, prefix)
-			g.account(prefix).BeginRefresh()
-			delete(g.due, prefix)
-		}
+	for _, prefix := range prefixes {
+		g.account(prefix).BeginRefresh()
 	}
 	return prefixes
 }
 
 // endRefresh gives an account its new figures. If buckets is nil, the refresh has failed, and the account keeps its figures.
 func (g *prefixGuard) endRefresh(prefix string, began time.Duration, buckets quota.Buckets, parts int64) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
 	if buckets != nil {
+		g.mu.Lock()
 		g.account(prefix).Refresh(began, buckets, parts)
+		g.mu.Unlock()
 	}
-	close(g.refreshing[prefix])
-	delete(g.refreshing, prefix)
-	if g.due[prefix] != nil {
-		g.wake()
-	}
+	g.queue.end(prefix)
 }
 
 func (g *prefixGuard) usageRequest(l *layout.Snapshot) bucketusage.Request {

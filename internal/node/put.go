@@ -61,6 +61,7 @@ func (rs *replicaService) put(in *mesh.Incoming, m *wire.Store) {
 			rs.storeRecord(in, m, func() {})
 			return
 		}
+		rs.quotas.trackDelete(in, b.ID(), m)
 		rs.guardAndStore(in, m)
 	})
 }
@@ -94,7 +95,7 @@ func (rs *replicaService) storeWithin(in *mesh.Incoming, m *wire.Store, how admi
 	ticket, err := rs.quotas.admit(b, m, how)
 	if err == quota.ErrOutdated {
 		rs.tasks.Go(func() {
-			rs.quotas.prefixes.await(m.Record.Name.Bucket)
+			rs.quotas.await(b.ID(), m.Record.Name.Bucket)
 			rs.storeWithin(in, m, admission{hasWaited: true}, end)
 		})
 		return

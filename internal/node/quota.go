@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/bucketusage"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/quota"
@@ -17,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/store"
+	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
 const (
@@ -33,11 +35,14 @@ const (
 //  2. the writes that it has admitted but not stored yet, and
 //  3. the counters of the group's other backends at the last refresh.
 //
-// One goroutine refreshes the third part for the buckets that a [quota.Schedule] chooses. Package quota has the rules.
+// One goroutine refreshes the third part for the buckets that a [quota.Schedule] chooses, and for the buckets in which a write
+// would be refused. Package quota has the rules.
 type quotaGuard struct {
 	*env
 	backends *backendSet
 	prefixes *prefixGuard
+	queue    *refreshQueue
+	deletes  pendingDeletes
 	planned  foci.Epoch // planned is the epoch of the schedule's buckets. Only the refreshing goroutine uses it.
 
 	mu        sync.Mutex // guards the fields below
@@ -53,7 +58,10 @@ type backendBucket struct {
 }
 
 func newQuotaGuard(e *env, backends *backendSet) *quotaGuard {
-	g := &quotaGuard{env: e, backends: backends, others: map[backendBucket]record.Usage{}, admitted: map[backendBucket]record.Usage{}}
+	g := &quotaGuard{
+		env: e, backends: backends, queue: newRefreshQueue(),
+		others: map[backendBucket]record.Usage{}, admitted: map[backendBucket]record.Usage{},
+	}
 	g.prefixes = newPrefixGuard(e, g.call)
 	return g
 }
@@ -80,9 +88,9 @@ func (t quotaTicket) end() {
 	}
 }
 
-// admission says how [quotaGuard.admit] treats the quotas of prefixes.
+// admission says how [quotaGuard.admit] treats a record.
 type admission struct {
-	hasWaited bool // hasWaited reports that the caller has called [prefixGuard.await] for this record.
+	hasWaited bool // hasWaited reports that the caller has called [quotaGuard.await] for this record.
 	isTrial   bool // isTrial reports that the record will be admitted again before it is stored.
 }
 
@@ -92,7 +100,7 @@ type admission struct {
 func (g *quotaGuard) admit(b *store.Backend, m *wire.Store, how admission) (t quotaTicket, err error) {
 	r, l := &m.Record, g.layout.Load()
 	limit, prefixes := quota.Limit(l.Buckets[r.Name.Bucket].Quota), g.prefixes.use(l, r.Name.Bucket)
-	if bucket, isMarker := strings.CutPrefix(r.Name.Key, reserved.Marker); isMarker && r.Name.Bucket == reserved.Bucket {
+	if bucket := countedBucket(r.Name); bucket != r.Name.Bucket {
 		g.prefixes.use(l, bucket) // The number of buckets changes.
 	}
 	hasLimit := limit != quota.Limit{}
@@ -108,14 +116,17 @@ func (g *quotaGuard) admit(b *store.Backend, m *wire.Store, how admission) (t qu
 	if err != nil {
 		return t, err
 	}
-	cost := quota.Cost(r, &state)
+	w := quota.Write{
+		Backend: b.ID(), Bucket: r.Name.Bucket, Cost: quota.Cost(r, &state),
+		IsCopy: m.Shared, IsAdmitted: m.Admitted, HasWaited: how.hasWaited,
+	}
 	if hasLimit {
-		t, err = g.reserve(b, r.Name.Bucket, limit, cost)
+		t, err = g.reserve(b, limit, w)
 	}
 	if err == nil && len(prefixes) > 0 {
 		var own record.Usage
 		if own, err = b.Usage(r.Name.Bucket); err == nil {
-			w := quota.Write{Backend: b.ID(), Bucket: r.Name.Bucket, Cost: cost, IsCopy: m.Shared, IsFirst: own.Objects+own.Versions == 0, HasWaited: how.hasWaited}
+			w.IsFirst = own.Objects+own.Versions == 0
 			err = g.prefixes.admit(l, prefixes, w, how.isTrial)
 		}
 	}
@@ -130,35 +141,76 @@ func (g *quotaGuard) admit(b *store.Backend, m *wire.Store, how admission) (t qu
 	return quotaTicket{}, err
 }
 
-// reserve checks a cost against a bucket's own quota. The caller must end the ticket, also after an error.
-func (g *quotaGuard) reserve(b *store.Backend, bucket string, limit quota.Limit, cost record.Usage) (quotaTicket, error) {
-	t := quotaTicket{g, backendBucket{b.ID(), bucket}, cost}
+// countedBucket returns the bucket whose usage a record changes. A marker counts as the bucket that it names.
+func countedBucket(n foci.Name) string {
+	if bucket, isMarker := strings.CutPrefix(n.Key, reserved.Marker); isMarker && n.Bucket == reserved.Bucket {
+		return bucket
+	}
+	return n.Bucket
+}
+
+// trackDelete makes the refreshes wait for the response to a valid record, if the record may free a quota.
+func (g *quotaGuard) trackDelete(in *mesh.Incoming, b foci.BackendID, m *wire.Store) {
+	if !quota.MayFree(m) {
+		return
+	}
+	l, bucket := g.layout.Load(), countedBucket(m.Record.Name)
+	if l.Buckets[bucket].Quota != (layout.Quota{}) || len(l.PrefixQuotas.Matching(bucket)) > 0 {
+		in.OnResponse = g.deletes.begin(b)
+	}
+}
+
+// await returns when new refreshes of a backend's estimates for a bucket and its prefixes have succeeded or failed.
+func (g *quotaGuard) await(b foci.BackendID, bucket string) {
+	ended := g.prefixes.request(bucket)
+	if g.layout.Load().Buckets[bucket].Quota != (layout.Quota{}) {
+		ended = append(ended, g.queue.request(strings.Clone(bucket))...) // The name may share the request's memory.
+		g.deletes.await(g.running, b)                                    // A backend that is alone in its group sends no request for its own counters.
+	}
+	awaitAll(g.running, ended)
+}
+
+// reserve checks a write against its bucket's own quota. The caller must end the ticket, also after an error.
+func (g *quotaGuard) reserve(b *store.Backend, limit quota.Limit, w quota.Write) (quotaTicket, error) {
+	t := quotaTicket{g, backendBucket{b.ID(), w.Bucket}, w.Cost}
 	// Reserve before reading the counters. A concurrent write then counts as reserved, as stored, or both.
 	g.mu.Lock()
 	used := g.others[t.key].Plus(g.admitted[t.key])
-	g.admitted[t.key] = g.admitted[t.key].Plus(cost)
+	g.admitted[t.key] = g.admitted[t.key].Plus(w.Cost)
 	g.mu.Unlock()
-	own, err := b.Usage(bucket)
+	own, err := b.Usage(w.Bucket)
 	if err != nil {
 		return t, err
 	}
-	return t, limit.Check(bucket, used.Plus(own), cost)
+	return t, limit.Check(used.Plus(own), w)
 }
 
 // run refreshes the counters of the other backends until ctx ends.
 func (g *quotaGuard) run(ctx context.Context) {
+	scheduled := time.After(0)
 	for {
-		g.refresh(ctx)
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(quotaRefresh):
+		case <-scheduled:
+			g.refresh(ctx, g.schedule.Next)
+			scheduled = time.After(quotaRefresh)
+		case <-g.queue.woken:
+			requested := g.queue.begin()
+			g.refresh(ctx, func() []string {
+				return slices.DeleteFunc(slices.Sorted(slices.Values(requested)), func(name string) bool { return !g.schedule.Has(name) })
+			})
+			for _, bucket := range requested {
+				g.queue.end(bucket)
+			}
+			wait.For(ctx, minRoundPause)
 		}
 	}
 }
 
-// refresh updates g.others for the buckets that are due. It sends no request if no bucket has a quota.
-func (g *quotaGuard) refresh(ctx context.Context) {
+// refresh updates g.others for the buckets that choose returns. It calls choose with g.mu held, after the schedule has the
+// current layout. It sends no request if no bucket has a quota.
+func (g *quotaGuard) refresh(ctx context.Context, choose func() []string) {
 	l := g.layout.Load()
 	if l == nil {
 		return
@@ -168,14 +220,21 @@ func (g *quotaGuard) refresh(ctx context.Context) {
 		g.plan(l, shared)
 	}
 	g.mu.Lock()
-	due := g.schedule.Next()
+	due := choose()
 	g.mu.Unlock()
-	for group, own := range shared {
-		stored := slices.DeleteFunc(slices.Clone(due), func(name string) bool { return !usesGroup(l, name, group) })
-		for buckets := range slices.Chunk(stored, wire.MaxBuckets) {
-			g.refreshGroup(ctx, bucketusage.Request{Layout: l, Buckets: buckets, Group: group, Call: g.call, IsDown: g.peer.Load().IsDown}, own)
-		}
+	if len(due) == 0 {
+		return
 	}
+	var groups sync.WaitGroup // Writes wait for the refresh, so the delays of a slow disk in several groups must not add up.
+	for group, own := range shared {
+		groups.Go(func() {
+			stored := slices.DeleteFunc(slices.Clone(due), func(name string) bool { return !usesGroup(l, name, group) })
+			for buckets := range slices.Chunk(stored, wire.MaxBuckets) {
+				g.refreshGroup(ctx, bucketusage.Request{Layout: l, Buckets: buckets, Group: group, Call: g.call, IsDown: g.peer.Load().IsDown}, own)
+			}
+		})
+	}
+	groups.Wait()
 }
 
 // plan gives the schedule the buckets of a new layout, and deletes the entries of g.others that no refresh would update.

@@ -31,6 +31,7 @@ func (rs *replicaService) usage(in *mesh.Incoming, m *wire.Usage) {
 		in.Reply(reply.Append(nil), nil)
 		return
 	}
+	rs.quotas.deletes.await(rs.running, m.Backend) // The other replicas may already have acknowledged those deletes.
 	b := rs.quorumBackend(in, &m.Target, nil)
 	if b == nil {
 		return

@@ -36,8 +36,8 @@ func TestQuotaRefusalWhileAGroupIsDown(t *testing.T) {
 	must(c.Stop(2))
 	for name := range buckets {
 		_, err := s.Put(t.Context(), foci.Name{Bucket: name, Key: "k"}, strings.NewReader("ab"), 2, client.PutOptions{})
-		if err == nil || s3err.Of(err).Code != s3err.QuotaExceeded.Code {
-			t.Errorf("bucket %s: got %v, want QuotaExceeded", name, err)
+		if foci.KindOf(err) != foci.TooLarge || s3err.Of(err).Code != s3err.QuotaExceeded.Code {
+			t.Errorf("bucket %s: got %v, want a definite QuotaExceeded", name, err)
 		}
 	}
 }
@@ -49,10 +49,12 @@ func TestQuotaRefusalNamesNoNode(t *testing.T) {
 	}
 }
 
-func TestQuotaRefusalOfAStoredWrite(t *testing.T) {
+func TestUnknownOutcomeIsNoQuotaRefusal(t *testing.T) {
 	over := foci.Replica{Err: foci.ErrQuotaExceeded}
-	err := &foci.Error{Kind: foci.OutcomeUnknown, Err: foci.Replicas{over, over, {}}}
-	if got := s3err.Of(err).Code; got != s3err.Internal.Code {
-		t.Errorf("got %s, want %s: a read may still return the write", got, s3err.Internal.Code)
+	for _, third := range []foci.Replica{{}, {Err: foci.Errorf(foci.Stalled, "no response")}} {
+		err := &foci.Error{Kind: foci.OutcomeUnknown, Err: foci.Replicas{over, over, third}}
+		if got := s3err.Of(err).Code; got != s3err.Internal.Code {
+			t.Errorf("%v: got %s, want %s: a read may still return the write", third, got, s3err.Internal.Code)
+		}
 	}
 }

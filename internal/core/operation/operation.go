@@ -88,6 +88,11 @@ func (m *Machine) event(o *Operation, q quorum.Out) {
 		m.out = append(m.out, Effect{Do: Answer, Op: o})
 	}
 	m.ask(o, q.Asks)
+	if q.Withdraw {
+		for _, l := range o.requests {
+			m.work = m.txns.Withdraw(m.work, m.now, l.id)
+		}
+	}
 	switch {
 	case q.Done && !mutant.On(mutant.EndlessLinger):
 		m.wakes.set(o, m.now+m.cfg.Linger)

@@ -32,7 +32,7 @@ import (
 //	T spread OP [local=GROUP] [down=GROUP] [options of a chunk]
 //	                  a coded.Delegate; the bucket is coding in epoch 1 and 2, and expanding afterwards
 //	T sent ATTEMPT CHANNEL · T moves|waits ATTEMPT
-//	T ok|lost|unsent|relaylost ATTEMPT · T refused ATTEMPT KIND [EPOCH] · T queuefull ATTEMPT
+//	T ok|lost|unsent|relaylost ATTEMPT · T refused ATTEMPT KIND [EPOCH] · T queuefull|overquota ATTEMPT
 //	 T have ATTEMPT no|storing|stored
 //	T sends ATTEMPT BYTES                                  the attempt has sent this many bytes in all
 //	T declined ATTEMPT KIND                                a forwarder did not send a copy
@@ -253,6 +253,8 @@ func (s *player) attempt(verb, name string, words []string) []Effect {
 		d = txn.Delivery{AttemptOutcome: txn.Lost, Err: foci.Errorf(foci.Canceled, "not wanted")}
 	case "queuefull":
 		d = txn.Delivery{AttemptOutcome: txn.Refused, Err: &foci.Error{Kind: foci.Busy, RetryAfter: 4 * time.Second}, Overload: wire.QueueFull}
+	case "overquota":
+		d = txn.Delivery{AttemptOutcome: txn.Refused, Err: &foci.Error{Kind: foci.TooLarge, Err: foci.ErrQuotaExceeded}}
 	case "refused":
 		d = txn.Delivery{AttemptOutcome: txn.Refused, Err: foci.Errorf(s.Kind(words[0]), "no")}
 		if len(words) > 1 {

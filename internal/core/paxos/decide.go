@@ -1,6 +1,7 @@
 package paxos
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -43,6 +44,9 @@ func (p *Proposer) decide(now time.Duration) quorum.Out {
 		if len(p.sent) == 0 && !p.union.admits(&c.If.Fence) {
 			return p.End() // no confirmation is needed: a lost lock stays lost regardless of the content
 		}
+		return p.confirm(now)
+	case p.overQuota != nil:
+		p.err = p.overQuota
 		return p.confirm(now)
 	case c.Record.Op == 0 && c.Edit.Kind != Convert:
 		return p.confirm(now)
@@ -120,6 +124,10 @@ func (p *Proposer) stored(now time.Duration, w *quorum.Write, changes bool) quor
 	case err == nil: // the decided result is confirmed
 		return p.endApplied(now, p.union.header.ID, p.ballot)
 	case w.Outbid():
+		return p.retry(now, p.ballot)
+	case changes && len(p.sent) > 0 && w.Untaken() && errors.Is(err, foci.ErrQuotaExceeded):
+		// The refusal is certain only after a new ballot has decided the earlier attempts.
+		p.overQuota = err
 		return p.retry(now, p.ballot)
 	case !changes && len(p.sent) == 0: // the record only confirmed other clients' changes
 		err = &foci.Error{Kind: foci.NoQuorum, Msg: "the object's current state could not be confirmed", Err: err}

@@ -69,6 +69,8 @@ type Proposer struct {
 	resumes    bool                                  // the change is tried again once the current content is confirmed
 	confirmed  foci.Version                          // the last confirmation that this proposer stored on a quorum
 	needsCopy  bool
+	// overQuota is the error with which all replicas have refused the change, after an earlier attempt that may have been stored.
+	overQuota error
 
 	union   *union
 	version foci.Version // the version that Result returns

@@ -69,6 +69,7 @@ func begin(s *story.Story) func([]string) []string {
 //	anna 1 answers               group 1 takes the oldest question that anna has for it
 //	anna 1 hears                 it takes it, and the answer is lost
 //	anna 1 fails                 it is not reached
+//	anna 1 refuses               its quota refuses the record
 //	anna due                     she has waited
 //	nobody puts x 5 at 1,2       a plain put of version 5 is in these groups; also appends, removes
 //	anna swap x if b strictly    the object is changed by compare-and-set alone from then on
@@ -208,7 +209,11 @@ func (p *teller) answer(now time.Duration, a *proposer, args []string) []string 
 	q := a.open[i]
 	a.open = slices.Delete(a.open, i, i+1)
 	reply := quorum.Answer{Err: foci.Errorf(foci.Unreachable, "not reached")}
-	if args[1] != "fails" {
+	switch args[1] {
+	case "fails":
+	case "refuses":
+		reply.Err = &foci.Error{Kind: foci.TooLarge, Msg: "over quota", Err: foci.Cause(foci.ErrQuotaExceeded)}
+	default:
 		reply = p.replicas[g].serve(q.Msg)
 	}
 	if args[1] == "hears" {

@@ -174,6 +174,4 @@ func (w *Write) Promises() []Promise {
 
 // Untaken reports whether the write failed and every group confirmed that it did not store the
 // record.
-func (w *Write) Untaken() bool {
-	return w.err != nil && w.sent == 1 && w.store.refused == len(w.cfg.Plan.Groups)
-}
+func (w *Write) Untaken() bool { return w.err != nil && w.isRefusedByAll() }

@@ -15,7 +15,7 @@
 //  3. Call Answer exactly once for each request, with its response or error. Validate the
 //     response to a fetch with [Verify] first.
 //  4. Call Wake at the time in Out.Wake. If Out.Layout is set, get that layout and call Replan.
-//     Handle the Out of every call as in step 2.
+//     Handle the Out of every call as in step 2, including Out.Withdraw.
 //  5. When Out.Done is set, read the machine's Result.
 //  6. Keep delivering responses, and keep the payload unchanged, until Idle reports true.
 //
@@ -154,6 +154,8 @@ type Out struct {
 	Layout foci.Epoch
 	// Done is set exactly once, when the result is ready.
 	Done bool
+	// Withdraw asks the caller to fail the open requests whose nodes are unreachable, instead of waiting for those nodes.
+	Withdraw bool
 	// Wake is the time at which to call Wake, or 0 if no call is needed.
 	Wake time.Duration
 }

@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -19,6 +18,8 @@ import (
 // the record under a higher version in every group, and finishes when enough groups have
 // acknowledged it. The record is thus ordered after every write that completed earlier. The
 // version is chosen once and never changes, so the transaction cannot be applied twice.
+//
+// If the replicas disagree about a quota, the write is finished; see refusals.go.
 type Write struct {
 	op
 	rec   record.Record
@@ -38,6 +39,7 @@ type Write struct {
 	writesBack bool // writesBack sends the record as a repair that overrides no promise; see [NewWriteBack].
 	backdated  bool // backdated keeps the version of the record; see [NewBackdated].
 	replanned  bool // replanned reports that a new layout has ended the write-back.
+	admitted   bool // admitted reports that a replica has acknowledged the record, in any store phase.
 
 	// Inline storage for the first store phase.
 	acked  [inlineGroupCount]foci.Group
@@ -52,7 +54,10 @@ type store struct {
 	refused  int          // groups that certainly did not store the record
 	unknown  int          // groups whose outcome is unknown
 	answered int
-	giveUp   time.Duration // once the bucket's settings make a quorum impossible, when to stop waiting for the other groups; otherwise 0
+	// overQuota lists the groups whose quota has refused the record, until the record is sent to them again.
+	overQuota []foci.Group
+	// withdraw is when to stop waiting for unreachable groups, once the bucket's settings have ruled out a quorum. Otherwise it is 0.
+	withdraw time.Duration
 }
 
 // NewWrite returns the machine for one transaction. rec must be complete except for its
@@ -147,8 +152,10 @@ func (w *Write) Wake(now time.Duration) Out {
 		w.query.wake(&w.op, now)
 	case !w.done && w.expired(now):
 		w.expire()
-	case !w.done && w.outbid != 0 && now >= w.outbid, !w.done && w.store.giveUp != 0 && now >= w.store.giveUp:
+	case !w.done && w.outbid != 0 && now >= w.outbid:
 		w.unknown()
+	case !w.done && w.store.withdraw != 0 && now >= w.store.withdraw:
+		w.out.Withdraw, w.store.withdraw = true, now+unreachableWait
 	}
 	return w.output()
 }
@@ -196,7 +203,7 @@ func (w *Write) Replanned() bool { return w.replanned }
 func (w *Write) Version() foci.Version { return w.rec.Version }
 
 func (w *Write) output() Out {
-	next := cmp.Or(w.outbid, w.store.giveUp)
+	next := cmp.Or(w.outbid, w.store.withdraw)
 	if !w.chosen {
 		next = w.query.next(&w.op)
 	}
@@ -270,17 +277,21 @@ func (w *Write) beginStore() {
 		w.store.acks = kept
 	}
 	for i, g := range w.cfg.Plan.Groups {
-		s := &stores[i]
-		s.Epoch, s.Group, s.Seen, s.Repair, s.Held, s.Record = w.cfg.Plan.Epoch, g, w.seen, w.repair || w.writesBack, w.repair, w.rec
-		s.Shared, s.Adds, s.Access = w.cfg.Shared, w.cfg.Adds, w.cfg.Access
-		s.LockOptions, s.Guessed = w.cfg.LockOptions, w.guessed
-		for j := range w.query.states {
-			if v := &w.query.states[j]; w.backdated && v.group == g {
-				s.Watermark = v.reply.ReplicaState.Watermark
-			}
-		}
-		w.ask(g, s)
+		w.send(g, &stores[i])
 	}
+}
+
+// send fills in the empty request s, and sends it to a group.
+func (w *Write) send(g foci.Group, s *wire.Store) {
+	s.Epoch, s.Group, s.Seen, s.Repair, s.Held, s.Record = w.cfg.Plan.Epoch, g, w.seen, w.repair || w.writesBack, w.repair, w.rec
+	s.Shared, s.Adds, s.Access = w.cfg.Shared, w.cfg.Adds, w.cfg.Access
+	s.LockOptions, s.Guessed, s.Admitted = w.cfg.LockOptions, w.guessed, w.admitted
+	for j := range w.query.states {
+		if v := &w.query.states[j]; w.backdated && v.group == g {
+			s.Watermark = v.reply.ReplicaState.Watermark
+		}
+	}
+	w.ask(g, s)
 }
 
 func (w *Write) answerStore(now time.Duration, g foci.Group, a *Answer) {
@@ -302,9 +313,7 @@ func (w *Write) answerStore(now time.Duration, g foci.Group, a *Answer) {
 		} else {
 			s.unknown++
 		}
-		if s.giveUp == 0 && len(w.cfg.Plan.Groups)-s.refused < w.cfg.needs() && isBucketRefusal(a.Err) {
-			s.giveUp = now + quotaWait
-		}
+		w.noteRefusal(now, g, a.Err)
 	case !ok || reply.Epoch != w.cfg.Plan.Epoch:
 		s.missed = append(s.missed, g)
 		s.unknown++
@@ -313,22 +322,14 @@ func (w *Write) answerStore(now time.Duration, g foci.Group, a *Answer) {
 		invariant.Check(!slices.Contains(s.acked, g), "group %d acknowledges once in a phase", g)
 		s.acks++
 		s.acked = append(s.acked, g)
+		w.admitted, s.withdraw = true, 0
 	}
+	w.resendAdmitted()
 	w.checkAcks()
 	if (w.done || mutant.On(mutant.HintVotes)) && len(s.acked) > 0 && !w.Outbid() { // an outbid record may never take effect
 		w.hint()
 	}
 }
-
-// isBucketRefusal reports whether a replica refused a write because of a setting of its bucket.
-func isBucketRefusal(err error) bool {
-	return errors.Is(err, foci.ErrQuotaExceeded) || errors.Is(err, foci.ErrFileSystem) || errors.Is(err, foci.ErrLocked)
-}
-
-// quotaWait is how long a write that a bucket's setting has refused waits for the other groups. Their
-// responses only serve to make the failure certain, and a group that is down must not delay every
-// refusal until the deadline.
-const quotaWait = 2 * time.Second
 
 // minOutbidWait is the minimum time to wait for the other groups after an Outbid refusal. The
 // wait is bounded because they may be down, and a compare-and-set can determine the outcome.
@@ -356,6 +357,8 @@ func (w *Write) checkAcks() {
 	case s.acks >= w.cfg.needs():
 		w.finish(nil)
 	case s.acks+left >= w.cfg.needs():
+	case left > 0 && s.acks+left+len(s.overQuota) >= w.cfg.needs():
+		// One acknowledgement would overrule the refusals.
 	case s.acks == 0 && s.unknown == 0 && left > 0 && (w.outbid == 0 || w.follows):
 		// No group has stored the record so far. Wait for the remaining groups, so that the
 		// failure can be reported as certain.
@@ -376,9 +379,8 @@ func (w *Write) hint() {
 // every group that was sent the record, in this phase and in those before a change of layout, has
 // responded that it did not store the record. Otherwise the outcome is unknown.
 func (w *Write) failStore() {
-	left := len(w.cfg.Plan.Groups) - w.store.answered
-	if w.store.acks == 0 && w.store.unknown == 0 && left == 0 && w.sent == 1 {
-		w.finish(w.explain(foci.KindOf(w.failed[0].Err), "no group accepted the write, nothing was stored", ""))
+	if w.isRefusedByAll() {
+		w.finish(w.explain(w.refusalKind(), "no group accepted the write, nothing was stored", ""))
 		return
 	}
 	w.unknown()

@@ -2,7 +2,6 @@ package quota
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"time"
 
@@ -116,25 +115,8 @@ func (a *Account) Confirm(polled time.Duration) {
 // IsFresh reports whether the figures are recent enough to admit a write.
 func (a *Account) IsFresh(now time.Duration) bool { return a.buckets != nil && now-a.began <= MaxAge }
 
-// ErrOutdated means that a write must wait for a refresh that begins after this error.
-var ErrOutdated = errors.New("the usage of the prefix must be refreshed")
-
-// Write describes a record that is not exempt.
-type Write struct {
-	Backend foci.BackendID
-	Bucket  string
-	Cost    record.Usage
-	// IsCopy reports that some of the record's chunks belong to another object, and so may not have counted as an upload.
-	IsCopy bool
-	// IsFirst reports that the backend has no object of the bucket, so the bucket may just have been removed.
-	IsFirst bool
-	// HasWaited reports that the write has already got [ErrOutdated].
-	HasWaited bool
-}
-
-// Check is like [Limit.Check]. It returns [ErrOutdated] instead of refusing a write, because deletes may have made
-// room. It also returns ErrOutdated for a bucket's first object if the number of buckets is limited. If the wait has
-// brought no fresh figures, Check fails with Busy.
+// Check is like [Limit.Check]. It also returns [ErrOutdated] if the figures are old, and for a bucket's first object if the
+// number of buckets is limited. If the wait has brought no fresh figures, Check fails with Busy.
 func (a *Account) Check(now time.Duration, prefix string, l PrefixLimit, w Write) error {
 	added := a.added[w.Backend]
 	used := record.Usage{Objects: a.total.Objects, Bytes: a.total.Bytes, ChunkBytes: a.total.Uploads}.Plus(added)
@@ -149,6 +131,8 @@ func (a *Account) Check(now time.Duration, prefix string, l PrefixLimit, w Write
 	// A slow put can bring a removed bucket back. Above the limit, such puts would otherwise multiply the buckets again and again.
 	mayBeNew := isNew || w.IsFirst && l.Buckets > 0 && a.total.Buckets > l.Buckets
 	switch {
+	case w.IsAdmitted:
+		return nil
 	case err == nil && w.Cost.Objects+w.Cost.Bytes+w.Cost.ChunkBytes == 0:
 		return nil
 	case !w.HasWaited && (err != nil || mayBeNew && w.Cost.Objects > 0 || !a.IsFresh(now)):

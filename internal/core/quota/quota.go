@@ -6,14 +6,20 @@
 //  2. Compute the record's [Cost] from the replica's state of the object.
 //  3. Pass the cost and an estimate of the bucket's usage to [Limit.Check].
 //  4. Accept a refused record anyway if the replica already has it.
+//  5. After [ErrOutdated], refresh the estimate, and repeat steps 2 to 4 with [Write.HasWaited].
 //
 // The quota of a prefix uses an [Account] for step 3.
 //
-// Replicas estimate the usage separately, so they can disagree near the limit. Every record that makes
-// replicas converge is exempt, so a disagreement only affects the write that caused it.
+// Two rules give a client a definite and current result:
+//
+//   - Replicas estimate the usage separately, so they can disagree near the limit. If any replica stores a record, the
+//     writer makes the others accept it; see [Write.IsAdmitted].
+//   - A write is refused only on figures that were collected after it arrived. A backend delays its figures until it has
+//     stored the records for which [MayFree] is true, because a delete is acknowledged before its last replica has stored it.
 package quota
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/foci-store/foci"
@@ -32,6 +38,12 @@ func Exempt(s *wire.Store) bool {
 	}
 	effect := s.Effect()
 	return effect != record.Adds && effect != record.Replaces
+}
+
+// MayFree reports whether a record may be part of a client's delete. The deletion of a current version restates an older version.
+func MayFree(s *wire.Store) bool {
+	effect := s.Effect()
+	return !s.Repair && (effect == record.Deletes || effect == record.Restates)
 }
 
 // Cost returns how a record that is not exempt changes the usage of its bucket. The state argument
@@ -59,14 +71,39 @@ func Cost(r *record.Record, state *record.ReplicaState) (cost record.Usage) {
 // maxSize caps the size that a record claims, so that sums do not overflow.
 const maxSize = 1 << 56
 
-// Check returns an error if a write with the given cost would take the bucket above the limit. A write
-// that adds nothing is always accepted. The error has the kind TooLarge and the cause
-// [foci.ErrQuotaExceeded].
-func (l Limit) Check(bucket string, used, cost record.Usage) error {
-	return l.check("bucket "+bucket, "foci bucket set", used, cost)
+// ErrOutdated means that a write must wait for a refresh that begins after this error.
+var ErrOutdated = errors.New("the usage must be refreshed")
+
+// Write describes a record that is not exempt.
+type Write struct {
+	Backend foci.BackendID
+	Bucket  string
+	Cost    record.Usage
+	// IsCopy reports that some of the record's chunks belong to another object, and so may not have counted as an upload.
+	IsCopy bool
+	// IsFirst reports that the backend has no object of the bucket, so the bucket may just have been removed.
+	IsFirst bool
+	// IsAdmitted is the value of [wire.Store.Admitted]. Such a write counts towards a quota, but is never refused.
+	IsAdmitted bool
+	// HasWaited reports that the write has already got [ErrOutdated].
+	HasWaited bool
 }
 
-// check is [Limit.Check] for any subject. The command raises the subject's quota.
+// Check returns an error if a write would take its bucket above the limit. A write that adds nothing is always accepted.
+// The first error is [ErrOutdated], because deletes may have made room. After the wait, the error has the kind TooLarge
+// and the cause [foci.ErrQuotaExceeded].
+func (l Limit) Check(used record.Usage, w Write) error {
+	switch err := l.check("bucket "+w.Bucket, "foci bucket set", used, w.Cost); {
+	case err == nil, w.IsAdmitted:
+		return nil
+	case !w.HasWaited:
+		return ErrOutdated
+	default:
+		return err
+	}
+}
+
+// check returns the refusal of a cost that exceeds the limit of a bucket or prefix. The command raises the subject's quota.
 func (l Limit) check(subject, command string, used, cost record.Usage) error {
 	objects, bytes := used.Objects+used.Versions, used.Bytes+used.VersionBytes
 	// The chunks that a head lists already count as an upload. Ignore the other uploads as well, so

@@ -23,6 +23,21 @@ func versioned(h record.VersionHeader) *wire.Store {
 	return request(record.OpVersion, 10, h.Append(new(record.Lineage).Append(nil)))
 }
 
+func waited(cost record.Usage) Write { return Write{Bucket: "photos", Cost: cost, HasWaited: true} }
+
+func TestRefusalNeedsNewFiguresAndNoAdmission(t *testing.T) {
+	limit, full, w := Limit{Bytes: 100}, stored(100), put("acme-a", 1)
+	if err := limit.Check(full.Usage, w); err != ErrOutdated {
+		t.Errorf("the first check returns %v", err)
+	}
+	w.IsAdmitted = true
+	if err := limit.Check(full.Usage, w); err != nil {
+		t.Errorf("a write that another replica has stored: %v", err)
+	}
+	wantCheck(t, refreshed(Buckets{"acme-a": full}, 0), 0, w, false, nil)
+	wantCheck(t, new(Account), 0, w, false, nil)
+}
+
 // TestFullBucket sends records to an object of 10 bytes in a bucket that is above both of its limits.
 func TestFullBucket(t *testing.T) {
 	repair, reserved := request(record.OpPut, 99, nil), request(record.OpPut, 99, nil)
@@ -52,7 +67,7 @@ func TestFullBucket(t *testing.T) {
 		var err error
 		if !Exempt(c.s) {
 			cost := Cost(&c.s.Record, &record.ReplicaState{BaseOp: record.OpPut, Count: 1, Size: 10})
-			err = Limit{Bytes: 5, Objects: 1}.Check("photos", record.Usage{Objects: 2, Bytes: 20}, cost)
+			err = Limit{Bytes: 5, Objects: 1}.Check(record.Usage{Objects: 2, Bytes: 20}, waited(cost))
 		}
 		if (err == nil) != c.accepted || err != nil && (!errors.Is(err, foci.ErrQuotaExceeded) || !foci.KindOf(err).NotApplied()) {
 			t.Errorf("%s: %v", name, err)
@@ -65,13 +80,13 @@ func TestUploadCountsOnce(t *testing.T) {
 	head := request(record.OpPut, 100, nil)
 	head.Record.Manifest = true
 	cost := Cost(&head.Record, new(record.ReplicaState))
-	if err := limit.Check("photos", uploaded, cost); err != nil {
+	if err := limit.Check(uploaded, waited(cost)); err != nil {
 		t.Errorf("the head of an upload that fits: %v", err)
 	}
-	if limit.Check("photos", uploaded, record.Usage{Objects: 1, Bytes: 1}) == nil {
+	if limit.Check(uploaded, waited(record.Usage{Objects: 1, Bytes: 1})) == nil {
 		t.Error("an unfinished upload does not count")
 	}
-	if limit.Check("photos", uploaded.Plus(cost), cost) == nil {
+	if limit.Check(uploaded.Plus(cost), waited(cost)) == nil {
 		t.Error("a copy that shares its chunks does not count")
 	}
 }

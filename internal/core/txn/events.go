@@ -170,6 +170,15 @@ func (m *Machine) Cancel(out []Effect, now time.Duration, id ReplicaRequestID) [
 	return out
 }
 
+// Withdraw ends a request if it waits for its peer, or for a path. The error is NoRoute, unless the request may have been applied.
+func (m *Machine) Withdraw(out []Effect, now time.Duration, id ReplicaRequestID) []Effect {
+	m.advance(now)
+	if p := m.find(id); p != nil && p.lacksPath() {
+		return m.abandon(out, p, foci.NoRoute, "the node became unreachable")
+	}
+	return out
+}
+
 // Expire ends a request as if its deadline had passed.
 func (m *Machine) Expire(out []Effect, now time.Duration, id ReplicaRequestID) []Effect {
 	m.advance(now)

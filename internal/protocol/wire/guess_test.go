@@ -16,6 +16,7 @@ func TestGuessFieldsAreAppended(t *testing.T) {
 	for _, c := range []struct{ with, without, decoded codec.Message }{
 		{&Store{Record: rec, Access: AccessData, Guessed: true}, &Store{Record: rec, Access: AccessData}, &Store{}},
 		{&Store{Record: rec, Adds: true}, &Store{Record: rec}, &Store{}},
+		{&Store{Record: rec, Admitted: true}, &Store{Record: rec}, &Store{}},
 		{&Store{Record: rec, Repair: true, Ballot: foci.Version{Time: 1}}, &Store{Record: rec, Repair: true}, &Store{}},
 		{&VersionSet{Limit: 1, Inserts: true}, &VersionSet{Limit: 1}, &VersionSet{}},
 		{&Prepare{Anchor: "s/1"}, &Prepare{}, &Prepare{}},

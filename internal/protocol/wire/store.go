@@ -50,6 +50,9 @@ type Store struct {
 	// ends up with a form that satisfies the sent form. It needs feature level 6. Recode and From are omitted if Recode is false.
 	Recode bool
 	From   record.Shard
+	// Admitted reports that another replica has stored the record, so a quota must not refuse it. Unlike Repair, the field
+	// lifts no other check. It is omitted from the encoding when false.
+	Admitted bool
 	// LockOptions is omitted from the encoding when zero.
 	LockOptions
 
@@ -78,7 +81,8 @@ func (s *Store) Append(b []byte) []byte {
 	b = s.Watermark.Append(codec.AppendBool(b, s.Repair))
 	b = codec.AppendBool(codec.AppendBool(s.Record.Append(b), s.Held), s.Shared)
 	// An optional field is encoded if that field or a later field is set.
-	ballot := !s.Ballot.IsZero() || s.Recode
+	recode := s.Recode || s.Admitted
+	ballot := !s.Ballot.IsZero() || recode
 	adds := s.Adds || ballot
 	spread := s.Spread || adds
 	guessed := s.Guessed || spread
@@ -104,8 +108,14 @@ func (s *Store) Append(b []byte) []byte {
 	if ballot {
 		b = codec.AppendVersion(codec.AppendBool(b, true), s.Ballot)
 	}
+	if recode {
+		b = codec.AppendBool(b, s.Recode)
+	}
 	if s.Recode {
-		b = s.From.Append(codec.AppendBool(b, true))
+		b = s.From.Append(b)
+	}
+	if s.Admitted {
+		b = codec.AppendBool(b, true)
 	}
 	return b
 }
@@ -134,7 +144,7 @@ func (s *Store) Decode(r *codec.Reader) {
 			s.Access = a
 		}
 	}
-	s.Ballot, s.Recode, s.From = foci.Version{}, false, record.Shard{}
+	s.Ballot, s.Recode, s.From, s.Admitted = foci.Version{}, false, record.Shard{}, false
 	if s.LockOptions, s.Guessed, s.Spread, s.Level, s.Adds = (LockOptions{}), false, false, 0, false; r.More() && r.U8() == 1 {
 		s.Lock.Decode(r)
 		s.Bypass = r.Bool()
@@ -151,6 +161,7 @@ func (s *Store) Decode(r *codec.Reader) {
 		if s.Recode = readOptional(r); s.Recode {
 			s.From.Decode(r)
 		}
+		s.Admitted = readOptional(r)
 	}
 	s.Checked, s.Inherited, s.Witnessed, s.Reform = false, false, false, false
 }

@@ -57,23 +57,7 @@ func Of(err error) *Fault {
 // IsFull reports whether a replica refused a failed request because its disk is full.
 func IsFull(err error) bool { return errors.Is(err, foci.ErrNoSpace) }
 
-// isOverQuota reports whether a quota refused a write. While a group is down, such a write has an
-// unknown outcome, because that group did not respond. It still counts as refused if most groups
-// refused it and none acknowledged it.
+// isOverQuota reports whether a quota has refused a write for certain. A replica that has not responded may have stored the write.
 func isOverQuota(err error) bool {
-	if foci.KindOf(err) != foci.OutcomeUnknown {
-		return errors.Is(err, foci.ErrQuotaExceeded)
-	}
-	var replicas foci.Replicas
-	errors.As(err, &replicas)
-	refused := 0
-	for _, r := range replicas {
-		if r.Err == nil {
-			return false
-		}
-		if errors.Is(r.Err, foci.ErrQuotaExceeded) {
-			refused++
-		}
-	}
-	return 2*refused > len(replicas)
+	return errors.Is(err, foci.ErrQuotaExceeded) && foci.KindOf(err) != foci.OutcomeUnknown
 }

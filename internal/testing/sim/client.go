@@ -338,6 +338,7 @@ func (c *client) act(a check.Action, key string, level foci.Level, then func()) 
 func (c *client) finish(i int, v foci.Version, err error) {
 	o := &c.history[i]
 	o.Version, o.Return = v, int64(c.Now)
+	c.checkQuotaError(err)
 	switch {
 	case err == nil:
 		o.Outcome = check.Acknowledged

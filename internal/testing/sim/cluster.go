@@ -65,6 +65,7 @@ type cluster struct {
 	tokens         uint64             // number of fencing tokens granted
 	quorumErr      error              // the first acknowledged write that a quorum of replicas lacked
 	failsFast      bool               // failsFast reports that operations do not wait for long outages; see [Outages].
+	atQuota        bool               // atQuota reports that replicas refuse writes at random; see [Quotas].
 	listErr        error              // the first wrong result of a listing
 	completionErr  error              // error for the first operation that did not end exactly once by its deadline
 	Counts
@@ -96,13 +97,14 @@ func drawAlike(seed uint64) bool { return rand.New(rand.NewPCG(seed, 0x6c616e65)
 func newCluster(seed uint64, v Mutant) *cluster {
 	world, refills := engine.New(seed, 0x666f6369), seed%Heals >= Refills
 	heals, lists := seed%Lists >= Heals, seed%Outages >= Lists
-	failsFast, places, reclaims := seed%Places >= Outages, seed%Reclaims >= Places, seed >= Reclaims
+	failsFast, places, reclaims := seed%Places >= Outages, seed%Reclaims >= Places, seed%Quotas >= Reclaims
+	atQuota := seed >= Quotas
 	forwards, feeds := seed%Feeds >= Forwards, seed%Refills >= Feeds
 	regroups := seed%Forwards >= Regroups || seed%Regroups >= Codes
 	seed %= Regroups
 	c := &cluster{
 		Network: engine.NewNetwork(world), workload: workloadOf(seed), forwards: forwards, regroups: regroups, refills: refills,
-		failsFast: failsFast, mutant: v, groups: drawGroups(seed), epoch: 1, clockRand: newClockRand(seed), ambush: newAmbush(seed, regroups),
+		failsFast: failsFast, atQuota: atQuota, mutant: v, groups: drawGroups(seed), epoch: 1, clockRand: newClockRand(seed), ambush: newAmbush(seed, regroups),
 		destroyedUpTo:      map[foci.ID]foci.Version{},
 		destroyedTombstone: map[foci.ID]foci.Version{},
 		destroyedUnder:     map[foci.ID]foci.Epoch{},

@@ -67,6 +67,7 @@ type Counts struct {
 	Feed                 FeedCounts
 	Leftovers            ReclaimCounts
 	List                 ListCounts
+	Quota                QuotaCounts
 	Healing              HealingCounts
 	Placement            PlacementCounts
 	Links                simmesh.Counts
@@ -83,7 +84,7 @@ func (c *Counts) Add(o *Counts) {
 // numbers returns the integer fields of c and of its parts, by name.
 func numbers(c *Counts) map[string]reflect.Value {
 	all := map[string]reflect.Value{}
-	for _, part := range []any{c, &c.Regroup, &c.Code, &c.Recode, &c.Feed, &c.Leftovers, &c.List, &c.Healing, &c.Placement, &c.Links} {
+	for _, part := range []any{c, &c.Regroup, &c.Code, &c.Recode, &c.Feed, &c.Leftovers, &c.List, &c.Quota, &c.Healing, &c.Placement, &c.Links} {
 		v := reflect.ValueOf(part).Elem()
 		for i := range v.NumField() {
 			if v.Field(i).Kind() == reflect.Int {

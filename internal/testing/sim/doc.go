@@ -113,6 +113,11 @@
 // any grace period. Replicas receive some writes again up to three seconds later, and destroyed chunks return. Lock records are
 // simulated in core/objectlock.
 //
+// # Quotas
+//
+// Adding [Quotas] to a seed makes each replica find the bucket full for half of the writes. A refused write must never take
+// effect, and no write may fail because of the quota once a replica has stored it. These runs keep no counters of usage.
+//
 // # Reproducibility
 //
 // The seed determines every event, so a failing run can be replayed. A [Mutant] disables one

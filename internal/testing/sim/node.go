@@ -306,7 +306,7 @@ func (n *node) fetch(f *wire.Fetch, records []record.Record) quorum.Answer {
 
 // put stores a record, using the given evidence to validate its timestamp.
 func (n *node) put(m *wire.Store, evidence version.Evidence, reply func(quorum.Answer)) {
-	if err := cmp.Or(n.sealed(m), n.checkAge(m), n.checkInsertion(m), n.checkSpace()); err != nil {
+	if err := cmp.Or(n.sealed(m), n.checkAge(m), n.checkInsertion(m), n.checkSpace(), n.checkQuota(m)); err != nil {
 		reply(quorum.Answer{Err: err})
 		return
 	}

@@ -35,6 +35,9 @@ type Incoming struct {
 	// memory. [Incoming.CollectFor] may queue such a request.
 	Buffered bool
 
+	// OnResponse, if the handler sets it, is called once when the handler responds. It must not block.
+	OnResponse func()
+
 	ch           *Server
 	account      *account       // the limits charged: the channel peer's, or the requester's after Rebill
 	local        func(response) // receives the reply to a local request; nil on a channel
@@ -113,6 +116,9 @@ func (in *Incoming) Reply(head, body []byte) {
 }
 
 func (in *Incoming) sendResponse(a response) {
+	if in.OnResponse != nil {
+		in.OnResponse()
+	}
 	if in.local != nil {
 		a.lent = in.lent
 		in.local(a)
