@@ -203,3 +203,29 @@ func TestQuotaIgnoresAReplicaThatIsStillDeleting(t *testing.T) {
 		checked(all.Remove(t.Context(), foci.Name{Bucket: old.Bucket, Key: "new"}))(t)
 	}
 }
+
+// TestQuotaCountersWaitForDeletes checks that a backend does not report an object at once while the object's delete waits for the disk.
+func TestQuotaCountersWaitForDeletes(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	var gate syncGate
+	c := newClusterWith(t, 1, 1, func(_ int, cfg *node.Config) { cfg.FS = vfs.Observe(cfg.FS, &gate) })
+	b := newUsageBucket(t, c, client.BucketSettings{Quota: &client.Quota{Bytes: 100}})
+	b.store("old", 100)
+	removed := make(chan error, 1)
+	gate.Lock()
+	go func() {
+		_, err := b.With(client.SessionOptions{Timeout: patience}).Remove(t.Context(), b.name("old"))
+		removed <- err
+	}()
+	func() {
+		defer gate.Unlock()
+		testwait.True(t, patience, "the backend delays its counters", func() bool {
+			began := time.Now()
+			checked(b.Usage(t.Context(), "counted"))(t)
+			return time.Since(began) >= time.Second
+		})
+	}()
+	checked(0, <-removed)(t)
+	b.wantUsage(client.Usage{})
+}
