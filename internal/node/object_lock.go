@@ -122,13 +122,13 @@ func (rs *replicaService) checkRoom(b *store.Backend, m *wire.Store) error {
 	}
 	ticket, err := rs.quotas.admit(b, m, admission{isTrial: true})
 	if err == quota.ErrOutdated {
-		rs.quotas.prefixes.await(r.Name.Bucket)
+		rs.quotas.await(b.ID(), r.Name.Bucket)
 		ticket, err = rs.quotas.admit(b, m, admission{isTrial: true, hasWaited: true})
 	}
 	if ticket.end(); err != nil {
 		return err
 	}
-	if err = b.CheckSpace(int64(r.Length)); err == nil {
+	if err = b.CheckSpace(m); err == nil {
 		return nil
 	}
 	// A refusal states that the record is not stored, which is false for a resent record.
