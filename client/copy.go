@@ -101,8 +101,8 @@ func (s *Session) sharing() *Session {
 }
 
 // sharingRefused reports whether a head with shared chunks was certainly not stored, for a reason
-// that a copy of the content may avoid: too many keys share the chunks, a node does not support
-// sharing, or the chunks are being freed.
+// that a copy of the content may avoid: too many keys share the chunks,
+// or the chunks are being freed.
 func sharingRefused(err error) bool {
 	if kind := foci.KindOf(err); err == nil || kind == foci.OutcomeUnknown || kind == foci.PreconditionFailed || errors.Is(err, foci.ErrQuotaExceeded) {
 		return false

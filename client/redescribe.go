@@ -23,6 +23,16 @@ func (o *Object) Redescribe(ctx context.Context, options PutOptions) (Result, er
 	return o.rewrite(ctx, options.condition(), &options)
 }
 
+// RedescribeIfUnchanged is like [Object.Redescribe], but fails with PreconditionFailed unless the current content is still
+// the content that o opened. Unlike [PutOptions.IfVersion], it also works for an object with appends.
+func (o *Object) RedescribeIfUnchanged(ctx context.Context, meta []byte) (Result, error) {
+	unchanged, err := o.unchanged()
+	if err != nil {
+		return Result{}, annotate("put", o.info.Name, err)
+	}
+	return o.rewrite(ctx, unchanged, &PutOptions{Meta: Meta(meta)})
+}
+
 // rewrite puts the opened content under its own key again.
 func (o *Object) rewrite(ctx context.Context, condition paxos.Condition, options *PutOptions) (Result, error) {
 	c := change{op: record.OpPut, name: o.info.Name, size: o.info.Size, meta: options.Meta, condition: condition}

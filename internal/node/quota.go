@@ -165,7 +165,7 @@ func (g *quotaGuard) await(b foci.BackendID, bucket string) {
 	ended := g.prefixes.request(bucket)
 	if g.layout.Load().Buckets[bucket].Quota != (layout.Quota{}) {
 		ended = append(ended, g.queue.request(strings.Clone(bucket))...) // The name may share the request's memory.
-		g.deletes.await(g.running, b)                                    // A backend that is alone in its group sends no request for its own counters.
+		awaitDeletes(g.running, g.deletes.of(b))                         // A backend that is alone in its group sends no request for its own counters.
 	}
 	awaitAll(g.running, ended)
 }

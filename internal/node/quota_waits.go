@@ -100,16 +100,18 @@ func (p *pendingDeletes) begin(b foci.BackendID) (end func()) {
 	}
 }
 
-// await returns when the deletes that a backend has received so far have ended, or after [deleteWait].
-func (p *pendingDeletes) await(ctx context.Context, b foci.BackendID) {
+// of returns a channel for each delete that a backend has received so far, and has not finished.
+func (p *pendingDeletes) of(b foci.BackendID) []chan struct{} {
 	p.mu.Lock()
-	pending := slices.DeleteFunc(slices.Collect(maps.Keys(p.all)), func(ended chan struct{}) bool { return p.all[ended] != b })
-	p.mu.Unlock()
-	if len(pending) > 0 {
-		ctx, cancel := context.WithTimeout(ctx, deleteWait)
-		defer cancel()
-		awaitAll(ctx, pending)
-	}
+	defer p.mu.Unlock()
+	return slices.DeleteFunc(slices.Collect(maps.Keys(p.all)), func(ended chan struct{}) bool { return p.all[ended] != b })
+}
+
+// awaitDeletes returns when the deletes from [pendingDeletes.of] have ended, or after [deleteWait].
+func awaitDeletes(ctx context.Context, pending []chan struct{}) {
+	ctx, cancel := context.WithTimeout(ctx, deleteWait)
+	defer cancel()
+	awaitAll(ctx, pending)
 }
 
 // awaitAll returns when all channels are closed, or when ctx ends.

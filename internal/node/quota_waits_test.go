@@ -14,7 +14,7 @@ func TestCountersWaitOnlyForEarlierDeletesOfTheirBackend(t *testing.T) {
 		own, hung := foci.BackendID{1}, foci.BackendID{2}
 		waited := func(b foci.BackendID) time.Duration {
 			began := time.Now()
-			deletes.await(t.Context(), b)
+			awaitDeletes(t.Context(), deletes.of(b))
 			return time.Since(began)
 		}
 		deletes.begin(hung)

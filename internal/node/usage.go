@@ -31,7 +31,20 @@ func (rs *replicaService) usage(in *mesh.Incoming, m *wire.Usage) {
 		in.Reply(reply.Append(nil), nil)
 		return
 	}
-	rs.quotas.deletes.await(rs.running, m.Backend) // The other replicas may already have acknowledged those deletes.
+	pending := rs.quotas.deletes.of(m.Backend) // The other replicas may already have acknowledged those deletes.
+	if len(pending) == 0 {
+		rs.reportUsage(in, m)
+		return
+	}
+	rs.tasks.Go(func() { // The wait must not block the other requests of the channel.
+		awaitDeletes(rs.running, pending)
+		rs.reportUsage(in, m)
+	})
+}
+
+// reportUsage responds with a backend's present counters.
+func (rs *replicaService) reportUsage(in *mesh.Incoming, m *wire.Usage) {
+	reply, may := wire.UsageReply{Epoch: m.Epoch}, serve.Requester(in).Rights
 	b := rs.quorumBackend(in, &m.Target, nil)
 	if b == nil {
 		return

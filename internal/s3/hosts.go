@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/net/publicsuffix"
+
 	"github.com/foci-store/foci/internal/base/sitehost"
 	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/s3/s3op"
@@ -62,7 +64,8 @@ func (s *Server) ownNames() []string {
 	names := slices.Clip(s.names)
 	for _, name := range cert.Leaf.DNSNames {
 		// A certificate for example.org and *.example.org is shared by a domain's servers, such as storage.example.org.
-		if isShared := strings.Count(name, ".") == 1 && slices.Contains(cert.Leaf.DNSNames, "*."+name); !isShared {
+		domain, _ := publicsuffix.EffectiveTLDPlusOne(name) // The domain is empty for a name such as localhost.
+		if isShared := domain == name && slices.Contains(cert.Leaf.DNSNames, "*."+name); !isShared {
 			names = append(names, sitehost.Name(name))
 		}
 	}

@@ -3,6 +3,7 @@ package s3
 import (
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/foci-store/foci"
@@ -117,4 +118,32 @@ func TestFirstRuleOfTheConsoleDefinesTheJob(t *testing.T) {
 	if err != nil || len(jobs) != 1 || jobs[0].Kind != job.Lifecycle {
 		t.Errorf("the jobs are %+v, %v; want the lifecycle job", jobs, err)
 	}
+}
+
+// Tagging stores an unversioned object again, and must not drop the appends that arrive meanwhile.
+func TestTaggingKeepsConcurrentAppends(t *testing.T) {
+	t.Parallel()
+	const appends = 40
+	s := newSandbox(t)
+	s.append("log", "a")
+	done := make(chan struct{})
+	var tagging sync.WaitGroup
+	tagging.Go(func() {
+		for {
+			select {
+			case <-done:
+				return
+			default: // A request may fail if the appends keep overtaking it.
+				s.do("PUT", "log", "tagging", "<Tagging><TagSet>"+tagA+"</TagSet></Tagging>")
+			}
+		}
+	})
+	func() {
+		defer tagging.Wait()
+		defer close(done)
+		for range appends {
+			s.append("log", "a")
+		}
+	}()
+	s.wantContent("log", "", strings.Repeat("a", 1+appends))
 }

@@ -157,7 +157,7 @@ func (r *request) modifyWith(run func(func(*mount.Call) error) error, lose privi
 	if lose == 0 || r.ino.IsDir() {
 		return 0, run(change)
 	}
-	changed := false
+	changed, finished := false, false
 	attempt := func(c *mount.Call) (err error) {
 		if !changed {
 			if err := change(c); err != nil {
@@ -173,9 +173,11 @@ func (r *request) modifyWith(run func(func(*mount.Call) error) error, lose privi
 		if lose&setID != 0 {
 			cleared, err = r.dropSetID(c)
 		}
+		finished = err == nil
 		return err
 	}
-	if err = run(attempt); changed && interrupted(err) {
+	// After a finished attempt, only the wait for the commit was interrupted. Another attempt could wait for a quorum.
+	if err = run(attempt); changed && !finished && interrupted(err) {
 		err = r.fs.volume.DoCancel(nil, attempt) // A signal must not leave a changed file with its privileges.
 	}
 	return cleared, err

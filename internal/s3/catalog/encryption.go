@@ -26,13 +26,9 @@ func (c *Catalog) StoredEncryption(ctx context.Context, info *client.Info) clien
 		return info.Encryption
 	}
 	key := info.Version.String() + info.Name.String()
-	if e, ok := c.verified.Get(key, c.now()); ok {
-		return e
-	}
-	e, err := c.session.StoredEncryption(ctx, info)
-	if err == nil {
-		c.verified.Set(key, e, c.now())
-	}
+	e, _ := c.verified.Find(ctx, key, c.now(), func(ctx context.Context) (client.Encryption, error) {
+		return c.session.StoredEncryption(ctx, info)
+	})
 	return e
 }
 
@@ -77,7 +73,7 @@ func layoutFault(err error) error {
 		return s3err.NoSuchBucket.Because(err)
 	case s3err.IsFull(err):
 		return err
-	case s3err.Of(err).Status >= http.StatusInternalServerError: // The message names the node that is down or too old.
+	case s3err.Of(err).Status >= http.StatusInternalServerError: // The message names the node that is down.
 		return s3err.ServiceUnavailable.With("%s", err.Error())
 	}
 	return err

@@ -133,10 +133,12 @@ func (b *Bucket) deleteVersion(ctx context.Context, r rule, n foci.Name, e expir
 			return ignoreNotFound(err)
 		}
 	}
-	if err := b.Session.ExpireVersion(ctx, n, id); foci.KindOf(err) != foci.PreconditionFailed && !errors.Is(err, foci.ErrLocked) {
-		return ignoreNotFound(err)
+	// Corrupt means that the current version is damaged. The old version then stays, and must not block the later keys.
+	err := b.Session.ExpireVersion(ctx, n, id)
+	if kind := foci.KindOf(err); kind == foci.PreconditionFailed || kind == foci.Corrupt || errors.Is(err, foci.ErrLocked) {
+		return nil
 	}
-	return nil
+	return ignoreNotFound(err)
 }
 
 // locked reports whether object lock protects a version with content at b.Now. The replicas decide by their own

@@ -169,7 +169,7 @@ var errChanged = errors.New("the object or the versioning of its bucket changed 
 
 // changeUnversioned changes attributes in an unversioned bucket. The store has no write time for such an
 // object other than its version, so the age is saved in the metadata. The write is conditional,
-// because that age must not be applied to newer content.
+// because it must neither apply that age to newer content nor drop a concurrent append.
 func (h Metadata) changeUnversioned(id string, change func(*objmeta.Attributes)) error {
 	o, a, err := h.Finder.Open(h.Req.Name(), id)
 	if err != nil {
@@ -185,11 +185,7 @@ func (h Metadata) changeUnversioned(id string, change func(*objmeta.Attributes))
 	if err != nil {
 		return err
 	}
-	options := client.PutOptions{Meta: client.Meta(meta)}
-	if info.Appends == 0 {
-		options.IfVersion = info.Version
-	}
-	if _, err = o.Redescribe(h.Req.Context(), options); foci.KindOf(err) == foci.PreconditionFailed {
+	if _, err = o.RedescribeIfUnchanged(h.Req.Context(), meta); foci.KindOf(err) == foci.PreconditionFailed {
 		return errChanged
 	}
 	return err

@@ -29,9 +29,6 @@ func (a *Attributes) EncodeRewrite(ctx context.Context, s *client.Session, info 
 	a.Rewrite = nil
 	if info.Appends > 0 {
 		a.Size = new(info.Size) // Without a mark, only Size lets [Of] detect the next conditional append.
-	}
-	// No condition identifies content with appends.
-	if info.Appends > 0 {
 		return a.EncodeChanged()
 	}
 	o, err := s.StatChange(ctx, info.Name.Bucket, client.Change{Key: info.Name.Key})
