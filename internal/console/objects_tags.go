@@ -146,11 +146,7 @@ func setTags(ctx context.Context, s *client.Session, ref objectRef, v *client.Ob
 	if err != nil {
 		return err
 	}
-	o := client.PutOptions{Meta: client.Meta(meta)}
-	if info.Appends == 0 {
-		o.IfVersion = info.Version
-	}
-	_, err = obj.Redescribe(ctx, o)
+	_, err = obj.RedescribeIfUnchanged(ctx, meta)
 	return err
 }
 

@@ -38,7 +38,7 @@ type Counts struct {
 	ForwardersLost       int // forwarders that crashed or lost the client during an upload
 	ForwardersPaused     int // forwarders that paused during an upload
 	ForwardersCut        int // forwarders that were cut off from a replica during a copy
-	RefusingSkipped           int // replicas that were not chosen as the forwarder because they refuse
+	RefusingSkipped      int // replicas that were not chosen as the forwarder because they refuse
 	Inquiries, Vouched   int // inquiries for evidence of a timestamp; inquiries that found it
 	Ahead, Lies          int // runs whose clocks began two days ahead; forged records sent
 	Voided, Replaced     int // versions voided; voided versions that were current

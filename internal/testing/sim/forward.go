@@ -44,7 +44,7 @@ type upload struct {
 // forwarder is the part of a node that forwards payloads. A crash resets it.
 type forwarder struct {
 	tickets     map[ticket]*upload
-	refuses bool          // refuses reports that the node does not forward.
+	refuses     bool          // refuses reports that the node does not forward.
 	pausedUntil time.Duration // the node handles no request before this time
 }
 

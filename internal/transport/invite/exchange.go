@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	greeting = string(handshake.InvitedFirst) + "OIN1"
+	greeting             = string(handshake.InvitedFirst) + "OIN1"
 	tagValid, tagInvalid = 'Y', 'N'
 
 	hostRole, guestRole = "host", "guest"

@@ -178,7 +178,7 @@ func TestHostileFrames(t *testing.T) {
 	for name, b := range map[string][]byte{
 		"a reply":               frame.Append(nil, &frame.Header{Type: frame.Reply, Stream: 1}, nil, nil),
 		"a second hello":        frame.Append(nil, &frame.Header{Type: frame.Hello}, helloOf(nil), nil),
-		"an unused type": frame.Append(nil, &frame.Header{Type: 14}, make([]byte, 32), nil),
+		"an unused type":        frame.Append(nil, &frame.Header{Type: 14}, make([]byte, 32), nil),
 		"a goaway":              frame.Append(nil, &frame.Header{Type: frame.GoAway}, nil, nil),
 		"slot beyond the limit": req(8, 1, 0, 1),
 		"slot in use":           append(req(id, 1, 0, 1), req(2<<16|1, 1, 0, 1)...),
