@@ -1,6 +1,7 @@
 package bucketfs
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -15,7 +16,7 @@ func FuzzNames(f *testing.F) {
 		f.Add(name, true, false)
 	}
 	f.Fuzz(func(t *testing.T, component string, isDir, shadowed bool) {
-		parseName(component)
+		_ = fmt.Sprint(parseName(component)) // No name may cause a panic.
 		if strings.Contains(component, "/") || foci.ValidateKey("a"+component) != nil {
 			return
 		}
