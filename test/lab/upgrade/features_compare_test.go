@@ -39,9 +39,10 @@ var volatileFields = map[string]string{
 	"layout show --json":               "epoch history leader addrs dir size_bytes",
 }
 
-// restoredReports is like volatileFields for a restored cluster, which has its own layout, and pauses all jobs.
+// restoredReports is like volatileFields for a restored cluster, which has its own layout, and pauses all jobs. The
+// empty bucket acme-1 exists only through its code, which one node cannot have.
 var restoredReports = map[string]string{
-	exportReport:                "groups replicas erasure erasure_min_size accept_low_redundancy history",
+	exportReport:                "groups replicas erasure erasure_min_size accept_low_redundancy history acme-1",
 	jobsReport:                  volatileFields[jobsReport] + " state",
 	"access-key ls olga --json": "last_used",
 	"token ls --json":           "last_used",
@@ -99,6 +100,9 @@ func (f *featureData) compareReport(c *cluster, binary, line, volatile string) {
 	testwait.Until(c.t, patience, "foci "+line+" prints what the release printed", func() error {
 		got := rows(c.run(binary, nil, strings.Fields(line)...))
 		for _, want := range rows([]byte(f.Reports[line])) {
+			if c.restored && line == jobsReport && difference(want, map[string]any{"kind": "lifecycle"}, nil) == "" {
+				continue // A backup omits this job, because the gateways define it again within an hour.
+			}
 			var differences []string
 			for _, row := range got {
 				differences = append(differences, difference(row, want, strings.Fields(volatile)))

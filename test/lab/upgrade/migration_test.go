@@ -114,23 +114,27 @@ func migratesWithoutNode(a *archive, current string) {
 	a.finishes(c, current)
 }
 
-// migratesOnFullDisks starts the nodes on disks that have only a part of Foci's reserve left. The nodes must serve all objects and
-// files. The migrations of versions and file systems may wait, but must finish once there is room.
+// migratesOnFullDisks starts the nodes on disks without any free space, and then frees a part of Foci's reserve. The nodes must
+// then serve all objects and files. The migrations of versions and file systems may wait, but must finish once there is room.
 func migratesOnFullDisks(a *archive, current string) {
-	const free = 32 << 20
+	const partOfReserve = 32 << 20
 	t, c, d := a.t, a.cluster(mainCluster, current), a.data()
-	var ballast []string
-	for _, disk := range c.ownDisks() {
+	disks := c.ownDisks()
+	remove := func(name string) {
+		for _, disk := range disks {
+			must(t, os.Remove(filepath.Join(disk, name)))
+		}
+	}
+	for _, disk := range disks {
 		c.shrinkDisk(disk)
-		spare := filepath.Join(disk, "spare")
-		ballast = append(ballast, filepath.Join(disk, "ballast"))
-		must(t, errors.Join(os.WriteFile(spare, make([]byte, free), 0o600), process.FillDisk(ballast[len(ballast)-1]), os.Remove(spare)))
+		must(t, os.WriteFile(filepath.Join(disk, "reserve"), make([]byte, partOfReserve), 0o600))
+		must(t, process.FillDisk(filepath.Join(disk, "ballast")))
 	}
 	c.start(current)
+	remove("reserve")
 	c.awaitLayout(c.Nodes...)
 	c.refuses(current, "full", "put", "other/refused")
-	seen := map[string]string{}
-	d.observeBySession(c, seen)
+	d.observeBySession(c, map[string]string{}) // The call checks the current content.
 	d.gateway.checkAccess(c)
 	for name, want := range d.protected.trees {
 		if got := c.files(current, name); got != want {
@@ -138,9 +142,7 @@ func migratesOnFullDisks(a *archive, current string) {
 		}
 	}
 
-	for _, file := range ballast {
-		must(t, os.Remove(file))
-	}
+	remove("ballast")
 	testwait.True(t, patience, "the disks accept writes", func() bool { return c.try(current, nil, "put", "other/accepted").status == 0 })
 	a.finishes(c, current)
 }
@@ -212,36 +214,51 @@ func (c *cluster) killWhen(binary string, nodes []*process.Member, what string, 
 }
 
 // refusesMigratedData starts the last release on a node's migrated directories. The release must end with an error, and
-// must leave the data, the layout and the keeper unchanged.
+// must change no file.
 func refusesMigratedData(a *archive, last, current string) {
 	skipIfSameProtocol(a.t, last, current)
 	c := a.cluster(mainCluster, current)
+	n := c.Nodes[0]
+	refuses := func(dirs []string, reason string) {
+		c.keepsFiles(dirs, func() {
+			if err := n.Start(last, patience); err == nil || !strings.Contains(c.Said(), reason) {
+				a.t.Fatalf("the start of the last release returned %v, want a refusal with %q", err, reason)
+			}
+		})
+	}
+	if !c.isServer() { // Without the other keepers, the node migrates only its backend.
+		backends := backendDirs(a.t, n)
+		c.killWhen(current, c.Nodes[:1], "the backend is raised", func() bool { return matches(raisedDirectory, backends, "backend.json") > 0 })
+		refuses(backends, "the directory has a format that this version of Foci does not support")
+	}
 	c.start(current)
 	c.awaitLayout(c.Nodes...)
 	c.Kill()
-
-	n := c.Nodes[0]
-	before := c.digests(n)
-	if err := n.Start(last, patience); err == nil || !strings.Contains(err.Error(), "ended before it was ready") {
-		a.t.Fatalf("the start of the last release returned %v, want a refusal", err)
-	}
-	after := c.digests(n)
-	for _, file := range slices.Sorted(maps.Keys(after)) {
-		if before[file] != after[file] {
-			a.t.Errorf("the last release has changed %s", file)
-		}
-	}
-	if len(after) < len(before) {
-		a.t.Errorf("the last release has left %d of %d files", len(after), len(before))
-	}
+	refuses(append([]string{n.Dir}, n.Args...), fmt.Sprintf("the cluster has feature level %d", layout.Format))
 	c.start(current)
 	a.finishes(c, current)
 }
 
-// digests returns the digest of each file of a node by path.
-func (c *cluster) digests(n *process.Member) map[string]string {
+// keepsFiles fails if a function changes any file in the given directories.
+func (c *cluster) keepsFiles(dirs []string, do func()) {
+	before := c.digests(dirs)
+	do()
+	after := c.digests(dirs)
+	for file := range after {
+		if before[file] != after[file] {
+			c.t.Errorf("%s is new or has changed", file)
+		}
+		delete(before, file)
+	}
+	if len(before) > 0 {
+		c.t.Errorf("these files are gone: %q", slices.Sorted(maps.Keys(before)))
+	}
+}
+
+// digests returns the digest of each file in some directories by path.
+func (c *cluster) digests(dirs []string) map[string]string {
 	all := map[string]string{}
-	for _, top := range append([]string{n.Dir}, n.Args...) {
+	for _, top := range dirs {
 		must(c.t, filepath.WalkDir(top, func(path string, e fs.DirEntry, err error) error {
 			if err != nil || e.IsDir() {
 				return err
