@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -164,13 +165,18 @@ func (h *Held) awaitChange(ctx context.Context, l *lockstate.Lock, lookout *lock
 
 // abandon removes an abandoned entry from a lock in the background. It retries until it succeeds or
 // the session ends, because the lock would otherwise pass to an entry that nobody waits for.
+//
+// abandon writes the lock even if it does not find the entry. The canceled write that adds the entry may
+// still be in flight, and only a new version of the object makes the condition of that write fail.
 func (s *Session) abandon(n foci.Name, id string) {
 	go func() {
-		for s.Err() == nil {
-			_, _, err := s.update(s.ended, n, func(l *lockstate.Lock, _ bool) (bool, error) { return l.Release(id), nil })
+		for mayWrite := true; s.Err() == nil; {
+			_, _, err := s.update(s.ended, n, func(l *lockstate.Lock, _ bool) (bool, error) { return l.Release(id) || mayWrite, nil })
 			if err == nil {
 				return
 			}
+			// Replicas that refuse this write for good have refused the write of the entry too.
+			mayWrite = !slices.Contains([]foci.Kind{foci.Denied, foci.Invalid, foci.TooLarge}, foci.KindOf(err))
 			select {
 			case <-time.After(minCheckInterval):
 			case <-s.ended.Done():

@@ -29,8 +29,9 @@ storageClasses:
 # Name of the VolumeSnapshotClass, or "" for none. The chart creates the class if the cluster has the snapshot CRDs.
 snapshotClass: foci
 
-# With File, the kubelet gives a pod's fsGroup access to every file of its volume. With None, it changes no file.
-fsGroupPolicy: File
+# The volumes in which the kubelet gives every file to a pod's fsGroup. ReadWriteOnceWithFSType selects the driver's own
+# ReadWriteOnce volumes. File also selects shared volumes, and is refused with staticFileSystems. None selects no volume.
+fsGroupPolicy: ReadWriteOnceWithFSType
 
 # The kubelet's directory on the Kubernetes nodes.
 kubeletDir: /var/lib/kubelet
@@ -59,7 +60,8 @@ mounter:
   # Seconds that the mounts get to store their changes when the pod is deleted.
   terminationGracePeriodSeconds: 120
   # Run a Job that marks the running mounter pods as updated, so that "helm upgrade --wait" does not wait for their
-  # replacement. The Job may change the pods of its namespace, and runs on the controller's nodes.
+  # replacement. If the protocol changes, the Job deletes them instead. The Job may change and delete the pods of its
+  # namespace, and runs on the controller's nodes.
   markUpdated: true
 
 sidecars:

@@ -28,7 +28,7 @@ Environment variables configure the node. With the suffix _FILE, each names a fi
   FOCI_COMPRESS      default compression of new buckets: on, off or all (default: unchanged)
   FOCI_DISKS         directories for the data, one for each disk, such as /disk1,/disk2 (default: the volume)
   FOCI_REDUNDANCY    replicas or code of a new cluster with FOCI_DISKS, such as 3 or 4+2
-  FOCI_ALLOW_SYSTEM_DISK  true allows FOCI_DISKS on the root file system or on the volume's disk
+  FOCI_ALLOW_SYSTEM_DISK  true allows temporary storage, and FOCI_DISKS on the disk of the keys or of /
   FOCI_SETTINGS      further lines for foci.toml; see foci help serve
   FOCI_ADDRESS       host or host:port at which other nodes reach this node (default: the host name)
   FOCI_NODE_NAME     name of a new node (default: the host name)
@@ -41,8 +41,8 @@ Environment variables configure the node. With the suffix _FILE, each names a fi
   FOCI_MACHINE       name of the machine that runs the container (default: from the kernel's boot ID)
   FOCI_ZONE          name of that machine's rack or site
 
-With FOCI_DISKS, the node works as foci serve does with a list of disks. The volume then holds only the
-keys and the node's own state, and must be persistent.
+A new node needs a named volume or a directory of the host at --dir. With FOCI_DISKS, the node works as
+foci serve does with a list of disks, and the volume holds only the keys and the node's own state.
 
 A changed secret replaces the former secret, and a changed access key replaces the former user. A
 restart with unchanged variables leaves users and buckets as an administrator has set them.
@@ -80,8 +80,8 @@ func runContainer(ctx context.Context, a *command.App, dir string) error {
 	if err != nil {
 		return err
 	}
-	defer n.Stop()
-	return serve(ctx, a, &serveFlags{config: n.ConfigFile, placing: n.Placing, prepared: n, started: n.Started})
+	s := &serveFlags{config: n.ConfigFile, placing: n.Placing, prepared: n, started: n.Started}
+	return n.Run(ctx, func(ctx context.Context) error { return serve(ctx, a, s) })
 }
 
 func podCommand(a *command.App) *cobra.Command {
@@ -104,6 +104,27 @@ SIGTERM, for at most the chart's holdSeconds.
 		RunE:    func(c *cobra.Command, _ []string) error { return runPod(c.Context(), a, dir) },
 	}
 	c.Flags().StringVar(&dir, "dir", container.SystemDir, "directory that holds the node's keys, layout and data")
+	c.AddCommand(podPrepareUpgrade(a))
+	return c
+}
+
+func podPrepareUpgrade(a *command.App) *cobra.Command {
+	var replicas int
+	c := &cobra.Command{
+		Use:   "prepare-upgrade --replicas N",
+		Short: "Prepare the pods of the Helm chart for a new protocol",
+		Long: `Prepare the pods of the Helm chart for an upgrade. If the pods speak another protocol, the command fails
+while a writable mount is connected, and otherwise suspends healing for 30 minutes. It uses the foci
+command of an old pod for both steps.
+
+  # Prepare three pods, as the chart's pre-upgrade hook does
+  foci pod prepare-upgrade --replicas 3`,
+		Args: command.UsageArgs(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error {
+			return container.PrepareUpgrade(c.Context(), replicas, os.Getenv, a.Stderr)
+		},
+	}
+	c.Flags().IntVar(&replicas, "replicas", 0, "number of pods after the upgrade")
 	return c
 }
 
@@ -118,14 +139,17 @@ func runPod(signaled context.Context, a *command.App, dir string) error {
 	running, stop := context.WithCancel(context.WithoutCancel(signaled))
 	defer stop()
 	ended := make(chan error, 2)
-	started := func(_ context.Context, n *node.Node, log *slog.Logger) {
+	started := func(_ context.Context, n *node.Node, log *slog.Logger) error {
 		a.SetGrace(math.MaxInt64) // The kubelet limits the time for draining.
-		p.Started(signaled, n, log)
+		if err := p.Started(signaled, n, log); err != nil {
+			return err
+		}
 		context.AfterFunc(signaled, func() {
 			p.Drain(running)
 			stop()
 			time.AfterFunc(command.ServeGrace, func() { ended <- foci.Errorf(foci.Canceled, "the node did not stop within %v", command.ServeGrace) })
 		})
+		return nil
 	}
 	go func() {
 		ended <- serve(running, a, &serveFlags{config: p.ConfigFile, placing: p.Placing, started: started})

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -86,7 +87,7 @@ func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 //
 // Unless prepare is nil, openListeners calls it before the S3 gateway opens. Since prepare may wait for a quorum, the
 // metrics, the probes and the console open first. The console waits if it cannot know the gateway's port in advance.
-func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, creds *auth.Credentials, token *metrics.Token, log *slog.Logger, prepare func()) (f listeners, err error) {
+func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, creds *auth.Credentials, token *metrics.Token, log *slog.Logger, prepare func() error) (f listeners, err error) {
 	n := &instrumentedNode{Node: served}
 	n.rates = limit.NewRates(time.Now, n.throttled.add)
 	n.traffic = new(traffic.Counters)
@@ -109,7 +110,9 @@ func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, c
 				return f, errors.Join(err, f.Close())
 			}
 		}
-		prepare()
+		if err := prepare(); err != nil {
+			return f, errors.Join(err, f.Close())
+		}
 	}
 	if f.stopTasks, err = startTasks(c, served, log); err != nil {
 		return f, errors.Join(err, f.Close())
@@ -200,6 +203,11 @@ func (f *listeners) serveS3(c *settings.Node, n *instrumentedNode, log *slog.Log
 	}
 	cfg.Clients.Log = cfg.Log
 	cfg.Rates, cfg.Traffic, cfg.Console = n.rates, n.traffic, consoleFinder(&c.Console)
+	hostname, _ := os.Hostname() // The gateway ignores an empty name.
+	cfg.Names = []string{hostname}
+	for _, a := range c.Addresses {
+		cfg.Names = append(cfg.Names, a.Addr)
+	}
 	if c.S3.LinksToNode {
 		cfg.Host = func() string { return container.Host(c) }
 	}
