@@ -8,5 +8,5 @@
 // Scripts are named after their subject. The scripts context, mistakes, cp, trees, usage and
 // golden cover interactive use. The scripts up, events, refuse, scrub, backup
 // and operate_… cover operations. Related tests are the operator's drill in internal/cli,
-// packaging in test/deploy, and rolling upgrades in test/lab/upgrade.
+// packaging in test/deploy, and upgrades in test/lab/upgrade.
 package e2e

@@ -127,6 +127,8 @@ type archive struct {
 	t   *testing.T
 	has features // has is the features of the release that has written the data.
 	dir string
+	// isRepetition reports that a comparison is enough; see [repetitions].
+	isRepetition bool
 }
 
 // extract extracts an archive. It skips the entries whose names start with one of the prefixes in unused.
@@ -138,6 +140,7 @@ func extract(t *testing.T, file string, unused ...string) *archive {
 	must(t, err)
 	defer plain.Close()
 	a, entries := &archive{t: t, has: featuresOfArchive(file), dir: t.TempDir()}, tar.NewReader(plain)
+	a.isRepetition = !exhaustive() && slices.Contains(repetitions, archiveName(file))
 	for {
 		h, err := entries.Next()
 		if errors.Is(err, io.EOF) {

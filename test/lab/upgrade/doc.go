@@ -3,6 +3,7 @@
 // TestReleases runs only if FOCI_RELEASES is set. It has three kinds of scenarios:
 //
 //   - The build opens every archive and restores every recorded backup. The test compares all data, and then adds to it.
+//     Only FOCI_RELEASES=all adds to every archive.
 //   - The build migrates some archives while a node is down, while the disks are full, and with a kill at each step.
 //   - The last release runs beside the build. The test upgrades a cluster under load, and the two clusters of a mirror. It
 //     also checks that the programs of both releases refuse each other, and that the release refuses migrated data.

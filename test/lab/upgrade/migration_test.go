@@ -114,8 +114,8 @@ func migratesWithoutNode(a *archive, current string) {
 	a.finishes(c, current)
 }
 
-// migratesOnFullDisks starts the nodes on disks without any free space, and then frees a part of Foci's reserve. The nodes must
-// then serve all objects and files. The migrations of versions and file systems may wait, but must finish once there is room.
+// migratesOnFullDisks starts the nodes on disks without any free space, where they must serve all objects. With a part of Foci's
+// reserve, they must migrate the layout and serve all files. The other migrations may wait, but must finish once there is room.
 func migratesOnFullDisks(a *archive, current string) {
 	const partOfReserve = 32 << 20
 	t, c, d := a.t, a.cluster(mainCluster, current), a.data()
@@ -131,10 +131,13 @@ func migratesOnFullDisks(a *archive, current string) {
 		must(t, process.FillDisk(filepath.Join(disk, "ballast")))
 	}
 	c.start(current)
+	d.observeBySession(c, map[string]string{}) // The call checks the current content.
 	remove("reserve")
 	c.awaitLayout(c.Nodes...)
-	c.refuses(current, "full", "put", "other/refused")
-	d.observeBySession(c, map[string]string{}) // The call checks the current content.
+	put := func() outcome { return c.try(current, random(large), "put", "other/large") }
+	if o := put(); !strings.Contains(string(o.stderr), "full") {
+		t.Errorf("a large put has the exit status %d and the error %q, want a full disk", o.status, o.stderr)
+	}
 	d.gateway.checkAccess(c)
 	for name, want := range d.protected.trees {
 		if got := c.files(current, name); got != want {
@@ -143,7 +146,7 @@ func migratesOnFullDisks(a *archive, current string) {
 	}
 
 	remove("ballast")
-	testwait.True(t, patience, "the disks accept writes", func() bool { return c.try(current, nil, "put", "other/accepted").status == 0 })
+	testwait.True(t, patience, "the disks accept writes", func() bool { return put().status == 0 })
 	a.finishes(c, current)
 }
 

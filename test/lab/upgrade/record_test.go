@@ -16,7 +16,7 @@ var record = flag.Bool("record", false, "record the archives of this tree's rele
 func TestRecord(t *testing.T) {
 	dir := "testdata"
 	if !*record {
-		if os.Getenv(modeVariable) != "all" {
+		if !exhaustive() {
 			t.Skip("it takes minutes; set FOCI_RELEASES=all to run it")
 		}
 		dir = t.TempDir()
@@ -32,10 +32,15 @@ func TestRecord(t *testing.T) {
 			if _, err := os.Stat(file); err == nil {
 				t.Fatalf("%s exists, and an archive must never change", file)
 			}
-			c, w := start(t), newArchiveWriter(t)
-			recordEverything(c, current, w)
-			c.Kill()
-			w.save(file)
+			// The subtest's end removes the original disks, because a node refuses to start beside a second copy of a disk.
+			isWritten := t.Run("write", func(t *testing.T) {
+				w := newArchiveWriter(t)
+				recordEverything(start(t), current, w)
+				w.save(file)
+			})
+			if !isWritten {
+				return
+			}
 			opensData(extract(t, file), current)
 			restoresBackups(extract(t, file), current)
 		})

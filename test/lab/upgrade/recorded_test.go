@@ -54,6 +54,9 @@ func opensData(a *archive, current string) {
 		c.t.Errorf("the state of healing is %+v", s)
 	}
 	c.run(current, nil, "scrub", "--wait")
+	if a.isRepetition {
+		return
+	}
 
 	// The log alone must be enough, in the formats of both builds.
 	c.run(current, []byte("new"), "put", "other/new")
@@ -83,7 +86,9 @@ func restoresBackups(a *archive, current string) {
 		}
 		d.gateway.uploadPartAgain(c, d.seen)
 		d.compareBySession(c, current)
-		d.resume(c, current)
+		if !a.isRepetition {
+			d.resume(c, current)
+		}
 		c.Kill()
 	}
 }

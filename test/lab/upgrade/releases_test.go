@@ -39,6 +39,15 @@ var lacking = map[string]features{
 	"data_0.4.0": protection, "data_0.5.0": protection, "level3_0.5.0": protection, "unfinalized-data_0.8.0": protection,
 }
 
+// repetitions lists the archives that differ little from another archive. With FOCI_RELEASES=1, the test compares their data
+// and their backups, but does not go on to use the data.
+var repetitions = []string{
+	"data_0.3.1", "data_0.4.0", "data_0.6.0", "data_0.7.0", "server_0.7.0", "server_0.8.0", "unfinalized-server_0.8.0",
+}
+
+// exhaustive reports whether the tests also run their costly repetitions.
+func exhaustive() bool { return os.Getenv(modeVariable) == "all" }
+
 func archiveName(file string) string { return strings.TrimSuffix(filepath.Base(file), archiveSuffix) }
 
 func archiveFile(name string) string { return filepath.Join("testdata", name+archiveSuffix) }
