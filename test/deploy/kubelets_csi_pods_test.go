@@ -41,6 +41,8 @@ func (v *volumes) createClaim() {
 		"metadata": object{"name": "shared"},
 		"spec":     object{"storageClassName": "foci", "accessModes": []string{"ReadWriteMany"}, "resources": object{"requests": object{"storage": "1Gi"}}},
 	})
+	// The scheduler can miss the binding of a waiting pod's claim, and then tries again only after five minutes.
+	v.mustKubectl("wait", "persistentvolumeclaim/shared", "--for=jsonpath={.status.phase}=Bound", "--timeout", patience.String())
 	v.createPod("setup", v.k.machines[0], "Never", "mkdir /data/dir; echo text >/data/file", false)
 	v.mustKubectl("wait", "pod/setup", "--for=jsonpath={.status.phase}=Succeeded", "--timeout", patience.String())
 	v.deletePods("setup")
