@@ -101,8 +101,8 @@ func (s *Session) sharing() *Session {
 }
 
 // sharingRefused reports whether a head with shared chunks was certainly not stored, for a reason
-// that a copy of the content may avoid: too many keys share the chunks, a node does not support
-// sharing, or the chunks are being freed.
+// that a copy of the content may avoid: too many keys share the chunks,
+// or the chunks are being freed.
 func sharingRefused(err error) bool {
 	if kind := foci.KindOf(err); err == nil || kind == foci.OutcomeUnknown || kind == foci.PreconditionFailed || errors.Is(err, foci.ErrQuotaExceeded) {
 		return false
@@ -231,6 +231,17 @@ func (u *Upload) storeAgain(ctx context.Context, s *Session, parts []Part, selec
 		*p = own
 	}
 	return parts, nil
+}
+
+// ReadPart writes the content of a stored part to w. It fails with Gone if the part has been freed.
+func (u *Upload) ReadPart(ctx context.Context, p Part, w io.Writer) error {
+	if err := u.check([]Part{p}); err != nil || p.Size == 0 {
+		return err
+	}
+	r := u.s.readChunks(ctx, u.name, p.manifests())
+	defer r.Close()
+	_, err := io.Copy(w, r)
+	return annotate(fmt.Sprintf("read part %d of", p.Number), u.name, err)
 }
 
 // readChunks returns a reader for the chunks that a head lists.

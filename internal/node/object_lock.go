@@ -84,7 +84,7 @@ func (rs *replicaService) withLockSlot(in *mesh.Incoming, t *wire.Target, id foc
 // admitLocked returns an error if object lock forbids storing a record on b.
 func (rs *replicaService) admitLocked(b *store.Backend, m *wire.Store, setting record.BucketLock, admin bool) (err error) {
 	r := &m.Record
-	a := objectlock.Admission{Store: m, Setting: setting, Admin: admin, Keys: lockKeys{rs.keys}, RemovesReleased: true}
+	a := objectlock.Admission{Store: m, Setting: setting, Admin: admin, Keys: lockKeys{rs.keys}}
 	if err := rs.checkRoom(b, m); err != nil {
 		return err
 	}
@@ -122,13 +122,13 @@ func (rs *replicaService) checkRoom(b *store.Backend, m *wire.Store) error {
 	}
 	ticket, err := rs.quotas.admit(b, m, admission{isTrial: true})
 	if err == quota.ErrOutdated {
-		rs.quotas.prefixes.await(r.Name.Bucket)
+		rs.quotas.await(b.ID(), r.Name.Bucket)
 		ticket, err = rs.quotas.admit(b, m, admission{isTrial: true, hasWaited: true})
 	}
 	if ticket.end(); err != nil {
 		return err
 	}
-	if err = b.CheckSpace(int64(r.Length)); err == nil {
+	if err = b.CheckSpace(m); err == nil {
 		return nil
 	}
 	// A refusal states that the record is not stored, which is false for a resent record.

@@ -59,6 +59,7 @@ func (rs *replicaService) put(in *mesh.Incoming, m *wire.Store) {
 			rs.storeRecord(in, m, func() {})
 			return
 		}
+		rs.quotas.trackDelete(in, b.ID(), m)
 		rs.guardAndStore(in, m)
 	})
 }
@@ -92,7 +93,7 @@ func (rs *replicaService) storeWithin(in *mesh.Incoming, m *wire.Store, how admi
 	ticket, err := rs.quotas.admit(b, m, how)
 	if err == quota.ErrOutdated {
 		rs.tasks.Go(func() {
-			rs.quotas.prefixes.await(m.Record.Name.Bucket)
+			rs.quotas.await(b.ID(), m.Record.Name.Bucket)
 			rs.storeWithin(in, m, admission{hasWaited: true}, end)
 		})
 		return
@@ -205,9 +206,8 @@ func (rs *replicaService) have(in *mesh.Incoming, m *wire.Have) {
 		return
 	}
 	defer rs.backends.holdChannel(in, b).end()
-	id := visibleID(in, b, &m.Scope, m.ID)
-	state, err := b.Have(id, m.Version, m.Hash, m.Shard)
-	if state == wire.HaveNo && rs.collector.IsAdmitting(id, m.Version) {
+	state, err := b.Have(m.ID, m.Version, m.Hash, m.Shard)
+	if state == wire.HaveNo && rs.collector.IsAdmitting(m.ID, m.Version) {
 		state = wire.HaveInProgress
 	}
 	if err != nil {

@@ -19,6 +19,19 @@ func (c *Catalog) DefaultEncryption(bucket string) client.Encryption {
 	return c.session.Client().Bucket(bucket).Encryption
 }
 
+// StoredEncryption is [client.Session.StoredEncryption] with a cache, because clients read a large object in many ranges.
+// It returns the zero value if the encryption cannot be verified, so that a response header does not fail a read.
+func (c *Catalog) StoredEncryption(ctx context.Context, info *client.Info) client.Encryption {
+	if info.Encryption.Key == "" {
+		return info.Encryption
+	}
+	key := info.Version.String() + info.Name.String()
+	e, _ := c.verified.Find(ctx, key, c.now(), func(ctx context.Context) (client.Encryption, error) {
+		return c.session.StoredEncryption(ctx, info)
+	})
+	return e
+}
+
 // EncryptionRule returns the bucket's rule, given its default. The rule may be a second old.
 func (c *Catalog) EncryptionRule(ctx context.Context, bucket string, fallback client.Encryption) (s3xml.EncryptionRule, error) {
 	v, err := c.Setting(ctx, bucket, Encryption)
@@ -60,7 +73,7 @@ func layoutFault(err error) error {
 		return s3err.NoSuchBucket.Because(err)
 	case s3err.IsFull(err):
 		return err
-	case s3err.Of(err).Status >= http.StatusInternalServerError: // The message names the node that is down or too old.
+	case s3err.Of(err).Status >= http.StatusInternalServerError: // The message names the node that is down.
 		return s3err.ServiceUnavailable.With("%s", err.Error())
 	}
 	return err

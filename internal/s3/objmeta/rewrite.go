@@ -27,8 +27,8 @@ const LineageRoom = 512
 func (a *Attributes) EncodeRewrite(ctx context.Context, s *client.Session, info *client.Info) ([]byte, error) {
 	a.KeepAge(info)
 	a.Rewrite = nil
-	// No condition identifies content with appends.
 	if info.Appends > 0 {
+		a.Size = new(info.Size) // Without a mark, only Size lets [Of] detect the next conditional append.
 		return a.EncodeChanged()
 	}
 	o, err := s.StatChange(ctx, info.Name.Bucket, client.Change{Key: info.Name.Key})
