@@ -26,7 +26,7 @@ func (s *Session) StoredEncryption(ctx context.Context, info *Info) (Encryption,
 	if errors.Is(err, errReplaced) { // The bucket's history may still have the content.
 		marks, err = s.contentMarks(ctx, info, selection{version: info.Version})
 	}
-	// Only a writer adds a salt, and every replica encrypts a salted record. Any other mark may be that of a single copy.
+	// Only a writer adds a salt, and every replica encrypts a salted record. A mark without a salt may exist on only one replica.
 	if err != nil || slices.ContainsFunc(marks, func(m record.Encryption) bool { return !m.IsSalted() }) {
 		return Encryption{}, annotate("stat", info.Name, err)
 	}

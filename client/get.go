@@ -31,7 +31,7 @@ type Info struct {
 	// or becomes current again. For unversioned content without appends, Written equals Version. With appends, the
 	// times are equal but the nonces may differ, because a delayed write also changes the nonce of Written.
 	Written foci.Version
-	// Encryption says how the record of the put is encrypted at rest, or that of the first append if there is no put.
+	// Encryption says how the put's record is encrypted at rest. Without a put, it describes the first append's record.
 	// [Session.StoredEncryption] says whether the content is encrypted too.
 	Encryption Encryption
 

@@ -106,7 +106,7 @@ type Options struct {
 	// WriteBack lets [File.Close] and the other calls return before their changes are durable, which is much faster
 	// for small files. A crash then loses about the last 100 ms of changes, unless they were synced.
 	WriteBack bool
-	// SyncClose states the default, in which [File.Close] waits until the file is durable. It excludes WriteBack.
+	// SyncClose selects the default, in which [File.Close] waits until the file is durable. It cannot be combined with WriteBack.
 	SyncClose bool
 	// Owner owns the files that the FS creates. The default is the user and group of the process.
 	Owner *Owner

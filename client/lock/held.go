@@ -175,7 +175,7 @@ func (s *Session) abandon(n foci.Name, id string) {
 			if err == nil {
 				return
 			}
-			// Replicas that refuse this write for good have refused the write of the entry too.
+			// If the replicas refuse this write permanently, they have also refused the write that adds the entry.
 			mayWrite = !slices.Contains([]foci.Kind{foci.Denied, foci.Invalid, foci.TooLarge}, foci.KindOf(err))
 			select {
 			case <-time.After(minCheckInterval):

@@ -310,7 +310,7 @@ func (ls *layoutService) buildLayout(ctx context.Context, l *layout.Snapshot, q 
 // It retries if another change commits first. The why argument is recorded in the layout's history,
 // and is empty for a step that continues an earlier change.
 func (ls *layoutService) changeLayout(ctx context.Context, commit bool, why string, change layoutChange) (*layout.Layout, error) {
-	if commit && ls.isUnmigrated() { // The keepers commit no other change first.
+	if commit && ls.isUnmigrated() { // The keepers commit no other change before the migration.
 		if err := ls.migrate(ctx); err != nil {
 			return nil, err
 		}

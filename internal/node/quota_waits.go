@@ -74,7 +74,8 @@ func (q *refreshQueue) end(name string) {
 	}
 }
 
-// deleteWait limits the wait for a backend's deletes. It leaves a refresh time to get the backend's response.
+// deleteWait limits the wait for a backend's deletes. It is shorter than quotaTimeout, so that a refresh still gets the
+// backend's response in time.
 const deleteWait = quotaTimeout / 2
 
 // pendingDeletes tracks the deletes under a quota that each backend has received and not yet stored. The zero value is empty.

@@ -34,7 +34,7 @@ import (
 const (
 	// protocolLabel holds a pod's protocol. Charts before 0.9.0 do not set the label.
 	protocolLabel = "foci-store.github.io/protocol"
-	// upgradeMaintenance is how long healing stays suspended. It must outlast the old keepers.
+	// upgradeMaintenance is how long healing stays suspended. The suspension must last until the old keepers have stopped.
 	upgradeMaintenance = 30 * time.Minute
 	// oldCommandTimeout limits one command in an old pod.
 	oldCommandTimeout = 2 * time.Minute

@@ -32,8 +32,8 @@ type yielded struct{ error }
 // errNotServed keeps the listeners closed if a new cluster is stopped before it serves.
 var errNotServed = errors.New("the node was stopped before it served")
 
-// Run calls serve, which must run the node until its context ends. Run ends that context and fails if the node has created
-// its cluster in the place of another cluster's member. It stops the background tasks before it returns.
+// Run calls serve, which must run the node until its context ends. If the node has created a new cluster at the address
+// of another cluster's member, Run ends that context and fails. Run stops the background tasks before it returns.
 func (n *Node) Run(ctx context.Context, serve func(context.Context) error) error {
 	defer n.stop()
 	ctx, n.probation.stop = context.WithCancelCause(ctx)

@@ -24,7 +24,8 @@ type Layout struct {
 	Healing
 	AcceptedRisks
 	Automatic *Automatic // Automatic is nil in a manual cluster. The struct that it points to is immutable.
-	// Unmigrated is the immutable format of a layout that an earlier release has written. It is nil in the current [Format].
+	// Unmigrated is the format of a layout that an earlier release has written, and is nil in the current [Format]. The
+	// value must not be modified.
 	Unmigrated *StoredFormat
 }
 

@@ -123,7 +123,7 @@ type Move struct {
 	Accepted bool `json:"accepted,omitempty"`
 	// AwaitAll limits the accepted loss to owners that have left the layout.
 	AwaitAll bool `json:"await_all,omitempty"`
-	// Healing marks a move that healing has started, and may therefore hold or cancel.
+	// Healing marks a move that healing has started. Healing may hold or cancel such a move.
 	Healing bool `json:"healing,omitempty"`
 	// Held means that healing does not allow the switch for now. The copying continues.
 	Held        bool         `json:"held,omitempty"`

@@ -146,7 +146,7 @@ func (r *Record) activate(a *Admission) (changed bool, err error) {
 	case found && mutant.On(mutant.ClosingAdmits):
 		return false, nil
 	case found:
-		active.HeldSince = max(active.HeldSince, r.Claims[i].HeldSince) // Gateways of earlier releases have held parts under the object's ID.
+		active.HeldSince = max(active.HeldSince, r.Claims[i].HeldSince) // Gateways of earlier releases held parts under the object's ID.
 		changed, r.Claims[i] = r.Claims[i] != active, active
 		return changed, nil
 	case len(r.Claims) >= maxStored, len(r.Claims) >= MaxClaims && a.Shared && !a.Repair:

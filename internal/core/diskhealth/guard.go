@@ -33,7 +33,7 @@ func (p Place) Temporary() string {
 	return ""
 }
 
-// IsOwnTmpfs reports whether a tmpfs is mounted at the directory itself, which only an operator's choice explains.
+// IsOwnTmpfs reports whether a tmpfs is mounted at the directory itself. Such a mount shows that the operator has chosen it.
 func (p Place) IsOwnTmpfs() bool { return p.IsInMemory && p.Depth == 0 && !p.IsPartial }
 
 // Guard decides whether a node may create a disk in a directory. The directory may be the mount point of a disk that is not

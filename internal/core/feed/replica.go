@@ -86,8 +86,8 @@ func (p *Page) Add(r, kept *record.Record) {
 		}
 		p.dropFloor(r, &h)
 		describeVersion(&c, r, &h)
-		// An expiry stores the current version again, and keeps its revision. Under that revision, the
-		// record would pass for the write of the version.
+		// An expiry stores the current version again, and keeps its revision. If the feed reported that revision, the record
+		// would look like the write that created the version.
 		if h.ID == h.PrevID && !h.Replaces.ID.IsZero() {
 			hasRevision = false
 		}

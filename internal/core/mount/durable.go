@@ -24,10 +24,10 @@ func Durable(change func(*Call) error) func(*Call) error {
 // durableChange holds the progress of an operation that [Durable] has returned.
 type durableChange struct {
 	change func(*Call) error
-	// begun reports that change has been attempted, and applied that it has succeeded. change may have several steps.
+	// begun reports that change has been attempted. applied reports that change has succeeded, which may take several steps.
 	begun, applied bool
 	mustWait       bool   // mustWait reports that a step has changed an inode for which no close is going to wait.
-	slot           uint64 // slot holds the change.
+	slot           uint64 // slot is the journal slot that holds the change.
 	// restarts and losses are the values of session.restarts and lossReport.count at the time of the change.
 	restarts, losses uint64
 }
@@ -38,7 +38,7 @@ func (d *durableChange) attempt(c *Call) error {
 		return d.change(c)
 	}
 	if !d.begun && m.stall.active() {
-		return m.stall.errno // The call would fail after it has made its change.
+		return m.stall.errno // Fail early, because the wait would fail after the change was made.
 	}
 	if !d.applied {
 		err := d.change(c)
@@ -71,7 +71,7 @@ func (d *durableChange) await(c *Call) (err error) {
 // noteChanged records that the file's next close has to store a change that was made through the handle.
 func (h *Handle) noteChanged() { h.changed, h.file.closeDue = true, true }
 
-// MarkClose fixes the changes that the next [Call.Flush] of the handle waits for: all changes to the file so far,
+// MarkClose determines the changes that the next [Call.Flush] of the handle waits for: all changes to the file so far,
 // through any handle. A caller that runs the closes of a file one at a time calls MarkClose when each close arrives.
 // Otherwise every close would wait for the writes that arrived during the previous close, and need its own slot.
 func (c *Call) MarkClose(h *Handle) error {

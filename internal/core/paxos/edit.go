@@ -19,8 +19,9 @@ type Edit struct {
 	NullID foci.Version
 	// Older makes Describe record that the object may have other versions.
 	Older bool
-	// Erase, if not zero, makes Describe erase this noncurrent version, but only if the change takes effect. The
-	// metadata must stay the same, because the record keeps the object's revision, so that the conditions of other writers hold.
+	// Erase, if not zero, makes Describe erase this noncurrent version, but only if the change takes effect. The record
+	// keeps the object's revision, so that the conditions of other writers still hold. The metadata must therefore stay the
+	// same.
 	Erase foci.Version
 	// Above is a version that the change's ballot must exceed.
 	Above foci.Version

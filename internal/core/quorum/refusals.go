@@ -19,8 +19,8 @@ import (
 //
 // A group whose refusal arrives after the write has succeeded gets a hint, like any group that has missed a record.
 
-// unreachableWait is how long a write that a bucket's setting has refused waits for unreachable groups. A group that is down
-// must not delay every refusal until the deadline.
+// unreachableWait is how long a write waits for unreachable groups after a bucket's setting has refused the write. A
+// group that is down must not delay every refusal until the deadline.
 const unreachableWait = 2 * time.Second
 
 // isBucketRefusal reports whether a replica refused a write because of a setting of its bucket.

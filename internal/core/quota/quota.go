@@ -40,7 +40,8 @@ func Exempt(s *wire.Store) bool {
 	return effect != record.Adds && effect != record.Replaces
 }
 
-// MayFree reports whether a record may be part of a client's delete. The deletion of a current version restates an older version.
+// MayFree reports whether a record may be part of a client's delete. That includes [record.Restates], because deleting
+// the current version makes an older version current again.
 func MayFree(s *wire.Store) bool {
 	effect := s.Effect()
 	return !s.Repair && (effect == record.Deletes || effect == record.Restates)
@@ -103,7 +104,8 @@ func (l Limit) Check(used record.Usage, w Write) error {
 	}
 }
 
-// check returns the refusal of a cost that exceeds the limit of a bucket or prefix. The command raises the subject's quota.
+// check returns an error if cost would exceed the limit of subject, which is a bucket or a prefix. The argument command
+// is the command that raises that limit.
 func (l Limit) check(subject, command string, used, cost record.Usage) error {
 	objects, bytes := used.Objects+used.Versions, used.Bytes+used.VersionBytes
 	// The chunks that a head lists already count as an upload. Ignore the other uploads as well, so

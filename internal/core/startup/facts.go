@@ -45,7 +45,7 @@ type Request struct {
 	Joins      bool
 	Invitation string // Invitation identifies the secret from foci invite, or is empty.
 
-	// MayHavePeers reports that a container has been given the address that only a cluster of several nodes needs.
+	// MayHavePeers reports that a container has FOCI_ADDRESS, which only a cluster of several nodes needs.
 	MayHavePeers bool
 
 	HasFirstUser bool

@@ -7,7 +7,8 @@ import (
 )
 
 // checkHome refuses to set up a node whose home is on temporary storage. The home has the only cluster key, and in a
-// container without a list of disks also the data. An existing node starts with a warning, because a refusal saves nothing.
+// container without a list of disks also the data. An existing node starts with a warning, because a refusal would not
+// protect its data.
 func (d *decision) checkHome() error {
 	r, h := &d.Request, &d.Home
 	why := h.Place.Temporary()
@@ -19,11 +20,11 @@ func (d *decision) checkHome() error {
 	isAccepted := r.Guard.AllowsSystemDisk || h.Place.IsOwnTmpfs()
 	if r.Kind == NamedDisks {
 		isDurable := func(dir *Dir) bool { return dir.IsNamed && dir.Place.Temporary() == "" }
-		if !slices.ContainsFunc(d.Dirs, isDurable) { // No data outlasts the key.
+		if !slices.ContainsFunc(d.Dirs, isDurable) { // The data is temporary too, so it cannot outlast the key.
 			return nil
 		}
 		err.Msg, err.Fix = "holds the cluster key, but "+why, "keep this directory on a named volume or on a disk, apart from the data"
-		// Operators give the consent for their data disks, and an anonymous volume is nobody's choice.
+		// The operator's consent is meant for the data disks. It does not cover an anonymous volume, which nobody has asked for.
 		isAccepted = (r.Guard.AllowsSystemDisk || r.Guard.AcceptedDir != "") && !h.Place.IsAnonymous
 	}
 	switch {

@@ -37,7 +37,7 @@ func (m *insertion) present(now time.Duration) quorum.Out {
 
 // showsDeletionAbove reports whether a deletion may be stating a floor above the ID of the current version. The page must start
 // at the highest ID. The deletion of a higher ID can propose such a floor. An outbid tombstone can also state one.
-// A client stores a floor on a quorum before its tombstone, and release 0.4.0 has stored at least an erasure.
+// A client stores a floor on a quorum before its tombstone, and a deletion by release 0.4.0 left at least an erasure.
 func (p *Page) showsDeletionAbove(id foci.Version) bool {
 	i := slices.IndexFunc(p.Versions, func(v Version) bool { return v.ID != id })
 	return !p.Floor.IsZero() || i >= 0 && (p.Versions[i].Erased || id.Less(p.Versions[i].ID))

@@ -53,7 +53,7 @@ func (fs *fileSystem) find(ctx context.Context, prefix, name string) (entry, err
 	case isLong:
 		return fs.findLong(ctx, prefix, component, name)
 	case !strings.HasSuffix(component, "/"):
-		// The name works even without a directory that shadows the object, which may have gone since the listing.
+		// The tagged name works even if no directory shadows the object, because the directory may have gone since the listing.
 		return fs.findObject(ctx, key)
 	case nameOf(prefix, component, false) != name: // The kernel allows only one name for a directory.
 		return entry{}, syscall.ENOENT

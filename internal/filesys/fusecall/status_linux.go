@@ -62,8 +62,8 @@ func Killed(thread uint32) bool {
 	return isKilled(string(stat))
 }
 
-// isKilled evaluates a thread's file stat. The flag PF_SIGNALED is no help, because the kernel also uses a signal to
-// end the other threads of a process that exits normally.
+// isKilled implements [Killed] for the text of a thread's stat file in /proc. The flag PF_SIGNALED is no help, because
+// the kernel also uses a signal to end the other threads of a process that exits normally.
 func isKilled(stat string) bool {
 	// proc_pid_stat(5) numbers the fields from 1. Field 2 is the thread's name in parentheses, which can hold any text.
 	const first, flagsField, exitCodeField, pfExiting = 3, 9, 52, 0x4

@@ -8,7 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/remote/backupplan"
 )
 
-// track enters the condition of a backup in the inventory.
+// track records the condition of a backup in the inventory.
 func (r *round) track(id string, c backupplan.Condition) {
 	m := &r.memo
 	if m.Inventory[id] == c {

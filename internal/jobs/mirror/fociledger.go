@@ -46,9 +46,10 @@ type entry struct {
 	Size    int64        `json:"size,omitempty"`
 	MetaSum []byte       `json:"meta_sum,omitempty"`
 	Sum     []byte       `json:"sum,omitempty"`
-	// Rewrite is a later write of unversioned content whose content and attributes this version has.
+	// Rewrite identifies a later write to the unversioned source object. This version has the content and the attributes of
+	// that write.
 	Rewrite foci.Version `json:"rewrite,omitzero"`
-	// Fetched is the beginning of the failback that has found the copy at the destination.
+	// Fetched is the start time of the failback that found the copy at the destination.
 	Fetched time.Time `json:"fetched,omitzero"`
 	// Adopted reports that the destination already had the data when the mirror was added.
 	Adopted bool `json:"adopted,omitempty"`

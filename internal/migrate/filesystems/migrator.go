@@ -27,8 +27,9 @@ var retries = backoff.Policy{First: checkInterval, Max: 10 * time.Minute}
 
 // Migrator upgrades all file systems of a cluster.
 //
-// It checks each file system once, because earlier releases have marked a bucket before the upgrade and not after it.
-// It then trusts the mark in the layout, so an idle cluster gets no requests. A restored file system has no mark.
+// It checks each file system once even if the bucket is marked, because earlier releases set the mark before they
+// upgraded the file system. After that check, it trusts the mark in the layout, so an idle cluster gets no requests. A
+// restored file system has no mark.
 type Migrator struct {
 	client *client.Client
 	log    *slog.Logger
@@ -77,7 +78,7 @@ func (m *Migrator) check(ctx context.Context, now func() time.Time) {
 			m.states[name] = state{}
 		case err != nil:
 			// Most file systems need no upgrade, so the outage at the start of a cluster is not worth a warning.
-			// Neither is a marked bucket without a superblock, which a restore may still fill with format 1.
+			// A marked bucket without a superblock gets no warning either, because a restore may still fill the bucket with format 1.
 			if s.failures > 0 && foci.KindOf(err) != foci.NoQuorum && !errors.Is(err, volume.ErrNotFormatted) {
 				m.log.Warn("cannot upgrade a file system yet; will retry", "bucket", name, "err", err)
 			}

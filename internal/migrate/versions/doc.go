@@ -4,7 +4,7 @@
 // A bucket is migrated in these steps:
 //
 //  1. [oldversions.Store.Begin] gives the bucket its versioning state in the layout and marks it as
-//     migrating. From then on every write keeps versions in the new way.
+//     migrating. From then on every write keeps versions in the object's log.
 //  2. [Migrator.Bucket] imports each old record, newest first, and then removes it. It also stores each
 //     current object again under the version ID in its metadata.
 //  3. When no old record is left, Bucket marks the bucket as no longer migrating.

@@ -120,7 +120,8 @@ func checkRedundancy(ctx context.Context, c Cluster, l *layout.Snapshot, next *l
 	}
 	if !p.Running {
 		p.LowersRedundancy = actual.lowers() || nominal.lowers() || len(p.Target) < replicas && l.SchemeOf(p.Bucket) == nil || layout.RiskOf(want.Code) != ""
-		// Other requests need no confirmation for machines and zones, because the manual shows them without one.
+		// Only a wide code or two codes need a confirmation for machines and zones. The manual shows the other requests without
+		// a confirmation.
 		isNewRequest := want.Code.IsWide() || next.SchemeOf(p.Bucket).HasTwoCodes()
 		p.LowersRedundancy = p.LowersRedundancy || isNewRequest && isLower(actual.after, actual.before)
 	}

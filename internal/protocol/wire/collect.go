@@ -53,7 +53,7 @@ type Removed struct {
 	Target
 	Destroy bool // also destroy these tombstones
 	Objects []Tombstone
-	Of      Leftover // Of selects another kind of request.
+	Of      Leftover // Of is the kind of the items in Objects.
 }
 
 // Leftover is the kind of the items of a [Removed] request.

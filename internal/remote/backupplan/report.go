@@ -32,7 +32,7 @@ const (
 	minGrace = time.Minute
 	// maxSkew is how far a backup's time may be in the future. A later time would hide that backups have stopped.
 	maxSkew = 15 * time.Minute
-	// damageReported is how long damage is reported for a memo without an inventory, whose damage cannot be acknowledged.
+	// damageReported is how long damage is reported if the memo has no inventory. An operator cannot acknowledge such damage.
 	damageReported = 7 * 24 * time.Hour
 )
 

@@ -87,7 +87,8 @@ type Job struct {
 // Owner describes the S3 request that defined a job, so that the nodes can authorize the job again while it runs.
 type Owner struct {
 	Name string `json:"name"`
-	// Origin distinguishes the user from a later user of the same name. It is empty for a derived pair, and before release 0.7.0.
+	// Origin distinguishes the user from a later user of the same name. It is empty for a derived pair, and in jobs that
+	// releases before 0.7.0 stored.
 	Origin string `json:"origin,omitempty"`
 	// Rights is the text of the access key's rights. If the user has a record, the record's rights apply instead.
 	Rights string `json:"rights,omitempty"`

@@ -164,7 +164,7 @@ func (l *Logger) deliver(b *batch) error {
 }
 
 // watchTarget withdraws an object that was written while its bucket was being removed, because any object makes its bucket
-// exist. Only a removal without a claim can cause that, which happens on a full disk. The first check detects a
+// exist. Such a write is possible only if the removal has no claim, as on a full disk. The first check detects a
 // finished removal, and the second check detects a removal that was still running.
 func (l *Logger) watchTarget(r *record, n foci.Name, sum [md5.Size]byte) {
 	var err error

@@ -10,7 +10,7 @@ import (
 // Restrictions are stored in two encodings, which releases before 0.6.0 could neither use nor drop. Stored records depend
 // on both encodings, and a reader that ignored them would widen access:
 //
-//   - In the record of a disabled user, or of a user or role with a policy, the field name holds an object instead of a string.
+//   - In the record of a disabled user, or of a user or role with a policy, the field "name" holds an object instead of a string.
 //   - A key's policies are a part of the text of its rights.
 
 // storedName returns the value of the field name in the record of a user or a role.

@@ -105,8 +105,8 @@ func (b *Bucket) removeCurrent(ctx context.Context, r rule, info *client.Info) e
 	remove := func(ctx context.Context) (client.Result, error) {
 		return b.Session.Delete(ctx, info.Name, client.Condition{IfVersion: info.Version})
 	}
-	// No version identifies content with appends, because a delayed append can be older than the newest one. The
-	// condition of an opened object covers all its transactions, and so does Written.
+	// A version cannot identify content with appends, because a delayed append can be older than the newest append. Written
+	// and the condition of an opened object both cover all of the object's transactions.
 	if info.Appends > 0 {
 		o, err := b.Session.Open(ctx, info.Name, client.OpenOptions{})
 		if err != nil {

@@ -148,7 +148,8 @@ func (h Handlers) end(u *upload.Upload, used map[string]bool) {
 	})
 }
 
-// answerCompleted sends the response. Another request may have completed the upload, without the wanted checksum.
+// answerCompleted sends the response. It checks want first, because another request may have completed the upload without
+// that checksum.
 func (h Handlers) answerCompleted(a *completion, want objectSum) error {
 	if want.algorithm == a.Algorithm && a.Sum != "" && !want.matches(a.Sum) {
 		return want.mismatch()

@@ -79,7 +79,7 @@ func (h Handlers) partNumber() (int, error) {
 // addPart records a stored part, and frees the parts that it replaces. It fails with NoSuchUpload if the upload has ended.
 //
 // An abort or a completion ends the upload, and then discards the recorded parts. addPart records the part, and then
-// looks for the upload. At least one of the two therefore sees the other, and discards the part.
+// looks for the upload. At least one of the two requests therefore sees the other's write, and discards the part.
 func (h Handlers) addPart(u *upload.Upload, p *upload.Part, earlier []string) error {
 	ctx := context.WithoutCancel(h.Req.Context()) // A client that aborts an upload also closes its connections.
 	replaced, err := h.Uploads.AddPart(ctx, u.ID, h.SSE.SealPart(u, p), earlier)

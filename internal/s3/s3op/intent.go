@@ -53,7 +53,7 @@ var (
 			"X-Amz-Copy-Source", "Content-Disposition", "Content-Language", "Expires",
 		},
 	}
-	// checksumHeaders show an upload if the request has no body. CreateBucket would have nothing to protect.
+	// checksumHeaders indicate an upload if the request has no body, because an empty CreateBucket has no use for a checksum.
 	checksumHeaders = []string{"X-Amz-Checksum-", "X-Amz-Sdk-Checksum-Algorithm", "X-Amz-Trailer"}
 	// defaultTypes are the content types that HTTP libraries and SDKs give to a request without a body.
 	defaultTypes = []string{

@@ -9,8 +9,8 @@ import (
 // A backup program must write a lock file before it can restore or delete anything. A full disk therefore has an allowance
 // for small objects:
 //
-//  1. The allowance counts the bytes that small objects have taken since the disk became full. A level of free space would
-//     not work, because the index and the copies of large records take the free space below the reserve too.
+//  1. The allowance counts the bytes that small objects have taken since the disk became full. A threshold of free space
+//     would not work, because the index and the copies of large records also use the reserve.
 //  2. Each write may take only a fraction of the remaining allowance, so a flood of small objects leaves room for smaller ones.
 //  3. Half of the reserve always stays free for deletions, although a restart renews the allowance.
 const (

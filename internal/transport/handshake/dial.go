@@ -74,7 +74,7 @@ func (e *Endpoint) sendHello(conn net.Conn, hello *Hello) (*Welcome, error) {
 }
 
 // refusal decodes the reason why a peer has refused the hello. A node up to release 0.8.0 refuses another protocol
-// without a cause, and without naming the side to upgrade.
+// without [wire.CauseProtocol], and without naming the side to upgrade.
 func (e *Endpoint) refusal(contents []byte) error {
 	err := frame.DecodeError(foci.NodeID{}, contents)
 	_, isDecoded := errors.AsType[*frame.PeerError](err)
