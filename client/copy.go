@@ -72,7 +72,8 @@ func (o *Object) CopyTo(ctx context.Context, to foci.Name, options PutOptions) (
 	if err != nil {
 		return Result{}, annotate("copy to", to, o.orDeleted(err))
 	}
-	if c.meta = Meta(meta); head != nil {
+	c.meta = Meta(meta)
+	if head != nil {
 		res, err := s.sharing().commitHead(ctx, c.transaction(), head, c.condition, c.meta)
 		if res.Shared = err == nil; !sharingRefused(err) {
 			return res, annotate("copy to", to, err)

@@ -85,7 +85,8 @@ func (m *mutation) proposed(p *paxos.Proposer, r *Result, err error) error {
 	if !m.s.isVersioned(m.rec.Name) {
 		return err
 	}
-	if r.sent = m.earlier.with(p); isDecidedRefusal(err) {
+	r.sent = m.earlier.with(p)
+	if isDecidedRefusal(err) {
 		r.sent = &attempts{} // None of the records can take effect.
 	}
 	r.needsHead = !r.needsCopy && m.rec.Op == record.OpAppend && errors.Is(err, foci.TooLarge) && !errors.Is(err, foci.ErrQuotaExceeded)

@@ -142,7 +142,7 @@ func Open(ctx context.Context, c *client.Client, name string, o Options) (*FS, e
 		return nil, foci.Errorf(foci.Invalid, "the option MaxStale excludes AttrTimeout and Snapshot")
 	}
 	if o.WriteBack && o.SyncClose {
-		return nil, foci.Errorf(foci.Invalid, "the option WriteBack excludes SyncClose")
+		return nil, foci.Errorf(foci.Invalid, "WriteBack and SyncClose cannot both be set")
 	}
 	cache, err := o.openDiskCache()
 	if err != nil {

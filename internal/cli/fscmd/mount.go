@@ -110,7 +110,7 @@ func mountCommand(a *command.App) *cobra.Command {
 	f.Var(&m.cacheSize, "cache-size", "memory for cached file content and read-ahead")
 	m.addDiskCacheFlags(f)
 	f.BoolVar(&m.cfg.WriteBack, "write-back", false, "let close and other calls return before their changes are durable; a crash then loses the last changes")
-	f.BoolVar(&m.syncClose, "sync-close", false, "the opposite of --write-back")
+	f.BoolVar(&m.syncClose, "sync-close", false, "make close wait until the file is durable (the default)")
 	f.Lookup("sync-close").Hidden = true
 	f.Var(&m.maxDirty, "max-dirty", "written data that may wait in memory before writers block (default 64MiB)")
 	f.Lookup("max-dirty").DefValue = "0" // This keeps pflag from printing a second default.

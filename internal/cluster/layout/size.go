@@ -89,7 +89,7 @@ func (f *file) unpack() error {
 		return nil
 	}
 	if f.Buckets != nil {
-		return foci.Errorf(foci.Invalid, "the field excludes the field buckets")
+		return foci.Errorf(foci.Invalid, "packed_buckets and buckets cannot both be set")
 	}
 	text, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(f.PackedBuckets)), maxUnpacked+1))
 	if err != nil {

@@ -62,7 +62,7 @@ func (f *Facts) ExplainStop(address string) error {
 		Msg: fmt.Sprintf("this node has created a new cluster, but the node at %s expects a member of another cluster here, "+
 			"so this node has probably lost its data", foci.Clip(address)),
 		Fix: fmt.Sprintf("to rejoin, start the node with %s, and set %s to another node's address, %s to that node's cluster.key, "+
-			"and %s to its former name in foci node ls; objects that clients have written to the new cluster stay behind; "+
+			"and %s to its former name in foci node ls; objects that clients have written to the new cluster stay in its present directory; "+
 			"to keep the new cluster instead, remove the file %s",
 			storage, t.Join, t.Key, t.Name, path.Join(f.Home.Path, ForeignNodeFile)),
 	}

@@ -77,7 +77,7 @@ func (fs *fileSystem) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Statu
 	return r.end(err)
 }
 
-// watchCloser returns a channel that is closed when nobody needs the response to a close. It replaces request.wait,
+// watchCloser returns a channel that is closed when the closing process has stopped waiting. It replaces request.wait,
 // because a killed process closes its files without an interrupt, and could not end while the cluster has no quorum.
 // A process that exits normally waits, since its parent may rely on the output. Call stop when the close has ended.
 func (r *request) watchCloser() (abandoned <-chan struct{}, stop func()) {

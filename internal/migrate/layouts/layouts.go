@@ -11,7 +11,7 @@ package layouts
 import "github.com/foci-store/foci/internal/cluster/layout"
 
 // Why describes the migration in the layout's history.
-const Why = "the layout is migrated after an upgrade"
+const Why = "migration of the layout after an upgrade"
 
 // healsFrom is the first format whose new clusters had healing on by default.
 const healsFrom = 4

@@ -10,9 +10,9 @@ type HardwareReport struct {
 	IsPool bool `json:"pool,omitempty"`
 	// IsInMemory reports that a reboot destroys the data.
 	IsInMemory bool `json:"in_memory,omitempty"`
-	// IsOverlay reports an overlay file system, such as the own files of a container, which vanish with the container.
+	// IsOverlay reports an overlay file system, such as a container's own files, which vanish with the container.
 	IsOverlay bool `json:"overlay,omitempty"`
-	// IsAnonymous reports a volume that a container engine has created unasked, and that the next container does not get.
+	// IsAnonymous reports an anonymous volume, which a container engine creates by itself and does not give to the next container.
 	IsAnonymous bool `json:"anonymous_volume,omitempty"`
 	// IsUnchecked reports that the physical disks are hidden, as in some containers. Devices then names the file system.
 	IsUnchecked bool `json:"unchecked,omitempty"`
