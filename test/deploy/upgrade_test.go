@@ -46,10 +46,14 @@ func TestUpgradeGuide(t *testing.T) {
 
 	w.foci = binary
 	until(t, "the page's wait can end", func() error {
-		_, err := w.shell("foci status")
+		_, err := w.shell("foci node ls")
 		return err
 	})
 	check(t, contains(w.mustShell(withNewCommand), "no maintenance is in effect"))
+	until(t, "the cluster is healthy", func() error {
+		_, err := w.shell("foci status")
+		return err
+	})
 	w.wantRelease(release.Version)
 	w.mustShell(oneAtATime)
 	w.wantRelease(release.Version)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/foci-store/foci/csi/internal/kubeapi"
 	"github.com/foci-store/foci/internal/base/wait"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 const (
@@ -38,7 +39,12 @@ func keepMountersCommand() *cobra.Command {
 		Use: "keep-mounters NAMESPACE DAEMONSET", Args: cobra.ExactArgs(2),
 		Short: "Mark the running mounter pods as updated for helm upgrade --wait, and delete those of another protocol",
 	}
+	protocol := c.Flags().Int("protocol", wire.Protocol, "protocol that the chart expects of the image")
 	c.RunE = func(c *cobra.Command, args []string) error {
+		if *protocol != wire.Protocol { // The mounters' protocolLabel would be wrong.
+			return fmt.Errorf("the chart is made for protocol %d, but the image speaks protocol %d (use the chart and the image of the same release)",
+				*protocol, wire.Protocol)
+		}
 		api, err := kubeapi.InPod()
 		if err != nil {
 			return err

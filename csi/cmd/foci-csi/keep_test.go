@@ -63,3 +63,13 @@ func TestKeepMountersChangesOnlyOutdatedPods(t *testing.T) {
 		t.Errorf("the patches are %q, want %q", got, want)
 	}
 }
+
+func TestKeepMountersRefusesChartOfAnotherProtocol(t *testing.T) {
+	c := keepMountersCommand()
+	c.SetArgs([]string{"--protocol=1", "storage", "mounter"})
+	c.SetOut(io.Discard)
+	c.SetErr(io.Discard)
+	if err := c.Execute(); !strings.Contains(fmt.Sprint(err), "the chart is made for protocol 1,") {
+		t.Errorf("the error is %v", err)
+	}
+}

@@ -35,3 +35,6 @@ memory. The defaults are not in values.yaml, where --reuse-values would skip the
 {{- define "foci-csi.resources" -}}
 {{ first . | default (dict "requests" (dict "cpu" (index . 1) "memory" (index . 2))) | toJson }}
 {{- end }}
+
+{{- /* The protocol of this release. The Job in keep.yaml fails if the image speaks another protocol. */ -}}
+{{- define "foci-csi.protocol" }}11{{ end }}

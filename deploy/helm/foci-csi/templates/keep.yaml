@@ -27,7 +27,7 @@ spec:
       containers:
         - name: keep
           image: {{ .Values.image | quote }}
-          args: [keep-mounters, {{ quote .Release.Namespace }}, {{ quote $mounter }}]
+          args: [keep-mounters, "--protocol={{ include "foci-csi.protocol" . }}", {{ quote .Release.Namespace }}, {{ quote $mounter }}]
           resources: {{ include "foci-csi.resources" (list .Values.sidecars.resources "10m" "32Mi") }}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           volumeMounts:

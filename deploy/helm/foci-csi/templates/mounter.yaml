@@ -11,7 +11,7 @@ spec:
     matchLabels: {{ include "foci-csi.labels" (list . "mounter") }}
   template:
     metadata:
-      labels: {{ set (include "foci-csi.labels" (list . "mounter") | fromYaml) "foci-store.github.io/protocol" "11" | toJson }}
+      labels: {{ set (include "foci-csi.labels" (list . "mounter") | fromYaml) "foci-store.github.io/protocol" (include "foci-csi.protocol" .) | toJson }}
     spec:
       automountServiceAccountToken: false
       # A mount reads the signals and the system calls of the pods' processes from /proc.

@@ -2,7 +2,7 @@
 {{- $name := printf "%s-upgrade" .Release.Name }}
 {{- $hook := dict "helm.sh/hook" "pre-upgrade" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
 # If the upgrade changes the protocol, this Job refuses it while a writable mount is connected, and suspends healing.
-# The Job and its rights exist only during the upgrade.
+# Helm removes the Job and its rights when the Job has succeeded. After a failure, they can remain until the next upgrade.
 apiVersion: batch/v1
 kind: Job
 metadata:
