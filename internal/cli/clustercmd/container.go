@@ -97,7 +97,7 @@ first moves its data to the remaining pods. A pod that the cluster cannot spare 
 SIGTERM, for at most the chart's holdSeconds.
 
   # Run the node, as the chart's StatefulSet does
-  foci pod --dir /var/lib/foci`,
+  foci pod --dir=/var/lib/foci`,
 		Args: command.UsageArgs(cobra.NoArgs),
 
 		PreRunE: requireServerPlatform,
