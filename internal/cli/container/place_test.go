@@ -79,7 +79,7 @@ func TestPlacementOfFounders(t *testing.T) {
 		{`"zones": ["a", "b", "c"]`, true, 3},
 		{`"zones": ["a", "b", "c", "d"]`, true, 4},
 	} {
-		spec, err := parsePodSpec(`{"release": "foci", "secret": "s", "config": "c", "disks": 1, ` + c.values + "}")
+		spec, err := parsePodSpec(`{"release": "foci", "protocol": 11, "secret": "s", "config": "c", "disks": 1, ` + c.values + "}")
 		must(t, err)
 		p.spec, p.groups = spec, spec.copies()
 		founders := map[string]founder{}

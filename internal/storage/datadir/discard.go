@@ -59,6 +59,7 @@ func Renew(fs vfs.FS, dir string, backend foci.BackendID, e foci.Epoch) error {
 	}
 	if err == nil {
 		err = id.renew(Origin{Epoch: e})
+		id.Former = foci.Birth{}
 	}
 	if err == nil {
 		err = id.raised().write(fs, fs.PathJoin(dir, IdentityFile))
