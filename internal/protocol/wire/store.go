@@ -13,13 +13,13 @@ type Store struct {
 	Target
 	// Seen is the newest timestamp that the sender saw in its version query. Replicas ignore this
 	// field, because they cannot verify the claim.
-	Seen int64
+	Seen      int64
+	Watermark record.Watermark
+	Record    record.Record // payload in the body
 	// Repair marks a read repair: a record that some replica already holds. The
 	// record may be at or below this replica's watermark, provided that the
 	// watermark still equals Watermark, the value that the reader saw.
-	Repair    bool
-	Watermark record.Watermark
-	Record    record.Record // payload in the body
+	Repair bool
 	// Held is set on a repair if so many owners hold the record that every quorum includes one of
 	// them. A replica accepts such a record even if it has promised a newer ballot; see package
 	// promise.
