@@ -6,6 +6,7 @@ import (
 	"os"
 	"reflect"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -173,15 +174,17 @@ func TestFaultsHappen(t *testing.T) {
 		}
 		sum.Add(&more)
 	}
+	checkedElsewhere := []reflect.Type{
+		reflect.TypeFor[ReclaimCounts](), reflect.TypeFor[CodeCounts](), reflect.TypeFor[RecodeCounts](), reflect.TypeFor[FeedCounts](),
+		reflect.TypeFor[ListCounts](), reflect.TypeFor[HealingCounts](), reflect.TypeFor[PlacementCounts](), reflect.TypeFor[RegroupCounts](),
+		reflect.TypeFor[QuotaCounts](),
+	}
 	for name, n := range numbers(&sum) {
-		_, reclaims := reflect.TypeFor[ReclaimCounts]().FieldByName(name)
-		_, codes := reflect.TypeFor[CodeCounts]().FieldByName(name)
-		_, recodes := reflect.TypeFor[RecodeCounts]().FieldByName(name)
-		_, feeds := reflect.TypeFor[FeedCounts]().FieldByName(name)
-		_, lists := reflect.TypeFor[ListCounts]().FieldByName(name)
-		_, heals := reflect.TypeFor[HealingCounts]().FieldByName(name)
-		_, places := reflect.TypeFor[PlacementCounts]().FieldByName(name)
-		if _, regroups := reflect.TypeFor[RegroupCounts]().FieldByName(name); n.Int() == 0 && !regroups && !codes && !recodes && !feeds && !lists && !heals && !places && !reclaims { // Other tests check these counts.
+		hasCount := func(counts reflect.Type) bool {
+			_, has := counts.FieldByName(name)
+			return has
+		}
+		if n.Int() == 0 && !slices.ContainsFunc(checkedElsewhere, hasCount) {
 			t.Errorf("no %s in 100 runs", name)
 		}
 	}
