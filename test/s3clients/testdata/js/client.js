@@ -31,7 +31,8 @@ assert.deepEqual((await s3.listObjectsV2({ Bucket })).Contents.map((o) => o.Key)
 
 const put = await getSignedUrl(s3, new PutObjectCommand({ ...object, Metadata: { owner: "u 42" } }));
 await send(200, put, { method: "PUT", body: "hello" });
-await send(403, put + "&tagging", { method: "PUT", body: "hello" });
+await send(403, put + "&x-amz-meta-other=1", { method: "PUT", body: "hello" });
+await send(400, put + "&tagging", { method: "PUT", body: "hello" }); // The URL names PutObject in x-id.
 const got = await send(200, await getSignedUrl(s3, new GetObjectCommand(object)));
 assert.deepEqual([got.text, got.headers.get("x-amz-meta-owner")], ["hello", "u 42"]);
 
