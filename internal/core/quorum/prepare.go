@@ -173,5 +173,14 @@ func (w *Write) Promises() []Promise {
 }
 
 // Untaken reports whether the write failed and every group confirmed that it did not store the
-// record.
-func (w *Write) Untaken() bool { return w.err != nil && w.isRefusedByAll() }
+// record. The result does not change once the write is done, so the caller may read it while late
+// responses arrive.
+func (w *Write) Untaken() bool { return w.untaken }
+
+// finish ends the write, and fixes the result of [Write.Untaken].
+func (w *Write) finish(err error) {
+	if !w.done {
+		w.untaken = err != nil && w.isRefusedByAll()
+	}
+	w.op.finish(err)
+}

@@ -40,6 +40,7 @@ type Write struct {
 	backdated  bool // backdated keeps the version of the record; see [NewBackdated].
 	replanned  bool // replanned reports that a new layout has ended the write-back.
 	admitted   bool // admitted reports that a replica has acknowledged the record, in any store phase.
+	untaken    bool // untaken is the result of [Write.Untaken].
 
 	// Inline storage for the first store phase.
 	acked  [inlineGroupCount]foci.Group
