@@ -173,14 +173,15 @@ func (w *Write) Promises() []Promise {
 }
 
 // Untaken reports whether the write failed and every group confirmed that it did not store the
-// record. The result does not change once the write is done, so the caller may read it while late
-// responses arrive.
+// record.
 func (w *Write) Untaken() bool { return w.untaken }
 
-// finish ends the write, and fixes the result of [Write.Untaken].
+// finish ends the write. It stores the results of [Write.Untaken] and [Write.Outbid], because the caller may read
+// them while late responses arrive.
 func (w *Write) finish(err error) {
-	if !w.done {
-		w.untaken = err != nil && w.isRefusedByAll()
+	if w.done {
+		return
 	}
 	w.op.finish(err)
+	w.untaken, w.wasOutbid = err != nil && w.isRefusedByAll(), w.isOutbid()
 }

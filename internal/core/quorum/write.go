@@ -41,6 +41,7 @@ type Write struct {
 	replanned  bool // replanned reports that a new layout has ended the write-back.
 	admitted   bool // admitted reports that a replica has acknowledged the record, in any store phase.
 	untaken    bool // untaken is the result of [Write.Untaken].
+	wasOutbid  bool // wasOutbid is the result of [Write.Outbid].
 
 	// Inline storage for the first store phase.
 	acked  [inlineGroupCount]foci.Group
@@ -186,7 +187,10 @@ func (w *Write) Result() (foci.Version, error) { return w.rec.Version, w.err }
 // Outbid reports whether the write failed and a replica refused the record because it had promised
 // a newer ballot. The record may still have taken effect. Package paxos determines whether it did,
 // and stores the record again if necessary.
-func (w *Write) Outbid() bool { return w.outbid != 0 && w.err != nil }
+func (w *Write) Outbid() bool { return w.wasOutbid }
+
+// isOutbid is like [Write.Outbid], but includes the responses that arrived after the write was done.
+func (w *Write) isOutbid() bool { return w.outbid != 0 && w.err != nil }
 
 // Lagging reports whether the write failed and a replica refused the record because it lacks the
 // object's base. Only facts and imported versions depend on the base; see package versionset.
@@ -324,7 +328,7 @@ func (w *Write) answerStore(now time.Duration, g foci.Group, a *Answer) {
 	}
 	w.resendAdmitted()
 	w.checkAcks()
-	if (w.done || mutant.On(mutant.HintVotes)) && len(s.acked) > 0 && !w.Outbid() { // an outbid record may never take effect
+	if (w.done || mutant.On(mutant.HintVotes)) && len(s.acked) > 0 && !w.isOutbid() { // an outbid record may never take effect
 		w.hint()
 	}
 }
