@@ -88,7 +88,7 @@ func (p *Page) Add(r, kept *record.Record) {
 		describeVersion(&c, r, &h)
 		// An expiry stores the current version again, and keeps its revision. If the feed reported that revision, the record
 		// would look like the write that created the version.
-		if h.ID == h.PrevID && !h.Replaces.ID.IsZero() {
+		if h.IsExpiry() {
 			hasRevision = false
 		}
 	case r.Op.IsTombstone():

@@ -41,7 +41,7 @@ func (c *Current) WasDeleted(id foci.Version, page *Page, l *record.Lineage) boo
 // deletion. In that case the ID belongs to a null version that the record has replaced, or precedes the object's first version.
 func (c *Current) Implies(id foci.Version) bool {
 	h := &c.Header
-	if h.ID == h.PrevID && !h.Replaces.ID.IsZero() { // [NewExpire] has stored the current version again.
+	if h.IsExpiry() {
 		return false
 	}
 	return h.Null && h.Replaces.ID == id || h.Erased.ID == id && (h.Null || !h.ID.IsZero() && h.PrevID.IsZero())

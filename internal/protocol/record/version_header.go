@@ -42,10 +42,13 @@ type VersionHeader struct {
 	Prev, PrevID foci.Version
 	// Erased is an erasure that had taken effect when this change was proposed.
 	Erased Erasure
-	// Replaces is the null version that this change replaces, or a version that expires below a delete
-	// marker. It is erased only if the change takes effect.
+	// Replaces is the null version that this change replaces, or a noncurrent version that expires.
+	// It is erased only if the change takes effect.
 	Replaces Erasure
 }
+
+// IsExpiry reports whether the record stores the current version again in order to erase a noncurrent version.
+func (h *VersionHeader) IsExpiry() bool { return h.ID == h.PrevID && !h.Replaces.ID.IsZero() }
 
 // VersionHeaderSize is the length of an encoded VersionHeader.
 const VersionHeaderSize = 1 + 5*16 + 2*erasureSize
