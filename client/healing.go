@@ -200,7 +200,7 @@ type HealingChange struct {
 // after any error.
 func (a *Admin) SetHealing(ctx context.Context, c HealingChange) (HealingPolicy, error) {
 	q := &status.PolicyRequest{Enabled: c.Enabled, DiskDelay: c.DiskDelay, NodeDelay: c.NodeDelay, Margin: c.Margin}
-	if err := a.c.peer.ChangeHealing(ctx, &status.ChangeRequest{Healing: q, Why: cmp.Or(c.Why, "a client in Go")}); err != nil {
+	if err := a.c.peer.ChangeSetting(ctx, &status.ChangeRequest{Healing: q, Why: cmp.Or(c.Why, "a client in Go")}); err != nil {
 		return HealingPolicy{}, err
 	}
 	return a.HealingPolicy(), nil
@@ -234,7 +234,7 @@ func (a *Admin) EndMaintenance(ctx context.Context, o MaintenanceOptions) error 
 
 func (a *Admin) setMaintenance(ctx context.Context, d time.Duration, o MaintenanceOptions) error {
 	q := &status.MaintenanceRequest{Node: o.Node, For: d}
-	return a.c.peer.ChangeHealing(ctx, &status.ChangeRequest{Maintenance: q, Why: cmp.Or(o.Why, "a client in Go")})
+	return a.c.peer.ChangeSetting(ctx, &status.ChangeRequest{Maintenance: q, Why: cmp.Or(o.Why, "a client in Go")})
 }
 
 // separateVacant lists a node's vacant backends in s.Vacant, and removes them from the node's report.

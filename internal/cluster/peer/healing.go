@@ -12,12 +12,6 @@ import (
 // leaderPatience is how long [Peer.AskHealing] waits for the leader after another keeper has responded.
 const leaderPatience = 3 * time.Second
 
-// ChangeHealing sends a request that changes the policy of healing or a maintenance. It returns when this process and the
-// connected nodes have the new layout. It may be repeated after any error.
-func (p *Peer) ChangeHealing(ctx context.Context, q *status.ChangeRequest) error {
-	return p.ChangeSetting(ctx, q)
-}
-
 // ChangeSetting sends a layout change that is safe to repeat, and waits until this process and the connected nodes have it.
 func (p *Peer) ChangeSetting(ctx context.Context, q *status.ChangeRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, setBucketTimeout)

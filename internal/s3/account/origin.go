@@ -60,8 +60,3 @@ func (u Users) PresentOwner(ctx context.Context, o *job.Owner) (*Client, error) 
 	}
 	return c, u.RequireOrigin(ctx, o.Name, o.Origin)
 }
-
-// OwnerOrigin returns the value of [job.Owner.Origin] for a client. Its errors are those of [Users.Origin].
-func (u Users) OwnerOrigin(ctx context.Context, c *Client) (string, error) {
-	return u.Origin(ctx, c.Identity) // The call also refuses the cached credentials of a removed user.
-}

@@ -67,7 +67,7 @@ func (h Notifications) Put() error {
 	}
 	user, mayOwn := h.owner()
 	if mayOwn && user.Name != "" {
-		user.Origin, err = account.Users{Session: h.Store.Session}.OwnerOrigin(req.Context(), req.Client)
+		user.Origin, err = account.Users{Session: h.Store.Session}.Origin(req.Context(), req.Client.Identity) // The call also refuses the cached credentials of a removed user.
 		if foci.KindOf(err) == foci.NotFound {
 			return s3err.AccessDenied.Because(err)
 		}
