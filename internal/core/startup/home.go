@@ -24,7 +24,8 @@ func (d *decision) checkHome() error {
 			return nil
 		}
 		err.Msg, err.Fix = "holds the cluster key, but "+why, "keep this directory on a named volume or on a disk, apart from the data"
-		// The operator's consent is meant for the data disks. It does not cover an anonymous volume, which nobody has asked for.
+		// The flag and the prompt never allow a home on an anonymous volume, because the container engine creates
+		// such a volume without the operator's request.
 		isAccepted = (r.Guard.AllowsSystemDisk || r.Guard.AcceptedDir != "") && !h.Place.IsAnonymous
 	}
 	switch {
