@@ -113,7 +113,7 @@ func writeIdentityLimits(t *testing.T, b *strings.Builder) {
 func writeDeploymentLimits(t *testing.T, b *strings.Builder) {
 	b.WriteString("\n## Containers and Kubernetes\n\n| what | limit |\n|---|---|\n")
 	fmt.Fprintf(b, "| users and buckets that a container or the Helm chart declares | %d of each |\n", constantIn(t, "internal/operate/provision", "MaxItems"))
-	fmt.Fprintf(b, "| disks of a pod | %d |\n", constantIn(t, "internal/cli/container", "MaxDisks"))
+	fmt.Fprintf(b, "| disks of a pod | %d |\n", constantIn(t, "internal/server/container", "MaxDisks"))
 	b.WriteString("\nSee also the limits of [Kubernetes volumes](../operations/csi.md#limits).\n")
 }
 

@@ -94,7 +94,7 @@ scripts_checked() {
 
 # These packages run under the race detector.
 concurrent=(./internal/storage/... ./internal/node/... ./internal/filesys/... ./client/... ./internal/transport/...
-  ./internal/console/portal ./internal/s3/account ./internal/remote/openid ./internal/cli/container
+  ./internal/console/portal ./internal/s3/account ./internal/remote/openid ./internal/server/container
   ./internal/base/... ./internal/cluster/{peer,membership,oprunner,pathfinder,renewal} ./internal/core/txn/...)
 
 # Most tests in these packages make no concurrent calls, and run several times slower under the race detector.

@@ -21,7 +21,7 @@ import (
 // Main runs a command line on the process's standard streams and returns the exit status.
 // args does not include the program name.
 func Main(args []string) int {
-	a := &command.App{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr}
+	a := &command.App{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, OwnsProcess: true}
 	if helper := helpers[filepath.Base(os.Args[0])]; helper != nil {
 		return helper(a, args)
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/base/release"
 	"github.com/foci-store/foci/internal/cli"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/server/settings"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 

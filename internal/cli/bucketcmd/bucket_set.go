@@ -8,8 +8,8 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/s3/bucketadmin"
+	"github.com/foci-store/foci/internal/server/settings"
 )
 
 const bucketSetHelp = `Change the versioning state, quota, compression, default encryption or object lock of an existing

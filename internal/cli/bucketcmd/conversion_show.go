@@ -7,8 +7,8 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/server/settings"
 )
 
 // printConversionPlan prints the plan of a conversion. minSize is zero unless the request has a minimum size.

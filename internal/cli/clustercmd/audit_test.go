@@ -41,6 +41,7 @@ type auditedNode struct {
 	t           *testing.T
 	s3, metrics string
 	stop        func()
+	hangups     chan os.Signal
 }
 
 func serveAudited(t *testing.T) *auditedNode {
@@ -57,12 +58,13 @@ func serveAudited(t *testing.T) *auditedNode {
 		}
 	}
 	clitest.MustRun(t, "init", "--nodes", "nodes.toml", "--out", "layout.json")
+	n.hangups = make(chan os.Signal)
 	ctx, cancel := context.WithCancel(context.Background())
 	ready, stdout := io.Pipe()
 	var running sync.WaitGroup
 	running.Go(func() {
 		defer stdout.Close()
-		cli.Run(ctx, &command.App{Stdin: strings.NewReader(""), Stdout: stdout, Stderr: t.Output()}, []string{"serve"})
+		cli.Run(ctx, &command.App{Stdin: strings.NewReader(""), Stdout: stdout, Stderr: t.Output(), Hangups: n.hangups}, []string{"serve"})
 	})
 	n.stop = func() { cancel(); running.Wait() }
 	t.Cleanup(n.stop)
@@ -162,9 +164,7 @@ func TestAuditOfChanges(t *testing.T) {
 	clitest.MustRun(t, "user", "rm", "alice")
 	clitest.MustRun(t, "scrub")
 	clitest.MustRun(t, "gc")
-	if err := syscall.Kill(os.Getpid(), syscall.SIGHUP); err != nil {
-		t.Fatal(err)
-	}
+	n.hangups <- syscall.SIGHUP
 	testwait.True(t, time.Minute, "the reload to be logged", func() bool {
 		text, _ := os.ReadFile("audit/changes.log")
 		return strings.Contains(string(text), "node.reload")
@@ -297,9 +297,8 @@ func TestRunningNodeGetsAMasterKey(t *testing.T) {
 	initial := clitest.ReadFile(t, "master.key") // from foci init
 	clitest.WriteFile(t, path, initial)
 	config := append(clitest.ReadFile(t, "foci.toml"), "[encryption]\nmaster_key_file = '"+path+"'\n"...)
-	if err := errors.Join(os.WriteFile("foci.toml", config, 0o600), syscall.Kill(os.Getpid(), syscall.SIGHUP)); err != nil {
-		t.Fatal(err)
-	}
+	clitest.WriteFile(t, "foci.toml", config)
+	n.hangups <- syscall.SIGHUP
 	clitest.Until(t, "the reload", func() error {
 		if out, _ := clitest.MustRun(t, "master-key", "ls"); !strings.Contains(out, "unused") {
 			return errors.New(out)

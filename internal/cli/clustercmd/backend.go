@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/operate/topology"
+	"github.com/foci-store/foci/internal/server/settings"
 )
 
 func backendCommand(a *command.App) *cobra.Command {

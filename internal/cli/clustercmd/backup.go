@@ -19,8 +19,8 @@ import (
 	"github.com/foci-store/foci/internal/backup/repo"
 	"github.com/foci-store/foci/internal/backup/s3repo"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/remote/destination"
+	"github.com/foci-store/foci/internal/server/settings"
 )
 
 // maxBackupParallel bounds --parallel, because each range or file in progress needs buffers.

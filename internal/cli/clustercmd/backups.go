@@ -16,7 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/backup/repo"
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/server/settings"
 )
 
 func backupsCommand(a *command.App) *cobra.Command {

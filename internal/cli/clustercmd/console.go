@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/cli/localcluster"
 	"github.com/foci-store/foci/internal/console"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/server"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -59,7 +60,7 @@ address that the certificate lists.
 				return command.Usage(err)
 			}
 			if certFile != "" {
-				cert, err := loadKeyPair(certFile, keyFile)
+				cert, err := server.LoadKeyPair(certFile, keyFile)
 				if err != nil {
 					return foci.Errorf(foci.Invalid, "--tls-cert %s and --tls-key %s: %w", certFile, keyFile, err)
 				}

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -27,20 +28,31 @@ import (
 // console's address.
 func servePortal(t *testing.T, dir, lines string) (addr string, stop func()) {
 	t.Helper()
+	return serveWith(t, "--config", writePortalConfig(t, dir, lines))
+}
+
+func writePortalConfig(t *testing.T, dir, lines string) (path string) {
+	t.Helper()
 	config := filepath.Join(dir, "foci.toml")
 	clitest.WriteFile(t, config, []byte("name = 'a'\nkey = 'cluster.key'\ndir = '.'\n[console]\nlisten = '127.0.0.1:0'\n"+lines))
-	return serveWith(t, "--config", config)
+	return config
 }
 
 // serveWith runs foci serve with the given flags. It returns the console's address, if there is a console.
 func serveWith(t *testing.T, flags ...string) (addr string, stop func()) {
+	t.Helper()
+	return serveReloading(t, nil, flags...)
+}
+
+// serveReloading is like serveWith. The server takes each value from hangups as a SIGHUP.
+func serveReloading(t *testing.T, hangups chan os.Signal, flags ...string) (addr string, stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	output, stdout := io.Pipe()
 	var running sync.WaitGroup
 	running.Go(func() {
 		defer stdout.Close()
-		cli.Run(ctx, &command.App{Stdout: stdout, Stderr: t.Output()}, append([]string{"serve", "--json"}, flags...))
+		cli.Run(ctx, &command.App{Stdout: stdout, Stderr: t.Output(), Hangups: hangups}, append([]string{"serve", "--json"}, flags...))
 	})
 	stop = func() { cancel(); running.Wait() }
 	t.Cleanup(stop)

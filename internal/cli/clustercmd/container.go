@@ -2,18 +2,13 @@ package clustercmd
 
 import (
 	"context"
-	"log/slog"
-	"math"
 	"os"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cli/container"
-	"github.com/foci-store/foci/internal/cli/settings"
-	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/server"
+	"github.com/foci-store/foci/internal/server/container"
 )
 
 const containerHelp = `Run one node with S3 on port 9000 and the console on port 9001. This is the default command of the
@@ -68,20 +63,10 @@ func containerCommand(a *command.App) *cobra.Command {
 }
 
 func runContainer(ctx context.Context, a *command.App, dir string) error {
-	switch own, err := container.OwnConfig(dir, os.Getenv); {
-	case err != nil:
-		return err
-	case own != "":
-		return serve(ctx, a, &serveFlags{config: own})
-	}
-	hostname, _ := os.Hostname() // Without a host name, the node has a default name and address.
-	log, _, _ := new(settings.Node).Logger(a.Stderr)
-	n, err := container.PrepareSingle(ctx, dir, hostname, os.Getenv, log)
-	if err != nil {
-		return err
-	}
-	s := &serveFlags{config: n.ConfigFile, placing: n.Placing, prepared: n, started: n.Started}
-	return n.Run(ctx, func(ctx context.Context) error { return serve(ctx, a, s) })
+	p := serverProcess{app: a}
+	return p.run(ctx, func(ctx context.Context, cfg server.Config) (*server.Server, error) {
+		return server.StartContainer(ctx, cfg, dir)
+	})
 }
 
 func podCommand(a *command.App) *cobra.Command {
@@ -129,30 +114,10 @@ command of an old pod for both steps.
 }
 
 // runPod runs a pod's node. A signal stops the node only after the pod has drained.
-func runPod(signaled context.Context, a *command.App, dir string) error {
+func runPod(ctx context.Context, a *command.App, dir string) error {
 	a.KeepSignals.Store(true) // A kubelet that restarts may send SIGTERM again, which must not end the draining.
-	log, _, _ := (&settings.Node{LogFormat: "json"}).Logger(a.Stderr)
-	p, err := container.PreparePod(signaled, dir, os.Getenv, log)
-	if err != nil {
-		return err
-	}
-	running, stop := context.WithCancel(context.WithoutCancel(signaled))
-	defer stop()
-	ended := make(chan error, 2)
-	started := func(_ context.Context, n *node.Node, log *slog.Logger) error {
-		a.SetGrace(math.MaxInt64) // The kubelet limits the time for draining.
-		if err := p.Started(signaled, n, log); err != nil {
-			return err
-		}
-		context.AfterFunc(signaled, func() {
-			p.Drain(running)
-			stop()
-			time.AfterFunc(command.ServeGrace, func() { ended <- foci.Errorf(foci.Canceled, "the node did not stop within %v", command.ServeGrace) })
-		})
-		return nil
-	}
-	go func() {
-		ended <- serve(running, a, &serveFlags{config: p.ConfigFile, placing: p.Placing, started: started})
-	}()
-	return <-ended
+	p := serverProcess{app: a, drains: true}
+	return p.run(ctx, func(ctx context.Context, cfg server.Config) (*server.Server, error) {
+		return server.StartPod(ctx, cfg, dir)
+	})
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cli/contexts"
+	"github.com/foci-store/foci/internal/server/contexts"
 )
 
 func contextCommand(a *command.App) *cobra.Command {

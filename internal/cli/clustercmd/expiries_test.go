@@ -12,7 +12,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -121,21 +120,20 @@ func (s *expirySite) follow(found []doctor.Finding, thing, advice string, pairs 
 	clitest.MustRun(s.t, strings.Fields(strings.NewReplacer(pairs...).Replace(line))...)
 }
 
-// TestServedCertificatesAsAdvised is serial, because it signals the process.
 func TestServedCertificatesAsAdvised(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("Windows has no SIGHUP")
-	}
+	t.Parallel()
 	testmain.Slow(t)
 	s := newExpirySite(t)
 	const s3 = "[s3]\nlisten = '127.0.0.1:0'\ncert = '%[1]s.pem'\nkey = '%[1]s.key'\n"
 	s.chain("s3", [2]int{0, 1})
 	s.chain("console", [2]int{0, 90}, [2]int{-900, 5})
 	s.chain("gateway", [2]int{-91, -1}, [2]int{0, 900})
-	servePortal(t, s.dir, "cert = 'console.pem'\nkey = 'console.key'\n"+fmt.Sprintf(s3, "s3"))
+	nodeHangups, gatewayHangups := make(chan os.Signal), make(chan os.Signal)
+	config := writePortalConfig(t, s.dir, "cert = 'console.pem'\nkey = 'console.key'\n"+fmt.Sprintf(s3, "s3"))
+	serveReloading(t, nodeHangups, "--config", config)
 	s.awaitHealth(`"warning","reason":"all data is available`)
 	gateway := s.write("gateway.toml", fmt.Appendf(nil, "role = 'client'\nkey = 'cluster.key'\ndir = 'gateway'\n"+s3, "gateway"))
-	serveWith(t, "--config", gateway, "--addr", testports.Addr(t)+":2-0", "--seed", s.addr)
+	serveReloading(t, gatewayHangups, "--config", gateway, "--addr", testports.Addr(t)+":2-0", "--seed", s.addr)
 	s.await("a S3 certificate", "a console certificate", "S3 certificate (expired)")
 	s.awaitHealth(`"critical","reason":"S3 clients cannot connect`)
 
@@ -143,9 +141,8 @@ func TestServedCertificatesAsAdvised(t *testing.T) {
 	s.chain("console", [2]int{0, 90}, [2]int{0, 900})
 	s.chain("gateway", [2]int{0, 1}, [2]int{0, 900})
 	s.await("a S3 certificate", "S3 certificate (expired)") // The gateways still serve their old certificates.
-	self, err := os.FindProcess(os.Getpid())
-	s.check(err)
-	s.check(self.Signal(syscall.SIGHUP))
+	nodeHangups <- syscall.SIGHUP
+	gatewayHangups <- syscall.SIGHUP
 	s.await()
 }
 

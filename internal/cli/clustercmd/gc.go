@@ -10,9 +10,9 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/filesys/fsadmin"
 	"github.com/foci-store/foci/internal/s3/upload"
+	"github.com/foci-store/foci/internal/server/settings"
 )
 
 // gcFlags are the flags of gc.

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cli/container"
+	"github.com/foci-store/foci/internal/server/container"
 	"github.com/foci-store/foci/internal/transport/invite"
 )
 

@@ -3,6 +3,7 @@ package clustercmd_test
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"path/filepath"
 	"regexp"
@@ -14,10 +15,11 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/cli"
-	"github.com/foci-store/foci/internal/cli/clustercmd"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/server"
+	"github.com/foci-store/foci/internal/server/settings"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testports"
@@ -69,7 +71,8 @@ func watchRequests(t *testing.T, flags ...string) *watchOutput {
 // openGateway serves S3 on a node. It returns a function that sends an anonymous request, and a function that closes
 // the gateway.
 func (c *keyedCluster) openGateway(n *node.Node) (put func(path string), stop func()) {
-	addr, gateway, err := clustercmd.OpenGateway(n, c.file)
+	config := &settings.Node{Key: c.file, Dir: c.t.TempDir(), S3: settings.S3{Listen: "127.0.0.1:0"}}
+	addr, gateway, err := server.Attach(n, config, slog.New(slog.DiscardHandler))
 	if err != nil {
 		c.t.Fatal(err)
 	}

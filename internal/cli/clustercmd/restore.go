@@ -14,8 +14,8 @@ import (
 	"github.com/foci-store/foci/internal/backup"
 	"github.com/foci-store/foci/internal/cli/bucketcmd"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/remote/destination"
+	"github.com/foci-store/foci/internal/server/settings"
 )
 
 const restoreHelp = `Restore a backup from LOCATION, which has the same forms as in foci backups create.

@@ -3,28 +3,18 @@ package clustercmd
 import (
 	"cmp"
 	"context"
-	"errors"
-	"io"
-	"io/fs"
-	"log/slog"
 	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/base/audit"
-	"github.com/foci-store/foci/internal/base/event"
-	"github.com/foci-store/foci/internal/base/files"
-	"github.com/foci-store/foci/internal/base/memory"
-	"github.com/foci-store/foci/internal/base/release"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cli/container"
-	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/node/metrics"
 	"github.com/foci-store/foci/internal/protocol/report"
+	"github.com/foci-store/foci/internal/server"
+	"github.com/foci-store/foci/internal/server/container"
+	"github.com/foci-store/foci/internal/server/settings"
 )
 
 func serveCommand(a *command.App) *cobra.Command {
@@ -36,19 +26,20 @@ func serveCommand(a *command.App) *cobra.Command {
 
 		PreRunE: requireServerPlatform,
 		RunE: func(c *cobra.Command, disks []string) error {
-			if len(disks) > 0 {
+			switch d := &s.disks; {
+			case len(disks) > 0:
 				if a.Interactive() && !s.stopAtEOF {
-					s.disks.AskSystemDisk = func(dir, where string) error { return askSystemDisk(c.Context(), a, dir, where) }
+					d.AskSystemDisk = func(dir, where string) error { return askSystemDisk(c.Context(), a, dir, where) }
 				}
-				return serveDisks(c.Context(), a, &s, disks)
-			}
-			if d := &s.disks; d.Join != "" || d.Secret != "" || d.Redundancy != "" || d.AllowsSystemDisk {
+			case d.Join != "" || d.Secret != "" || d.Redundancy != "" || d.AllowsSystemDisk:
 				return command.Usagef("--join, --secret, --redundancy and --allow-system-disk need a list of disks, such as foci serve /disk1 /disk2")
-			}
-			if s.config == "" && s.dir == "" && !exists(settings.File) {
+			case s.config == "" && s.dir == "" && !exists(settings.File):
 				return command.Usagef("no directory: name the disks, as in foci serve /disk1 /disk2, or give --dir or --config")
 			}
-			return serve(c.Context(), a, &s)
+			p := serverProcess{app: a, stopsAtEOF: s.stopAtEOF}
+			return p.run(c.Context(), func(ctx context.Context, cfg server.Config) (*server.Server, error) {
+				return server.Start(ctx, s.apply(cfg, disks))
+			})
 		},
 	}
 	f := c.Flags()
@@ -101,39 +92,17 @@ type serveFlags struct {
 	addrs, seeds             []string
 	group                    uint32
 	stopAtEOF                bool
-
-	placing container.Placing // placing holds the settings that a container's generated file omits.
-
-	prepared *container.Node // prepared is nil unless package container has prepared the node's directory.
-	// task, unless it is nil, runs instead of the listeners. The node stops when task returns.
-	task      func(context.Context, *node.Node, *slog.Logger) error
-	hasServed bool // hasServed reports that all listeners have opened.
-	isQuiet   bool // isQuiet discards the node's log.
-	// started, unless it is nil, runs when the node has started, and before the S3 gateway opens.
-	started func(context.Context, *node.Node, *slog.Logger) error
 }
 
-// settings returns the complete and validated settings.
-func (s *serveFlags) settings() (settings.Node, error) {
-	c, err := s.given()
-	if err != nil {
-		return c, err
-	}
-	if s.prepared != nil {
-		s.prepared.Complete(&c)
-	}
-	if c.Dir == "" {
-		return c, command.Usagef("no directory: give --dir, or --config with a configuration file in the node's directory")
-	}
-	return c, c.Complete()
+// apply adds the flags and the list of disks to the configuration of a server.
+func (s *serveFlags) apply(cfg server.Config, disks []string) server.Config {
+	s.disks.Disks = disks
+	cfg.File, cfg.Override, cfg.Disks, cfg.FallbackS3 = s.config, s.override, s.disks, s.s3IfFree
+	return cfg
 }
 
-// given returns the settings of the file, overridden by the flags.
-func (s *serveFlags) given() (settings.Node, error) {
-	c, err := s.file()
-	if err != nil {
-		return c, err
-	}
+// override replaces the settings of the configuration file with the flags.
+func (s *serveFlags) override(c *settings.Node) error {
 	for flag, setting := range map[*string]*string{&s.name: &c.Name, &s.dir: &c.Dir, &s.cluster: &c.Cluster, &s.role: &c.Role, &s.key: &c.Key, &s.multicast: &c.Multicast, &s.metrics: &c.Metrics, &s.metricsToken: &c.MetricsToken, &s.s3: &c.S3.Listen, &s.console: &c.Console.Listen} {
 		if *flag != "" {
 			*setting = *flag
@@ -141,7 +110,6 @@ func (s *serveFlags) given() (settings.Node, error) {
 	}
 	c.Encryption.MasterKeyFile = cmp.Or(s.masterKeyFile, c.Encryption.MasterKeyFile)
 	c.S3.WebsiteDomain = cmp.Or(s.websiteDomain, c.S3.WebsiteDomain)
-	c.Machine, c.Zone = cmp.Or(s.placing.Machine, c.Machine), cmp.Or(s.placing.Zone, c.Zone)
 	c.Insecure, c.TrafficMetrics = c.Insecure || s.insecure, c.TrafficMetrics || s.trafficMetrics
 	if len(s.addrs) > 0 {
 		c.Addresses = nil
@@ -156,14 +124,14 @@ func (s *serveFlags) given() (settings.Node, error) {
 	for _, text := range s.seeds {
 		r, err := route.ParseRemote(text)
 		if err != nil {
-			return c, command.Usage(err)
+			return command.Usage(err)
 		}
 		c.Seeds = append(c.Seeds, r)
 	}
 	if s.group > 0 {
 		c.Backends = c.OneBackend(foci.Group(s.group))
 	}
-	return c, s.applyCertificate(&c)
+	return s.applyCertificate(c)
 }
 
 // applyCertificate gives the certificate of the flags to the S3 gateway and the console, if the node serves them.
@@ -184,121 +152,6 @@ func (s *serveFlags) applyCertificate(c *settings.Node) error {
 		c.Console.Cert, c.Console.Key, c.Console.SelfSigned = s.cert, s.certKey, false
 	}
 	return nil
-}
-
-// file reads the file named by --config. Without that flag, it reads foci.toml if that file exists.
-func (s *serveFlags) file() (settings.Node, error) {
-	if s.config != "" {
-		return settings.Read(s.config)
-	}
-	c, err := settings.Read(settings.File)
-	if errors.Is(err, fs.ErrNotExist) {
-		return settings.Node{}, nil
-	}
-	return c, err
-}
-
-func serve(ctx context.Context, a *command.App, s *serveFlags) error {
-	a.SetGrace(command.ServeGrace)
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	c, err := s.settings()
-	if err != nil {
-		return err
-	}
-	hups, stop := notifySIGHUP()
-	defer stop()
-	log, events, levels := c.Logger(a.Stderr)
-	if err := adoptMemoryLimit(log); err != nil {
-		return err
-	}
-	cfg, err := c.Config(log)
-	if err != nil {
-		return err
-	}
-	expiring := &expiries{keys: cfg.Auth.Keys()}
-	cfg.Events, cfg.Now, cfg.GroupFixedBy, cfg.Expiries = events, a.Now, s.placing.GroupFixedBy, expiring
-	if cfg.Audit, err = c.OpenAudit(event.Of(log, event.Disk)); err != nil {
-		return err
-	}
-	defer cfg.Audit.Close()
-	token, err := loadMetricsToken(c.MetricsToken, cfg.Audit)
-	if err != nil {
-		return err
-	}
-	memory.Manage(ctx, log)
-	n, err := s.startNode(cfg)
-	if err != nil {
-		return err
-	}
-	cfg.Audit.Change(audit.Entry{Interface: audit.Process, Action: "node.start", Detail: map[string]any{"node": n.ID(), "version": release.Version}}, nil)
-	defer cfg.Audit.Change(audit.Entry{Interface: audit.Process, Action: "node.stop"}, nil)
-	if s.task != nil {
-		return errors.Join(s.task(ctx, n, log), n.Close())
-	}
-	var prepare func() error
-	if s.started != nil {
-		prepare = func() error { return s.started(ctx, n, log) }
-	}
-	f, err := openListeners(&c, s.s3IfFree, n, cfg.Auth, token, log, prepare)
-	if err != nil {
-		return errors.Join(err, n.Close())
-	}
-	expiring.follow(&f)
-	if err := s.announce(ctx, a, &c, n, &f); err != nil {
-		return errors.Join(err, f.Close(), n.Close())
-	}
-	s.hasServed = true
-	if s.stopAtEOF {
-		go cancelAtEOF(a.Stdin, cancel)
-	}
-	go s.reload(ctx, hups, c, n, &f, log, levels)
-	runUntilStopped(ctx, n, log)
-	return errors.Join(f.Close(), n.Close())
-}
-
-func runUntilStopped(ctx context.Context, n *node.Node, log *slog.Logger) {
-	// The liveness check calls into the mesh, so a deadlock there trips systemd's watchdog. The
-	// check leaves out the disks, because a node with one hung disk still serves from the others.
-	go reportToSystemd(ctx, func() { n.Mesh() }, log)
-	event.Of(log, event.Role).Info("started", "version", release.Version)
-	<-ctx.Done()
-	event.Of(log, event.Role).Info("stopping")
-}
-
-func (s *serveFlags) startNode(cfg node.Config) (*node.Node, error) {
-	if s.prepared == nil {
-		return node.New(cfg)
-	}
-	s.prepared.Apply(&cfg)
-	if s.isQuiet {
-		cfg.Logger = nil
-	}
-	n, err := node.New(cfg)
-	if err != nil {
-		return nil, err
-	}
-	if err := s.prepared.Check(n); err != nil {
-		return nil, errors.Join(err, n.Close())
-	}
-	return n, nil
-}
-
-// loadMetricsToken returns nil if path is empty.
-func loadMetricsToken(path string, log *audit.Log) (*metrics.Token, error) {
-	if path == "" {
-		return nil, nil
-	}
-	token, err := metrics.LoadToken(files.OS(), path)
-	if err == nil {
-		token.AuditTo(log)
-	}
-	return token, err
-}
-
-func cancelAtEOF(r io.Reader, cancel context.CancelFunc) {
-	_, _ = io.Copy(io.Discard, r)
-	cancel()
 }
 
 // printServing announces that the node is ready.

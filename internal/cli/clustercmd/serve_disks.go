@@ -3,9 +3,7 @@ package clustercmd
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"net"
 	"os"
 	"slices"
 	"strings"
@@ -15,15 +13,15 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cli/container"
-	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/operate/checkup"
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/operate/topology"
-	"github.com/foci-store/foci/internal/transport/interfaces"
+	"github.com/foci-store/foci/internal/server"
+	"github.com/foci-store/foci/internal/server/container"
+	"github.com/foci-store/foci/internal/server/settings"
 )
 
 const serveDisksHelp = `Store data on the given disks, and serve S3 on port 9000 and the console on port 9001. Each DISK is an
@@ -68,60 +66,18 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// serveDisks runs foci serve DISK, and foci survive if s has a task.
-func serveDisks(ctx context.Context, a *command.App, s *serveFlags, disks []string) error {
-	s.disks.Disks = disks
-	given, err := s.given()
-	if err == nil && given.Dir == "" {
-		given.Dir, err = container.DefaultDir()
-	}
-	if err == nil && given.S3.Cert != "" { // A mistyped path must not leave a new cluster or a used secret behind.
-		err = checkKeyPair(given.S3.Cert, given.S3.Key)
-	}
-	if err != nil {
-		return err
-	}
-	hostname, _ := os.Hostname() // Without a host name, the node has a default name.
-	log, _, _ := given.Logger(a.Stderr)
-	if s.prepared, err = container.PrepareDisks(ctx, &s.disks, given, hostname, log); err != nil {
-		return err
-	}
-	s.started = s.prepared.Started
-	err = s.prepared.Run(ctx, func(ctx context.Context) error { return serve(ctx, a, s) })
-	if err == nil || s.hasServed {
-		return err
-	}
-	if e, ok := errors.AsType[*foci.Error](err); ok && interfaces.Lacks(err) && e.Op == "listen" {
-		err = &foci.Error{
-			Kind: e.Kind, Where: e.Where, Msg: "this machine does not have the node's address",
-			Fix: "give the present address with --addr; on a single machine, --addr 0.0.0.0 listens on any address that DHCP assigns",
-		}
-	}
-	if forgetErr := s.prepared.ForgetAddresses(); forgetErr != nil {
-		log.Warn("the next start needs --addr, because the node cannot forget this address", "err", forgetErr)
-	}
-	return err
-}
-
 func askSystemDisk(ctx context.Context, a *command.App, dir, where string) error {
 	a.Message("%s %s; if a disk should be mounted there, answer no", command.Printable(dir), where)
 	return a.Confirm(ctx, "Foci will keep only one copy of the data; use this only for a trial")
 }
 
-func checkKeyPair(cert, key string) error {
-	if _, err := loadKeyPair(cert, key); err != nil {
-		return &foci.Error{Kind: foci.Invalid, Where: cert + " and " + key, Msg: "cannot be used for HTTPS", Err: err, Fix: "give a certificate and its private key in PEM format"}
-	}
-	return nil
-}
-
 // announce reports that the node is ready. For a node with named disks, it adds what a new operator needs to know. The
 // output may go to a service's log, so it names the files of the secrets and never their content.
-func (s *serveFlags) announce(ctx context.Context, a *command.App, c *settings.Node, n *node.Node, f *listeners) error {
-	if s.prepared == nil || s.prepared.Start() == nil {
-		return printServing(a, n.Status(), f.s3Addr(), f.consoleAddr())
+func announce(ctx context.Context, a *command.App, s *server.Server) error {
+	c, n, start := s.Settings(), s.Node(), s.DiskStart()
+	if start == nil {
+		return printServing(a, n.Status(), s.S3Addr(), s.ConsoleAddr())
 	}
-	start := s.prepared.Start()
 	for _, why := range start.Unused {
 		a.Message("a disk is not used: %v", why)
 	}
@@ -130,11 +86,11 @@ func (s *serveFlags) announce(ctx context.Context, a *command.App, c *settings.N
 		if start.ContextCommand != "" {
 			a.Message("%s", contextAdvice)
 		}
-		return printServing(a, n.Status(), f.s3Addr(), f.consoleAddr())
+		return printServing(a, n.Status(), s.S3Addr(), s.ConsoleAddr())
 	}
 	rows := [][2]string{
-		{"S3", urlOf(c, f.s3Addr(), c.S3.Cert != "")},
-		{"console", urlOf(c, f.consoleAddr(), c.Console.Cert != "" || c.Console.SelfSigned)},
+		{"S3", cmp.Or(s.S3URL(), "off")},
+		{"console", cmp.Or(s.ConsoleURL(), "off")},
 	}
 	if start.UserKeysFile != "" {
 		rows = append(rows, [2]string{"keys", "the keys for S3 and the console are in " + start.UserKeysFile})
@@ -160,18 +116,6 @@ func hostPortOf(c *settings.Node) string {
 	own, _ := route.ParseAddress(c.Addresses[0].Addr) // The settings have been validated.
 	own.Host = container.Host(c)
 	return own.HostPort()
-}
-
-// urlOf returns the URL of a listener. It uses the node's own host for a listener on all interfaces.
-func urlOf(c *settings.Node, listening string, hasTLS bool) string {
-	host, port, err := net.SplitHostPort(listening)
-	if err != nil {
-		return "off"
-	}
-	if ip := net.ParseIP(host); ip.IsUnspecified() {
-		host = container.Host(c)
-	}
-	return map[bool]string{false: "http://", true: "https://"}[hasTLS] + net.JoinHostPort(host, port)
 }
 
 // describeSafety returns the usable space, and the failures that new buckets survive.

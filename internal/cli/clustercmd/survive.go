@@ -2,15 +2,14 @@ package clustercmd
 
 import (
 	"context"
-	"log/slog"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cli/container"
-	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/server"
+	"github.com/foci-store/foci/internal/server/container"
 )
 
 const surviveHelp = `Continue after half of the hardware is gone for good: one of two machines, or at least half of the disks of
@@ -45,15 +44,11 @@ func surviveCommand(a *command.App) *cobra.Command {
 	s.addNodeFlags(c)
 	yes := c.Flags().Bool("yes", false, "confirm that the other copy is gone for good, without a prompt")
 	c.RunE = func(c *cobra.Command, disks []string) error {
-		s.isQuiet = !a.Verbose // The node's log would advise bringing back the disks that are being given up.
 		s.disks.Confirm = func(loss *container.Loss) error { return confirmLoss(c.Context(), a, loss, *yes) }
-		s.task = func(ctx context.Context, n *node.Node, log *slog.Logger) error {
-			for _, why := range s.prepared.Start().Unused {
-				a.Message("a disk is not used: %v", why)
-			}
-			return s.prepared.Survive(ctx, n, log)
-		}
-		if err := serveDisks(c.Context(), a, &s, disks); err != nil {
+		cfg := s.apply((&serverProcess{app: a}).config(), disks)
+		cfg.IsQuiet = !a.Verbose // The node's log would advise bringing back the disks that are being given up.
+		unused := func(why error) { a.Message("a disk is not used: %v", why) }
+		if err := server.Survive(c.Context(), cfg, unused); err != nil {
 			return err
 		}
 		return a.Print(struct{}{}, func() error {

@@ -18,11 +18,11 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cli/credential"
 	"github.com/foci-store/foci/internal/cli/localcluster"
-	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/console"
+	"github.com/foci-store/foci/internal/server/credential"
+	"github.com/foci-store/foci/internal/server/settings"
 )
 
 const upHelp = `Run a cluster on this machine for evaluation and testing, with one process per node. The first run

@@ -9,10 +9,10 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cli/credential"
 	"github.com/foci-store/foci/internal/cli/localcluster"
-	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/server/credential"
+	"github.com/foci-store/foci/internal/server/settings"
 )
 
 // TestLocalConfigIsComplete: the configuration of a local node breaks no rule, and

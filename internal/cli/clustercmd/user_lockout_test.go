@@ -13,10 +13,10 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/files"
-	"github.com/foci-store/foci/internal/cli/clustercmd"
-	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/server"
+	"github.com/foci-store/foci/internal/server/settings"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -42,11 +42,11 @@ func startKeyed(t *testing.T, key auth.Key) *keyedCluster {
 		t.Fatal(err)
 	}
 	c.Cluster = clitest.StartNodes(t, 1, func(_ int, cfg *node.Config) { cfg.Auth = auth.WithKeys(keys) })
-	stop, err := clustercmd.StartTasks(&settings.Node{Key: c.file, Dir: c.Dir(0)}, c.Nodes[0], slog.New(slog.DiscardHandler))
+	_, tasks, err := server.Attach(c.Nodes[0], &settings.Node{Key: c.file, Dir: c.Dir(0)}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.stop = sync.OnceFunc(stop)
+	c.stop = sync.OnceFunc(func() { _ = tasks.Close() })
 	t.Cleanup(c.stop)
 	clitest.Setenv(t, "FOCI_CREDENTIAL", c.file+".copy")
 	return c

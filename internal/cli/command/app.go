@@ -26,6 +26,11 @@ type App struct {
 	// Nil means the environment of the process.
 	Env map[string]string
 
+	// OwnsProcess reports that the command is the whole process. Only then does a server subscribe to SIGHUP, manage the
+	// process's memory and report to systemd. Otherwise each value from Hangups, which may be nil, stands for a SIGHUP.
+	OwnsProcess bool
+	Hangups     chan os.Signal
+
 	Now func() int64 // Now is the clock of foci serve. Nil means the system clock; tests skew it.
 
 	Verbose        bool   // --verbose: show each attempt behind an error

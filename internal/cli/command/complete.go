@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cli/contexts"
 	"github.com/foci-store/foci/internal/cli/transfer"
+	"github.com/foci-store/foci/internal/server/contexts"
 )
 
 // These constants limit how long shell completion waits, and how many candidates it offers.

@@ -11,9 +11,9 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/otlp"
-	"github.com/foci-store/foci/internal/cli/contexts"
-	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/cli/transfer"
+	"github.com/foci-store/foci/internal/server/contexts"
+	"github.com/foci-store/foci/internal/server/settings"
 )
 
 // Remote holds the connection flags of a client command, and the state derived from them.

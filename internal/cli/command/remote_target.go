@@ -6,8 +6,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cli/contexts"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/server/contexts"
 )
 
 // defaultRemote is the address of the first node that foci up starts.

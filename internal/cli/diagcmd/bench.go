@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/bench"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/server/settings"
 )
 
 // benchFlags are the flags of bench.

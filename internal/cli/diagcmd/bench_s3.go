@@ -14,7 +14,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/bench"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/server/settings"
 )
 
 const benchS3Help = `Put and get objects of 1 KiB, 64 KiB and 4 MiB, alternating between the Go client and S3. Each row

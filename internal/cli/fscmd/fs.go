@@ -12,9 +12,9 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/bucketcmd"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/filesys/fsadmin"
 	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/server/settings"
 )
 
 func fsCommand(a *command.App) *cobra.Command {

@@ -10,8 +10,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/filesys/fscheck"
+	"github.com/foci-store/foci/internal/server/settings"
 )
 
 const fsCheckHelp = `Verify a file system's directories, inodes, link counts and sizes, and check that every block exists

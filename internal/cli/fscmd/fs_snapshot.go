@@ -9,9 +9,9 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/filesys/fsadmin"
+	"github.com/foci-store/foci/internal/server/settings"
 )
 
 func fsSnapshot(a *command.App) *cobra.Command {

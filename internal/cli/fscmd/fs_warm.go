@@ -6,7 +6,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/mounting"
-	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/server/settings"
 )
 
 const fsWarmHelp = `Copy files and directory trees of a mount into the mount's disk cache (see foci mount --disk-cache), so

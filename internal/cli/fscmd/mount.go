@@ -24,10 +24,10 @@ import (
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/mounting"
-	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/filesys/diskcache"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/node/metrics"
+	"github.com/foci-store/foci/internal/server/settings"
 )
 
 // The bounds of --cache-size and --max-dirty. The lower bound is one block.

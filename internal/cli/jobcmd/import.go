@@ -12,10 +12,10 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/jobs/importer"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/s3store"
+	"github.com/foci-store/foci/internal/server/settings"
 )
 
 const importHelp = `Copy buckets from another S3 store into this cluster. STORE is the name of an S3 destination; see

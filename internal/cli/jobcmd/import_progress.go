@@ -11,8 +11,8 @@ import (
 	"github.com/vbauerster/mpb/v8/decor"
 
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/jobs/importer"
+	"github.com/foci-store/foci/internal/server/settings"
 )
 
 // importLogInterval is the time between two progress messages if standard error is not a terminal.

@@ -11,11 +11,11 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/files"
-	"github.com/foci-store/foci/internal/cli/credential"
+	"github.com/foci-store/foci/internal/server/credential"
 )
 
 // clusterFile is the file that marks a directory as belonging to a local cluster.
-const clusterFile = "cluster.json"
+const clusterFile = credential.LocalClusterFile
 
 // claim marks the directory as belonging to this cluster, or checks that an existing mark
 // matches. It calls checkPorts before it creates anything, so that a first foci up that fails on a

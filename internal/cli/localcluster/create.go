@@ -8,14 +8,15 @@ import (
 	"path/filepath"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cli/credential"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/server/credential"
+	"github.com/foci-store/foci/internal/server/settings"
 )
 
 // The names of the files in a node's directory.
 const (
-	ConfigFile = "foci.toml"
+	ConfigFile = settings.File
 	layoutFile = "layout.json" // the cluster's directory also has a file of this name
 )
 

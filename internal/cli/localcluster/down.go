@@ -12,10 +12,11 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/server/credential"
 )
 
 // runFile holds the process ID of the directory's Runner, which keeps the file locked.
-const runFile = "up.pid"
+const runFile = credential.LocalRunFile
 
 // checkNotRunning returns a Busy error if another process is running the cluster.
 func (l *Spec) checkNotRunning() error {

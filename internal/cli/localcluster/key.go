@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/base/files"
-	"github.com/foci-store/foci/internal/cli/contexts"
-	"github.com/foci-store/foci/internal/cli/credential"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/server/contexts"
+	"github.com/foci-store/foci/internal/server/credential"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/base/keyring"
-	"github.com/foci-store/foci/internal/cli/credential"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/server/credential"
 )
 
 // makeMasterKey creates the master key file if it is missing. It creates no file if the cluster has already
@@ -26,20 +26,4 @@ func (l *Spec) makeMasterKey(nodes []Node) error {
 		}
 	}
 	return files.OS().WriteSecret(path, keyring.NewFile(keyring.Default))
-}
-
-// MasterKeyFileOf returns the master key file of the local cluster whose directory contains the given node
-// directory. It returns "" if there is no such cluster or file.
-func MasterKeyFileOf(nodeDir string) string {
-	dir, err := filepath.Abs(nodeDir)
-	if err != nil {
-		return ""
-	}
-	dir = filepath.Dir(dir)
-	for _, name := range []string{clusterFile, runFile, credential.MasterKeyFile} {
-		if _, err := os.Lstat(filepath.Join(dir, name)); err != nil {
-			return ""
-		}
-	}
-	return filepath.Join(dir, credential.MasterKeyFile)
 }

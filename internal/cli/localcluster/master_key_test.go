@@ -11,6 +11,7 @@ import (
 
 	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/server/credential"
 	"github.com/foci-store/foci/internal/testing/testports"
 )
 
@@ -29,7 +30,7 @@ func TestMasterKeyOfALocalCluster(t *testing.T) {
 		if err != nil || unlock() != nil {
 			t.Fatal(err)
 		}
-		text, _ := os.ReadFile(MasterKeyFileOf(nodeDir))
+		text, _ := os.ReadFile(credential.MasterKeyFileOf(nodeDir))
 		return text
 	}
 	if first := start(); len(first) == 0 || !bytes.Equal(first, start()) {

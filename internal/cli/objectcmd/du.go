@@ -7,8 +7,8 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/cli/transfer"
+	"github.com/foci-store/foci/internal/server/settings"
 )
 
 // usedLine is the output of foci du --json for one folder or for the total.

@@ -14,8 +14,8 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/bucketcmd"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/cli/transfer"
+	"github.com/foci-store/foci/internal/server/settings"
 )
 
 // removeResult is the output of foci rm --json. Version is the version of the removal itself, except

@@ -14,8 +14,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/cli/transfer"
+	"github.com/foci-store/foci/internal/server/settings"
 )
 
 // removeVersion removes one version of an object.

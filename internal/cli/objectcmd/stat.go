@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/server/settings"
 )
 
 // modified returns the timestamp of a version.

@@ -24,14 +24,15 @@ var folderOrder = [][]string{
 	{"internal/jobs"},
 	{"internal/operate"},
 	{"internal/console"},
+	{"internal/server"},
 	{"internal/cli"},
 	{"cmd", "examples"},
 	{"internal/testing"},
 	{"test"},
 }
 
-// consoleStarter is the only package of internal/cli that may import the console. It may not import the
-// console's subpackages, except for portal, which starts the console of a node.
+// consoleStarter is the only package of internal/cli that may import the console, which foci console starts. It may
+// not import the console's subpackages.
 const consoleStarter = "internal/cli/clustercmd"
 
 // FolderOrder checks that imports between top-level folders run only downward. [Layers] orders single
@@ -49,7 +50,7 @@ func FolderOrder(m *Module) []Finding {
 				continue
 			}
 			to, toRow := folderOf(m.rel(imp))
-			if from == "internal/cli" && to == "internal/console" && (p.Rel != consoleStarter || m.rel(imp) != to && m.rel(imp) != to+"/portal") {
+			if from == "internal/cli" && to == "internal/console" && (p.Rel != consoleStarter || m.rel(imp) != to) {
 				out = append(out, Finding{File: p.Rel, Msg: fmt.Sprintf("imports %s, but commands may only start the console; move the shared code to internal/operate", m.rel(imp))})
 			}
 			if to != from && toRow >= fromRow {

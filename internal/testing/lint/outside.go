@@ -26,10 +26,10 @@ var openers = []opener{
 			"internal/cli/man.go",        // writes the manual pages
 			"internal/cli/command",       // opens the input of a command
 			"internal/cli/*cmd/*.go",     // the user's own files: put, get, cp, configuration
-			"internal/cli/credential",    // the user's own files: init, credential, up
-			"internal/cli/contexts",      // the user's own files: contexts
+			"internal/server/credential", // the user's own files: init, credential, up
+			"internal/server/contexts",   // the user's own files: contexts
 			"internal/cli/localcluster",  // creates the cluster directory for foci up
-			"internal/cli/container",     // prepares the volume of a container
+			"internal/server/container",  // prepares the volume of a container
 			"internal/cli/transfer",      // reads and writes the user's files for foci cp
 			"internal/cli/mounting",      // checks the mount point and /dev/fuse, and reads the mount table
 			"internal/storage/hardware",  // reads the block devices in /sys
@@ -82,7 +82,7 @@ var openers = []opener{
 			"internal/testing/s3fault",     // a proxy that injects faults in tests
 			"internal/transport/httpconns", // runs servers that other packages create
 			"client/otlp",                  // sends traces to a collector
-			"internal/cli/kubeapi",         // calls the Kubernetes API
+			"internal/server/kubeapi",      // calls the Kubernetes API
 			"internal/cli/bench/s3.go",     // the benchmark's S3 client
 		},
 	},

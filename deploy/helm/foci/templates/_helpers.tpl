@@ -66,7 +66,7 @@ the values of the installed chart, which may lack the values below. Keep them eq
 {{- toJson $table -}}
 {{- end -}}
 
-{{/* foci.pod describes the release to "foci pod", as the JSON of the type podSpec in internal/cli/container. */}}
+{{/* foci.pod describes the release to "foci pod", as the JSON of the type podSpec in internal/server/container. */}}
 {{- define "foci.pod" -}}
 {{- $v := include "foci.values" . | fromYaml -}}
 {{- $pod := dict

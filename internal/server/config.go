@@ -1,0 +1,66 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"log/slog"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/server/container"
+	"github.com/foci-store/foci/internal/server/settings"
+)
+
+// Config describes the start of a server.
+type Config struct {
+	// File is the path of the configuration file. The default is foci.toml, if that file exists.
+	File string
+	// Override, unless it is nil, changes the settings each time that they are read from File.
+	Override func(*settings.Node) error
+	// Disks holds the list of disks, if there is one, and the choices of a first start.
+	Disks container.Flags
+	// FallbackS3 is the address of the S3 gateway if the settings have none. The server starts without S3 if
+	// that address is in use.
+	FallbackS3 string
+
+	// Log receives the server's log.
+	Log io.Writer
+	// IsQuiet discards the node's part of the log.
+	IsQuiet bool
+	// Now is the node's clock. Nil means the system clock.
+	Now func() int64
+
+	// BeforeNode, unless it is nil, runs when the settings are complete, and before the node opens its disks. Its context
+	// ends when the server stops. An error ends the start.
+	BeforeNode func(context.Context, *slog.Logger) error
+}
+
+// given returns the settings that the operator has chosen.
+func (cfg *Config) given() (settings.Node, error) {
+	c, err := settings.Read(cmp.Or(cfg.File, settings.File))
+	if cfg.File == "" && errors.Is(err, fs.ErrNotExist) {
+		c, err = settings.Node{}, nil
+	}
+	if err == nil && cfg.Override != nil {
+		err = cfg.Override(&c)
+	}
+	return c, err
+}
+
+// readSettings returns the complete and validated settings.
+func (s *Server) readSettings() (settings.Node, error) {
+	c, err := s.cfg.given()
+	if err != nil {
+		return c, err
+	}
+	c.Machine, c.Zone = cmp.Or(s.placing.Machine, c.Machine), cmp.Or(s.placing.Zone, c.Zone)
+	if s.prepared != nil {
+		s.prepared.Complete(&c)
+	}
+	if c.Dir == "" {
+		return c, foci.Errorf(foci.Invalid, "no directory: give --dir, or --config with a configuration file in the node's directory")
+	}
+	return c, c.Complete()
+}

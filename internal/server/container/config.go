@@ -1,0 +1,60 @@
+package container
+
+import (
+	"fmt"
+
+	"github.com/pelletier/go-toml/v2"
+
+	"github.com/foci-store/foci/internal/server/settings"
+)
+
+// table is a table of a configuration file.
+type table = map[string]any
+
+// parseTable parses the text of a configuration file. Its errors give the line and the key.
+func parseTable(text []byte) (table, error) {
+	if _, err := settings.Parse(text); err != nil {
+		return nil, err
+	}
+	t := table{}
+	return t, toml.Unmarshal(text, &t)
+}
+
+// addDefaults sets the keys that t lacks, also within its tables.
+func addDefaults(t, defaults table) {
+	for key, value := range defaults {
+		own, isTable := t[key].(table)
+		inner, hasInner := value.(table)
+		switch {
+		case t[key] == nil:
+			t[key] = value
+		case isTable && hasInner:
+			addDefaults(own, inner)
+		}
+	}
+}
+
+// dropSelfSigned removes the default self_signed if a certificate is configured, because the two settings conflict.
+func dropSelfSigned(t, defaults table) {
+	own, _ := t["console"].(table)
+	if console, ok := defaults["console"].(table); ok && own["cert"] != nil {
+		delete(console, "self_signed")
+	}
+}
+
+// encodeConfig returns the text of a configuration file, and the validated settings that it holds.
+func encodeConfig(t table) ([]byte, *settings.Node, error) {
+	text, err := toml.Marshal(t)
+	if err != nil {
+		return nil, nil, err
+	}
+	text = append([]byte("# This file is written at each start of the container. Changes to it are lost.\n"), text...)
+	c, err := settings.Parse(text)
+	if err == nil {
+		err = c.Complete()
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("the node's settings are invalid: %w", err)
+	}
+	return text, &c, nil
+}

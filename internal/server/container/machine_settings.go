@@ -1,0 +1,149 @@
+package container
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/server/credential"
+	"github.com/foci-store/foci/internal/server/settings"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+// This file turns the flags of foci serve DISK into the settings of a node.
+
+// SystemDir is the node's directory in the container image and in the Debian package.
+const SystemDir = "/var/lib/foci"
+
+// flagNames holds the flag of foci serve that replaces each variable of foci container.
+var flagNames = map[string]string{
+	envJoin: "--join", envJoinSecret: "--secret", envClusterKey: "--key", envNodeName: "--name",
+	envRedundancy: "--redundancy", envAllowSystemDisk: "--allow-system-disk",
+}
+
+// term returns the name by which the operator knows a setting.
+func (e *environment) term(variable string) string {
+	switch {
+	case e.hasFlags:
+		return flagNames[variable]
+	case variable == envAllowSystemDisk:
+		return variable + "=true"
+	}
+	return variable
+}
+
+// DefaultDir returns the node's directory for a command without --dir: $XDG_STATE_HOME/foci if that variable is an
+// absolute path, [SystemDir] for root and for a user whose home is SystemDir, and otherwise ~/.local/state/foci.
+func DefaultDir() (string, error) {
+	home, err := os.UserHomeDir()
+	switch state := os.Getenv("XDG_STATE_HOME"); {
+	case filepath.IsAbs(state):
+		return filepath.Join(state, "foci"), nil
+	case os.Geteuid() == 0, home == SystemDir:
+		return SystemDir, nil
+	case err != nil:
+		return "", foci.Errorf(foci.Invalid, "the user has no home directory for the keys: give --dir")
+	}
+	return filepath.Join(home, ".local", "state", "foci"), nil
+}
+
+// Flags holds the arguments of foci serve DISK and of foci survive that are not settings of a node.
+type Flags struct {
+	Disks            []string
+	Join, Secret     string
+	Redundancy       string
+	AllowsSystemDisk bool
+	// AskSystemDisk is nil unless an operator can answer a prompt. It returns an error unless the operator accepts that a
+	// new cluster stores its data in dir. The argument where describes dir, as in "is on the system disk".
+	AskSystemDisk func(dir, where string) error
+	// Confirm is nil except for foci survive. It returns an error unless the operator accepts the loss.
+	Confirm func(*Loss) error
+}
+
+// PrepareDisks prepares the node of foci serve DISK. The argument given holds the settings that the operator has chosen.
+func PrepareDisks(ctx context.Context, f *Flags, given settings.Node, hostname string, log *slog.Logger) (*Node, error) {
+	e := newEnvironment()
+	e.hasFlags = true
+	err := e.parseAll(map[string]string{envJoin: f.Join, envJoinSecret: f.Secret, envRedundancy: f.Redundancy, envNodeName: given.Name})
+	if err != nil {
+		return nil, err
+	}
+	e.disks, e.allowsSystemDisk, e.confirm, e.cluster = f.Disks, f.AllowsSystemDisk, f.Confirm, given.Cluster
+	e.askSystemDisk = f.AskSystemDisk
+	switch {
+	case len(given.Backends) > 0:
+		return nil, foci.Errorf(foci.Invalid, "a list of disks cannot be combined with --group or [[backend]]")
+	case given.Role != "" && given.Role != foci.RoleData.String(), given.TLS != settings.TLS{}, given.Insecure:
+		return nil, foci.Errorf(foci.Invalid, "a list of disks cannot be combined with --role, --insecure or [tls]")
+	}
+	return e.prepareDisks(ctx, given, hostname, log)
+}
+
+func (e *environment) prepareDisks(ctx context.Context, given settings.Node, hostname string, log *slog.Logger) (*Node, error) {
+	vol, lock, err := openVolume(given.Dir)
+	if err != nil {
+		return nil, err
+	}
+	defer lock.Close()
+	if path, _ := filepath.Abs(given.Key); given.Key != "" && path != vol.path(credential.KeyFile) {
+		text, err := files.ReadTextFile(files.OS(), path, maxFile)
+		if err == nil {
+			e.keys, err = auth.ParseKeys(text)
+		}
+		if err != nil {
+			return nil, &foci.Error{Kind: foci.Invalid, Where: path, Msg: "the cluster key cannot be used", Err: err}
+		}
+		e.keyFile = path
+	}
+	if err := e.checkJoin(); err != nil {
+		return nil, err
+	}
+	e.givenAddresses = given.Addresses
+	n := &Node{vol: vol, log: log, config: &given, groups: usualReplicas}
+	n.Placing.Place = given.Place()
+	return n, n.prepareMachine(ctx, e, hostname)
+}
+
+// Complete extends the operator's settings with the values that a start with named disks has chosen. It does nothing
+// for other nodes.
+func (n *Node) Complete(c *settings.Node) {
+	m := n.machine
+	if m == nil {
+		return
+	}
+	e := m.env
+	c.Dir, c.Key, c.Cluster, c.Name = n.vol.dir, n.vol.path(credential.KeyFile), e.cluster, e.name
+	c.Backends = nil
+	for _, dir := range m.plan.Fresh {
+		c.Backends = append(c.Backends, settings.Backend{Dir: dir})
+	}
+	if !e.hasFlags { // The generated file of a container has the other settings.
+		return
+	}
+	c.Seeds = append(e.seeds(), c.Seeds...)
+	c.Addresses = e.addresses
+	host := "" // The empty host stands for all interfaces.
+	if own, err := route.ParseAddress(c.Addresses[0].Addr); err == nil && isLoopback(own.Host) && !c.Addresses[0].IsWildcard {
+		host = own.Host
+	}
+	c.S3.LinksToNode = true
+	c.S3.Listen = cmp.Or(c.S3.Listen, net.JoinHostPort(host, "9000"))
+	if c.Console.Listen == "" {
+		c.Console.Listen = net.JoinHostPort(host, "9001")
+		c.Console.SelfSigned = c.Console.SelfSigned || host == "" && c.Console.Cert == "" && len(c.Console.TrustedProxies) == 0
+	}
+}
+
+func (e *environment) seeds() (all []route.Remote) {
+	for _, text := range e.join {
+		remote, _ := route.ParseRemote(text) // The text has been validated.
+		all = append(all, remote)
+	}
+	return all
+}

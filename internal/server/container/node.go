@@ -1,0 +1,145 @@
+package container
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/base/wait"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/provision"
+	"github.com/foci-store/foci/internal/server/credential"
+	"github.com/foci-store/foci/internal/server/settings"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+const (
+	// usualReplicas is the number of replicas to which a cluster grows, unless its settings name another number.
+	usualReplicas = 3
+	// startupWait limits how long S3 and readiness wait for the node to join, and for the declared users and buckets.
+	startupWait = time.Minute
+	// upkeepEvery is the interval at which the node checks its credential, its certificate and its declared secrets.
+	upkeepEvery = time.Minute
+)
+
+// Node is a node whose volume has been prepared.
+type Node struct {
+	// ConfigFile is the path of the node's configuration file.
+	ConfigFile string
+	Placing    Placing
+
+	vol    *volume
+	config *settings.Node
+	log    *slog.Logger
+
+	groups int // groups is the number of default groups to which a manual cluster grows.
+	disks  int
+	limit  diskLimit
+	// machine is nil unless the node has named disks.
+	machine *machine
+	// pickGroup returns the group in which the node joins a layout, or 0 for automatic placement.
+	pickGroup func(context.Context, *layout.Layout) (foci.Group, error)
+	// declared returns the users and buckets. If some secrets are missing, it returns the rest and an error.
+	declared func() (*provision.Declaration, error)
+	// upkeep, unless it is nil, runs when the node has started, and then periodically.
+	upkeep func(context.Context)
+
+	probation probation
+
+	served    *node.Node // served is nil until the node has started.
+	stopTasks context.CancelFunc
+	tasks     sync.WaitGroup
+}
+
+// Started starts the background tasks. It returns when the node is in the layout and the declared users and buckets exist,
+// so that the first S3 request finds them. If the cluster is not ready for that, Started returns after a minute.
+// It fails if the node must not serve.
+func (n *Node) Started(ctx context.Context, served *node.Node, log *slog.Logger) error {
+	n.served, n.log = served, event.Of(log, event.Role)
+	ctx, n.stopTasks = context.WithCancel(ctx)
+	if err := n.beginProbation(ctx); err != nil {
+		return err
+	}
+	if err := n.vol.update(func(s *volumeState) { s.Blank, s.New = "", false }); err != nil {
+		n.log.Warn("cannot save the state of the volume", "err", err)
+	}
+	placed, markPlaced := context.WithTimeout(ctx, startupWait)
+	applied, markApplied := context.WithTimeout(ctx, startupWait)
+	n.tasks.Go(func() {
+		defer markPlaced()
+		for ok := n.takePlace(ctx, markPlaced); ok; ok = wait.For(ctx, upkeepEvery) {
+			n.applyLimit(ctx)
+		}
+	})
+	n.tasks.Go(func() {
+		defer markApplied()
+		for ok := true; ok; ok = wait.For(ctx, upkeepEvery) {
+			n.provision(ctx)
+			markApplied()
+		}
+	})
+	n.tasks.Go(func() {
+		for ok := true; ok; ok = wait.For(ctx, upkeepEvery) {
+			n.renewCredential()
+			if n.upkeep != nil {
+				n.upkeep(ctx)
+			}
+		}
+	})
+	<-placed.Done()
+	<-applied.Done()
+	return nil
+}
+
+// stop ends the background tasks. It must not run at the same time as [Node.Started].
+func (n *Node) stop() {
+	if n.stopTasks != nil {
+		n.stopTasks()
+	}
+	n.tasks.Wait()
+}
+
+// provision applies the declared users and buckets, unless this node has already applied the same declaration. A node that
+// restarts with an outdated declaration therefore does not revert the changes of a newer one.
+func (n *Node) provision(ctx context.Context) {
+	d, err := n.declared()
+	if err != nil {
+		n.log.Error("a declared user is skipped until its secret is valid", "err", err)
+	}
+	digest := d.Digest()
+	if digest == n.vol.state().Applied {
+		return
+	}
+	err = retry(ctx, n.log, "the declared users and buckets cannot be created yet", func() error {
+		keys, err := auth.LoadKeys(files.OS(), n.vol.path(credential.KeyFile), nil)
+		if err == nil {
+			err = provision.Apply(ctx, client.Hosted(n.served.Peer()), keys, d, n.log)
+		}
+		if provision.IsRefusal(err) {
+			return fatal{err}
+		}
+		return err
+	})
+	if err == nil {
+		err = n.vol.update(func(s *volumeState) { s.Applied = digest })
+	}
+	if err != nil && ctx.Err() == nil {
+		n.log.Error("a declared user or bucket cannot be applied; the node tries again in a minute", "err", err)
+	}
+}
+
+func (n *Node) renewCredential() {
+	keys, err := readKeys(n.vol.dir)
+	if keys != nil {
+		err = n.vol.renewCredential(keys[0])
+	}
+	if err != nil {
+		n.log.Warn("cannot renew the administrator's credential on the volume", "err", err)
+	}
+}

@@ -1,0 +1,33 @@
+package server
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/operate/checkup"
+)
+
+// findingsWait limits each of the two rounds of requests in a check.
+const findingsWait = 10 * time.Second
+
+// Findings implements metrics.FindingSource. Only the keepers check, because a check sends requests to every node.
+func (m *instrumentedNode) Findings(ctx context.Context) (map[string]int, error) {
+	if l := m.Layout(); l == nil || !slices.Contains(l.KeeperIDs(), m.ID()) {
+		return nil, nil
+	}
+	o, err := checkup.Observe(ctx, client.Hosted(m.Peer()), checkup.Options{Wait: findingsWait})
+	if err != nil {
+		return map[string]int{"unchecked": 1}, nil // Without a value, no alert would report the failure.
+	}
+	d := o.Diagnose()
+	counts := map[string]int{"outage": 0, "unchecked": len(d.Skipped)}
+	if o.Summarize(&d).Health == checkup.Critical {
+		counts["outage"] = 1
+	}
+	for _, f := range d.Findings {
+		counts[string(f.Kind)]++
+	}
+	return counts, nil
+}

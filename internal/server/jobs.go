@@ -1,0 +1,59 @@
+package server
+
+import (
+	"context"
+	"log/slog"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/jobs/backups"
+	"github.com/foci-store/foci/internal/jobs/expiry"
+	"github.com/foci-store/foci/internal/jobs/mirror"
+	"github.com/foci-store/foci/internal/jobs/notify"
+	"github.com/foci-store/foci/internal/jobs/runner"
+	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/alerts"
+	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+// runJobs runs the node's share of the jobs until ctx ends. The argument dir is the node's directory.
+func runJobs(ctx context.Context, n *node.Node, dir string, own *client.Client, keys *auth.Keys, log *slog.Logger) {
+	for n.Layout() == nil || n.Layout().Node(n.ID()) == nil { // A node gets its name when it joins a layout.
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+			return
+		}
+	}
+	name := n.NameOf(n.ID())
+	others := func() (up []string) {
+		for _, other := range n.Layout().Nodes {
+			if other.ID != n.ID() && n.Peer().Paths().IsUp(other.ID) {
+				up = append(up, other.Name)
+			}
+		}
+		return up
+	}
+	alerter := alerts.NewService(alerts.Config{Client: own, Keys: keys, Log: log, Node: name, Others: others, File: filepath.Join(dir, alerts.FileName)})
+	var running sync.WaitGroup
+	defer running.Wait()
+	running.Go(func() { alerter.Run(ctx) })
+	runner.Runner{
+		Client: own, Keys: keys, Log: log, Node: name, Others: others, Defined: alerter.Define, Disks: n,
+		Kinds: map[job.Kind]runner.Open{
+			job.Mirror: mirror.Open, job.FileSystemMirror: mirror.Open, job.Notification: notify.Opener(n.Denied),
+			job.Lifecycle: expiry.Open, job.Backup: backups.Open, job.Alerts: alerter.Open,
+		},
+	}.Run(ctx)
+}
+
+// Jobs implements metrics.JobSource.
+func (m *instrumentedNode) Jobs(ctx context.Context) ([]job.Status, error) {
+	if m.Peer().Layout() == nil {
+		return nil, nil
+	}
+	return job.Store{Session: client.Hosted(m.Peer()).Session(client.SessionOptions{})}.Statuses(ctx)
+}

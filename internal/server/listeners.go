@@ -1,0 +1,260 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"log/slog"
+	"net/http"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/client/otlp"
+	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/console/portal"
+	"github.com/foci-store/foci/internal/filesys/fsadmin"
+	"github.com/foci-store/foci/internal/migrate/filesystems"
+	"github.com/foci-store/foci/internal/migrate/versions"
+	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/node/metrics"
+	"github.com/foci-store/foci/internal/remote/sealing"
+	"github.com/foci-store/foci/internal/s3"
+	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/limit"
+	"github.com/foci-store/foci/internal/s3/traffic"
+	"github.com/foci-store/foci/internal/s3/upload"
+	"github.com/foci-store/foci/internal/server/container"
+	"github.com/foci-store/foci/internal/server/settings"
+	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+// listeners holds a node's endpoints outside the mesh: metrics, the S3 gateway, the console and trace export.
+type listeners struct {
+	metrics *metrics.Server // nil if metrics are not served
+	s3      *s3.Server      // nil if S3 is not served
+	console *portal.Server  // nil if the console is not served
+
+	traces *otlp.Exporter // nil if traces are not exported
+
+	stopTasks func() // stopTasks ends the tasks of startTasks, and waits for them.
+
+	certificate        *atomic.Pointer[tls.Certificate] // certificate is the gateway's TLS certificate, or nil without HTTPS.
+	consoleCertificate *consoleCertificate              // consoleCertificate is nil without HTTPS.
+}
+
+// reload rereads the TLS certificates of the S3 gateway and the console.
+func (f *listeners) reload(c *settings.Node) error {
+	if f.consoleCertificate != nil && c.Console.Cert != "" {
+		if err := f.consoleCertificate.use(c.Console.Cert, c.Console.Key); err != nil {
+			return err
+		}
+	}
+	if f.certificate == nil || c.S3.Cert == "" {
+		return nil
+	}
+	pair, err := LoadKeyPair(c.S3.Cert, c.S3.Key)
+	if err != nil {
+		return foci.Errorf(foci.Invalid, "s3: %w", err)
+	}
+	f.certificate.Store(&pair)
+	return nil
+}
+
+// maxPEMFile bounds the certificate chain and the private key of the S3 gateway, in bytes.
+const maxPEMFile = 4 << 20
+
+// LoadKeyPair is like [tls.LoadX509KeyPair], but also accepts byte order marks and UTF-16.
+func LoadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
+	var pem [2][]byte
+	for i, path := range []string{certFile, keyFile} {
+		var err error
+		if pem[i], err = files.ReadTextFile(files.OS(), path, maxPEMFile); err != nil {
+			return tls.Certificate{}, &foci.Error{Kind: foci.Invalid, Where: path, Msg: "cannot be read", Err: vfs.Cause(err)}
+		}
+	}
+	return tls.X509KeyPair(pem[0], pem[1])
+}
+
+// openListeners starts the listeners that c configures. If c has no S3 address, it tries to serve S3 at
+// fallbackS3Addr, and continues without S3 if that address is in use.
+//
+// Unless prepare is nil, openListeners calls it before the S3 gateway opens. Since prepare may wait for a quorum, the
+// metrics, the probes and the console open first. The console waits if it cannot know the gateway's port in advance.
+func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, creds *auth.Credentials, token *metrics.Token, log *slog.Logger, prepare func() error) (f listeners, err error) {
+	n := &instrumentedNode{Node: served}
+	n.rates = limit.NewRates(time.Now, n.throttled.add)
+	n.traffic = new(traffic.Counters)
+	if c.TrafficMetrics {
+		n.traffic = traffic.New()
+	}
+	n.CountTrafficWith(n.trafficTotals)
+	if c.Metrics != "" {
+		var also []func(*http.ServeMux, *metrics.Token)
+		if c.Profiles {
+			also = append(also, metrics.Profiles)
+		}
+		if f.metrics, err = metrics.Serve(c.Metrics, token, n, log, also...); err != nil {
+			return f, err
+		}
+	}
+	if prepare != nil {
+		if s3Addr, known := plannedS3Addr(cmp.Or(c.S3.Listen, fallbackS3Addr)); known {
+			if err := f.serveConsole(c, s3Addr, n, creds, log); err != nil {
+				return f, errors.Join(err, f.Close())
+			}
+		}
+		if err := prepare(); err != nil {
+			return f, errors.Join(err, f.Close())
+		}
+	}
+	if f.stopTasks, err = startTasks(c, served, log); err != nil {
+		return f, errors.Join(err, f.Close())
+	}
+	if err = f.openS3(c, fallbackS3Addr, n, log); err == nil && f.console == nil {
+		err = f.serveConsole(c, f.s3Addr(), n, creds, log)
+	}
+	if err != nil {
+		return f, errors.Join(err, f.Close())
+	}
+	n.listening.Store(true)
+	return f, nil
+}
+
+// Attach starts the background tasks and the listeners of c for a node that the caller has started. Closing the result
+// leaves the node running. The address is that of the S3 gateway.
+func Attach(n *node.Node, c *settings.Node, log *slog.Logger) (s3Addr string, _ io.Closer, err error) {
+	f, err := openListeners(c, "", n, nil, nil, log, nil)
+	return f.s3Addr(), &f, err
+}
+
+// localWebsiteDomain is the domain of the websites of foci up. Browsers resolve all names below localhost themselves.
+const localWebsiteDomain = "sites.localhost"
+
+// openS3 starts the S3 gateway at the configured address, or else at fallbackAddr if that address is free.
+func (f *listeners) openS3(c *settings.Node, fallbackAddr string, n *instrumentedNode, log *slog.Logger) (err error) {
+	at := *c
+	if at.S3.Listen == "" {
+		at.S3.Listen, at.S3.WebsiteDomain = fallbackAddr, cmp.Or(c.S3.WebsiteDomain, localWebsiteDomain)
+	}
+	if at.S3.Listen == "" {
+		return nil
+	}
+	f.s3, err = f.serveS3(&at, n, log)
+	switch {
+	case err == nil:
+		n.SignLinksWith(f.s3)
+		n.ShowRequestsOf(f.s3.Watchers())
+	case c.S3.Listen == "" && foci.KindOf(err) == foci.Busy:
+		log.Info("S3 is not served", "err", err)
+		return nil
+	}
+	return err
+}
+
+// startTasks migrates the S3 versions and the file systems of earlier releases, reseals secrets, and runs the snapshot
+// schedules and the jobs, in the background. Every node runs these tasks, because they are needed even if no node serves S3.
+func startTasks(c *settings.Node, n *node.Node, log *slog.Logger) (stop func(), err error) {
+	keys, err := c.Keys(nil) // The node logs the errors of this file.
+	if err != nil {
+		return nil, err
+	}
+	own := client.Hosted(n.Peer())
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() {
+		versions.Migrator{Session: own.Session(client.SessionOptions{})}.Run(ctx, n.ID(), event.Of(log, event.S3))
+	})
+	running.Go(func() {
+		(&sealing.Resealer{Keys: keys, Session: own.Session(client.SessionOptions{})}).Run(ctx, event.Of(log, event.S3))
+	})
+	n.CountPartsWith(upload.Store{Session: own.Session(client.SessionOptions{})}.PartBytes)
+	running.Go(func() { fsadmin.Scheduler{Client: own, Log: log}.Run(ctx, n.Layout) })
+	running.Go(func() { filesystems.NewMigrator(own, log).Run(ctx, n.ID()) })
+	running.Go(func() { runJobs(ctx, n, c.Dir, own, keys, log) })
+	return func() {
+		cancel()
+		running.Wait()
+		_ = own.Close() // leaves the node's peer open, and cannot fail
+	}, nil
+}
+
+// serveS3 starts the S3 gateway. The gateway sends its requests through the node's own peer.
+func (f *listeners) serveS3(c *settings.Node, n *instrumentedNode, log *slog.Logger) (*s3.Server, error) {
+	keys, err := c.Keys(log)
+	if err != nil {
+		return nil, err
+	}
+	proxies, err := c.S3.Proxies()
+	if err != nil {
+		return nil, err
+	}
+	own := client.HostedWith(n.Peer(), client.SessionOptions{FailFast: true})
+	if c.Traces != "" {
+		f.traces = otlp.New(c.Traces, own.Trace, log)
+		n.traces = f.traces
+	}
+	session := own.Session(client.SessionOptions{})
+	cfg := s3.Config{
+		TrustedProxies: proxies, DisableSignatureV2: c.S3.DisableSignatureV2, PublicURL: c.S3.PublicURL, Revoked: n.Revoked,
+		KeepWarm: time.Duration(c.S3.KeepWarm), WebsiteHosts: c.S3.WebsiteHosts,
+		Listen: c.S3.Listen, Domain: c.S3.Domain, WebsiteDomain: c.S3.WebsiteDomain, Log: event.Of(log, event.S3), Audit: n.Audit(),
+		Session: session, Ready: func() bool { return n.Peer().Layout() != nil }, AccessLogs: &n.accessLogs,
+		Clients: account.NewDirectory(keys, account.Users{Session: session}), Denied: n.Denied, Begin: n.begin, Answered: n.answered,
+	}
+	cfg.Clients.Log = cfg.Log
+	cfg.Rates, cfg.Traffic, cfg.Console = n.rates, n.traffic, consoleFinder(&c.Console)
+	hostname, _ := os.Hostname() // The gateway ignores an empty name.
+	cfg.Names = []string{hostname}
+	for _, a := range c.Addresses {
+		cfg.Names = append(cfg.Names, a.Addr)
+	}
+	if c.S3.LinksToNode {
+		cfg.Host = func() string { return container.Host(c) }
+	}
+	if c.S3.Cert != "" {
+		f.certificate = new(atomic.Pointer[tls.Certificate])
+		if err := f.reload(c); err != nil {
+			return nil, err
+		}
+		current := func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return f.certificate.Load(), nil }
+		cfg.TLS = &tls.Config{GetCertificate: current, MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"}}
+	}
+	return s3.Serve(cfg)
+}
+
+// s3Addr returns the gateway's address, or "" if S3 is not served.
+func (f *listeners) s3Addr() string {
+	if f.s3 == nil {
+		return ""
+	}
+	return f.s3.Addr().String()
+}
+
+// Close closes the listeners.
+func (f *listeners) Close() error {
+	var errs []error
+	if f.console != nil {
+		f.console.Close()
+	}
+	if f.stopTasks != nil {
+		f.stopTasks()
+	}
+	if f.s3 != nil {
+		errs = append(errs, f.s3.Close())
+	}
+	if f.traces != nil {
+		f.traces.Close()
+	}
+	if f.metrics != nil {
+		errs = append(errs, f.metrics.Close())
+	}
+	return errors.Join(errs...)
+}

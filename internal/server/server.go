@@ -1,0 +1,189 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+
+	"github.com/foci-store/foci/internal/base/audit"
+	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/base/release"
+	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/node/metrics"
+	"github.com/foci-store/foci/internal/server/container"
+	"github.com/foci-store/foci/internal/server/settings"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+// Server is a running node with its gateway, console, jobs and metrics. No field changes after the start.
+type Server struct {
+	cfg      Config
+	prepared *container.Node   // prepared is nil unless the server has a list of disks or is a container.
+	placing  container.Placing // placing holds the settings that a container's generated file omits.
+
+	ctx     context.Context // ctx ends when the server must stop.
+	stop    context.CancelFunc
+	reloads chan struct{} // reloads holds a request of [Server.Reload] that has not been served.
+
+	settings settings.Node // settings has the values of the start, without those of a reload.
+	log      *slog.Logger
+	levels   *event.Filter
+	audit    *audit.Log
+	creds    *auth.Credentials
+	token    *metrics.Token // token is nil unless the metrics need a token.
+	expiring *expiries
+
+	node      *node.Node
+	listeners listeners
+}
+
+// startedFunc runs when the node has started, and before the S3 gateway opens.
+type startedFunc func(context.Context, *node.Node, *slog.Logger) error
+
+// serve starts the node and its listeners, and returns s. The argument started may be nil.
+func (s *Server) serve(ctx context.Context, started startedFunc) (*Server, error) {
+	if err := s.startNode(ctx); err != nil {
+		return nil, s.closeAfter(err)
+	}
+	var prepare func() error
+	if started != nil {
+		prepare = func() error { return started(s.ctx, s.node, s.log) }
+	}
+	f, err := openListeners(&s.settings, s.cfg.FallbackS3, s.node, s.creds, s.token, s.log, prepare)
+	if err != nil {
+		return nil, s.closeAfter(err)
+	}
+	s.listeners = f
+	s.expiring.follow(&s.listeners)
+	go s.serveReloads()
+	go s.watchRestart()
+	return s, nil
+}
+
+// startNode reads the settings, and starts the node. The caller must call [Server.closeAfter], also after an error.
+func (s *Server) startNode(ctx context.Context) (err error) {
+	if s.prepared != nil {
+		ctx = s.prepared.Begin(ctx)
+	}
+	s.ctx, s.stop = context.WithCancel(ctx)
+	s.reloads = make(chan struct{}, 1)
+	if s.settings, err = s.readSettings(); err != nil {
+		return err
+	}
+	var events *event.Ring
+	s.log, events, s.levels = s.settings.Logger(s.cfg.Log)
+	if s.cfg.BeforeNode != nil {
+		if err := s.cfg.BeforeNode(s.ctx, s.log); err != nil {
+			return err
+		}
+	}
+	cfg, err := s.settings.Config(s.log)
+	if err != nil {
+		return err
+	}
+	if s.audit, err = s.settings.OpenAudit(event.Of(s.log, event.Disk)); err != nil {
+		return err
+	}
+	if path := s.settings.MetricsToken; path != "" {
+		if s.token, err = metrics.LoadToken(files.OS(), path); err != nil {
+			return err
+		}
+		s.token.AuditTo(s.audit)
+	}
+	s.creds, s.expiring = cfg.Auth, &expiries{keys: cfg.Auth.Keys()}
+	cfg.Events, cfg.Audit, cfg.Expiries = events, s.audit, s.expiring
+	cfg.Now, cfg.GroupFixedBy = s.cfg.Now, s.placing.GroupFixedBy
+	if s.cfg.IsQuiet {
+		cfg.Logger = nil
+	}
+	if s.node, err = s.newNode(cfg); err != nil {
+		return err
+	}
+	detail := map[string]any{"node": s.node.ID(), "version": release.Version}
+	s.audit.Change(audit.Entry{Interface: audit.Process, Action: "node.start", Detail: detail}, nil)
+	return nil
+}
+
+func (s *Server) newNode(cfg node.Config) (*node.Node, error) {
+	if s.prepared == nil {
+		return node.New(cfg)
+	}
+	s.prepared.Apply(&cfg)
+	n, err := node.New(cfg)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.prepared.Check(n); err != nil {
+		return nil, errors.Join(err, n.Close())
+	}
+	return n, nil
+}
+
+// Done returns a channel that is closed when the server must stop: the context of its start has ended, or its new cluster
+// has taken the address of another cluster's member. The server serves until [Server.Close] is called.
+func (s *Server) Done() <-chan struct{} { return s.ctx.Done() }
+
+// Close stops the server. If the server has closed [Server.Done] by itself, Close returns the reason. Call Close only once.
+func (s *Server) Close() error { return s.closeAfter(nil) }
+
+// closeAfter closes the parts that have started, and adds their errors to err.
+func (s *Server) closeAfter(err error) error {
+	s.stop()
+	if s.node != nil {
+		err = errors.Join(err, s.listeners.Close(), s.node.Close())
+		s.audit.Change(audit.Entry{Interface: audit.Process, Action: "node.stop"}, nil)
+	}
+	s.audit.Close()
+	if s.prepared != nil {
+		return s.prepared.End(err)
+	}
+	return err
+}
+
+// Node returns the server's node.
+func (s *Server) Node() *node.Node { return s.node }
+
+// Log returns the server's logger.
+func (s *Server) Log() *slog.Logger { return s.log }
+
+// Settings returns the settings with which the server has started. The caller must not change them.
+func (s *Server) Settings() *settings.Node { return &s.settings }
+
+// DiskStart returns what a start with a list of disks has found and done. It returns nil for other starts.
+func (s *Server) DiskStart() *container.Start {
+	if s.prepared == nil {
+		return nil
+	}
+	return s.prepared.Start()
+}
+
+// S3Addr returns the address at which the S3 gateway listens, or "" if S3 is not served.
+func (s *Server) S3Addr() string { return s.listeners.s3Addr() }
+
+// ConsoleAddr returns the address at which the console listens, or "" if the console is not served.
+func (s *Server) ConsoleAddr() string { return s.listeners.consoleAddr() }
+
+// S3URL returns the URL at which users reach the S3 gateway, or "" if S3 is not served.
+func (s *Server) S3URL() string { return s.urlOf(s.S3Addr(), s.settings.S3.Cert != "") }
+
+// ConsoleURL returns the URL at which users reach the console, or "" if the console is not served.
+func (s *Server) ConsoleURL() string {
+	return s.urlOf(s.ConsoleAddr(), s.settings.Console.Cert != "" || s.settings.Console.SelfSigned)
+}
+
+// urlOf returns the URL of a listener. It uses the node's own host for a listener on all interfaces.
+func (s *Server) urlOf(listening string, hasTLS bool) string {
+	host, port, err := net.SplitHostPort(listening)
+	if err != nil {
+		return ""
+	}
+	if net.ParseIP(host).IsUnspecified() && len(s.settings.Addresses) > 0 {
+		host = container.Host(&s.settings)
+	}
+	if hasTLS {
+		return "https://" + net.JoinHostPort(host, port)
+	}
+	return "http://" + net.JoinHostPort(host, port)
+}

@@ -1,0 +1,141 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/server/container"
+	"github.com/foci-store/foci/internal/server/settings"
+	"github.com/foci-store/foci/internal/transport/interfaces"
+)
+
+// This file has the ways to start a server. They differ in how they prepare the node's directory.
+
+// ErrNotServed is the error of a start whose context has ended while a new cluster waited to serve.
+var ErrNotServed = container.ErrNotServed
+
+// Start starts the server of foci serve, and returns when the server serves. The end of ctx cancels the start, and later
+// closes [Server.Done]. The caller must call [Server.Close].
+func Start(ctx context.Context, cfg Config) (*Server, error) {
+	s := &Server{cfg: cfg}
+	if len(cfg.Disks.Disks) == 0 {
+		return s.serve(ctx, nil)
+	}
+	if err := s.prepareDisks(ctx); err != nil {
+		return nil, err
+	}
+	if _, err := s.serve(ctx, s.prepared.Started); err != nil {
+		return nil, s.abandonDisks(err)
+	}
+	return s, nil
+}
+
+// Survive removes the lost hardware from the cluster of the disks in cfg, after cfg.Disks.Confirm has agreed. It runs the
+// node without listeners, and stops the node before it returns. It passes the reason for each unused disk to unused.
+func Survive(ctx context.Context, cfg Config, unused func(why error)) error {
+	s := &Server{cfg: cfg}
+	if err := s.prepareDisks(ctx); err != nil {
+		return err
+	}
+	err := s.startNode(ctx)
+	if err == nil {
+		for _, why := range s.prepared.Start().Unused {
+			unused(why)
+		}
+		err = s.prepared.Survive(s.ctx, s.node, s.log)
+	}
+	if err = s.closeAfter(err); err != nil {
+		return s.abandonDisks(err)
+	}
+	return nil
+}
+
+// prepareDisks prepares the node's directory for a list of disks.
+func (s *Server) prepareDisks(ctx context.Context) error {
+	given, err := s.cfg.given()
+	if err == nil && given.Dir == "" {
+		given.Dir, err = container.DefaultDir()
+	}
+	if err == nil && given.S3.Cert != "" { // A mistyped path must not leave a new cluster or a used secret behind.
+		err = checkKeyPair(given.S3.Cert, given.S3.Key)
+	}
+	if err != nil {
+		return err
+	}
+	hostname, _ := os.Hostname() // Without a host name, the node has a default name.
+	s.log, _, _ = given.Logger(s.cfg.Log)
+	s.prepared, err = container.PrepareDisks(ctx, &s.cfg.Disks, given, hostname, s.log)
+	return err
+}
+
+func checkKeyPair(cert, key string) error {
+	if _, err := LoadKeyPair(cert, key); err != nil {
+		return &foci.Error{
+			Kind: foci.Invalid, Where: cert + " and " + key, Msg: "cannot be used for HTTPS", Err: err,
+			Fix: "give a certificate and its private key in PEM format",
+		}
+	}
+	return nil
+}
+
+// abandonDisks forgets the addresses of a start with a list of disks that has failed with err. It returns the error to show.
+func (s *Server) abandonDisks(err error) error {
+	if errors.Is(err, ErrNotServed) {
+		return err
+	}
+	if e, ok := errors.AsType[*foci.Error](err); ok && interfaces.Lacks(err) && e.Op == "listen" {
+		err = &foci.Error{
+			Kind: e.Kind, Where: e.Where, Msg: "this machine does not have the node's address",
+			Fix: "give the present address with --addr; on a single machine, --addr 0.0.0.0 listens on any address that DHCP assigns",
+		}
+	}
+	if forgetErr := s.prepared.ForgetAddresses(); forgetErr != nil {
+		s.log.Warn("the next start needs --addr, because the node cannot forget this address", "err", forgetErr)
+	}
+	return err
+}
+
+// StartContainer is like [Start] for foci container, whose settings come from environment variables. The argument dir is
+// the node's directory. It replaces cfg.File.
+func StartContainer(ctx context.Context, cfg Config, dir string) (_ *Server, err error) {
+	s := &Server{cfg: cfg}
+	if s.cfg.File, err = container.OwnConfig(dir, os.Getenv); err != nil {
+		return nil, err
+	}
+	if s.cfg.File != "" {
+		return s.serve(ctx, nil)
+	}
+	hostname, _ := os.Hostname() // Without a host name, the node has a default name and address.
+	log, _, _ := new(settings.Node).Logger(cfg.Log)
+	if s.prepared, err = container.PrepareSingle(ctx, dir, hostname, os.Getenv, log); err != nil {
+		return nil, err
+	}
+	s.cfg.File, s.placing = s.prepared.ConfigFile, s.prepared.Placing
+	return s.serve(ctx, s.prepared.Started)
+}
+
+// StartPod is like [StartContainer] for a pod of the Helm chart. When ctx ends, the pod first drains, and only then
+// closes [Server.Done].
+func StartPod(ctx context.Context, cfg Config, dir string) (*Server, error) {
+	log, _, _ := (&settings.Node{LogFormat: "json"}).Logger(cfg.Log)
+	p, err := container.PreparePod(ctx, dir, os.Getenv, log)
+	if err != nil {
+		return nil, err
+	}
+	s := &Server{cfg: cfg, placing: p.Placing}
+	s.cfg.File, p.Reload = p.ConfigFile, s.Reload
+	return s.serve(context.WithoutCancel(ctx), func(running context.Context, n *node.Node, log *slog.Logger) error {
+		if err := p.Started(ctx, n, log); err != nil {
+			return err
+		}
+		context.AfterFunc(ctx, func() {
+			p.Drain(running)
+			s.stop()
+		})
+		return nil
+	})
+}
