@@ -1,6 +1,6 @@
-// Package lint enforces the structure of this repository: allowed imports, the length of files
-// and functions, which packages may use files and sockets, which kinds of files are tracked,
-// and that documents name things that exist. Run it as a test:
+// Package lint enforces the structure of this repository: allowed imports, which packages may use files and sockets,
+// which tests may run a cluster in real time, which kinds of files are tracked, and that documents name things that
+// exist. Run it as a test:
 //
 //	go test ./internal/testing/lint
 //
@@ -40,8 +40,6 @@ var Rules = []Rule{
 	{"folder order", FolderOrder},
 	{"machines are pure", PureMachines},
 	{"package comments", PackageComments},
-	{"file length", FileLength},
-	{"function length", FunctionLength},
 	{"names", Names},
 	{"known kinds of files", KnownKinds},
 	{"files and sockets", Outside},

@@ -73,6 +73,7 @@ var layers = []layer{
 	{"internal/storage/store", 15},
 	{"internal/storage", 10},
 
+	{"internal/transport/network", 6},
 	{"internal/transport/nowait", 6},
 	{"internal/transport/auth", 7},
 	{"internal/transport/frame", 7},

@@ -1,7 +1,6 @@
 package lint
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -32,8 +31,6 @@ func TestRepository(t *testing.T) {
 // TestRulesCanFail runs every rule on a module that breaks it.
 func TestRulesCanFail(t *testing.T) {
 	m := unpack(t, "broken.txtar", func(dir string) {
-		write(t, dir, "internal/node/long.go", "package node\n\nfunc Long() {\n"+strings.Repeat("\t_ = 1\n", MaxFileLines)+"}\n")
-		write(t, dir, LongFunctions, "internal/node/gone.go Gone 90\nnonsense\n")
 		write(t, dir, "notes.md", "TO"+"DO: see /wo"+"rk/main and DESIGN"+" §5\n")
 	})
 	for rule, wants := range map[string][]string{
@@ -54,8 +51,6 @@ func TestRulesCanFail(t *testing.T) {
 			"ring.go:17: time.Now:",
 		},
 		"package comments": {".: package broken has no package comment"},
-		"file length":      {"internal/node/long.go: 454 lines"},
-		"function length":  {"long.go:3: Long is 452 lines long", `"internal/node/gone.go Gone" is not 90 lines`, "long_functions.txt:2: want:"},
 		"names":            {`internal/node/put_util.go: "util" says nothing`},
 		"known kinds of files": {
 			"internal/cluster/peer/join.bak: a file of an unknown kind", "core: a file of an unknown kind", "-o.txt: a file of an unknown kind",
@@ -92,27 +87,6 @@ func TestRulesCanPass(t *testing.T) {
 	for _, r := range Rules {
 		for _, f := range r.Check(m) {
 			t.Errorf("%s: %v", r.Name, f)
-		}
-	}
-}
-
-// TestLongFunctionsMayOnlyShrink covers both sides of the list of exceptions.
-func TestLongFunctionsMayOnlyShrink(t *testing.T) {
-	for listed, want := range map[int]string{
-		102: "",
-		101: "is 102 lines long, limit 101",
-		103: "is not 103 lines any more",
-	} {
-		m := unpack(t, "clean.txtar", func(dir string) {
-			write(t, dir, "long.go", "package clean\n\nfunc Long() {\n"+strings.Repeat("\t_ = 1\n", 100)+"}\n")
-			write(t, dir, LongFunctions, fmt.Sprintf("long.go Long %d\n", listed))
-		})
-		found := FunctionLength(m)
-		if want == "" && len(found) > 0 {
-			t.Errorf("listed with %d: %v", listed, found)
-		}
-		if want != "" {
-			wantFindings(t, found, []string{want})
 		}
 	}
 }

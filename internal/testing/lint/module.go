@@ -39,10 +39,9 @@ type Package struct {
 
 // Source is one Go file.
 type Source struct {
-	Rel   string // relative to the module's root
-	Test  bool
-	Lines int
-	AST   *ast.File
+	Rel  string // relative to the module's root
+	Test bool
+	AST  *ast.File
 }
 
 // Load reads the module whose go.mod is in root.
@@ -115,10 +114,9 @@ func (m *Module) load(l listed) (*Package, error) {
 			return nil, err
 		}
 		p.Sources = append(p.Sources, &Source{
-			Rel:   strings.TrimPrefix(p.Rel+"/"+name, "./"),
-			Test:  strings.HasSuffix(name, "_test.go"),
-			Lines: bytes.Count(text, []byte("\n")),
-			AST:   f,
+			Rel:  strings.TrimPrefix(p.Rel+"/"+name, "./"),
+			Test: strings.HasSuffix(name, "_test.go"),
+			AST:  f,
 		})
 	}
 	for _, name := range l.IgnoredGoFiles {

@@ -44,25 +44,16 @@ var openers = []opener{
 		},
 	},
 	{
-		path: "net", what: "sockets", home: "internal/transport/mesh", opens: socketFunction,
+		path: "net", what: "sockets", home: "internal/transport/network", opens: socketFunction,
 		exceptions: []string{
 			"internal/transport/interfaces",      // binds a port to learn whether an address is local
-			"internal/transport/probe",           // dials the addresses of other nodes to test them
-			"internal/transport/invite",          // dials the node that has issued a secret
 			"internal/testing/conntest",          // connection pairs for tests
 			"internal/transport/dns",             // DNS
-			"internal/transport/nowait",          // wraps listeners that other packages open
-			"internal/transport/httpconns",       // wraps listeners that other packages open
 			"internal/transport/beacon",          // multicast
 			"internal/cli/bench/mesh_net.go",     // a bare TCP connection, and one that is reset under load
 			"internal/cli/localcluster/ports.go", // checks for busy ports before foci up starts nodes
 			"internal/cli/mounting",              // the local socket on which foci umount waits for a mount
-			"internal/node/metrics",              // accepts scrapers' connections and never dials
-			"internal/s3",                        // accepts S3 clients' connections and never dials
-			"internal/console/server.go",         // accepts browsers' connections and never dials
-			"internal/console/portal",            // accepts browsers' connections and never dials
-			"internal/remote/s3store",            // dials other S3 stores
-			"internal/jobs/notify",               // dials webhooks and NATS servers
+			"internal/jobs/notify",               // dials NATS servers
 			"internal/testing/testports",         // holds ports for tests
 			"examples",                           // the examples run their own servers
 			"test",                               // finds free ports, and runs proxies that delay or cut connections
@@ -79,6 +70,7 @@ var openers = []opener{
 			"internal/remote/s3store",      // calls other S3 stores
 			"internal/remote/openid",       // calls OpenID providers
 			"internal/jobs/notify",         // calls webhooks
+			"internal/testing/bubble",      // servers and clients of tests
 			"internal/testing/s3fault",     // a proxy that injects faults in tests
 			"internal/transport/httpconns", // runs servers that other packages create
 			"client/otlp",                  // sends traces to a collector
@@ -104,6 +96,9 @@ func fileFunction(name string) bool {
 }
 
 func socketFunction(name string) bool {
+	if name == "Listener" { // an interface
+		return false
+	}
 	return strings.HasPrefix(name, "Dial") || strings.HasPrefix(name, "Listen") || strings.HasPrefix(name, "Lookup") ||
 		name == "FileConn" || name == "FileListener" || name == "Resolver" || name == "DefaultResolver"
 }
