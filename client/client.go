@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"log/slog"
+	"net"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -57,6 +58,15 @@ type Config struct {
 	MaxHeld int64
 	// Logger receives messages for operators. If it is nil, nothing is logged.
 	Logger *slog.Logger
+	// Network replaces the operating system's network, for example with a tunnel.
+	Network Network
+}
+
+// Network opens connections and listeners. The arguments and errors are those of [net.Dial] and [net.Listen]. Only
+// [Join] calls Listen.
+type Network interface {
+	Dial(ctx context.Context, network, addr string) (net.Conn, error)
+	Listen(ctx context.Context, network, addr string) (net.Listener, error)
 }
 
 const defaultTimeout = 30 * time.Second
@@ -108,7 +118,7 @@ func connect(ctx context.Context, cfg Config, pc peer.Config) (*Client, error) {
 	}
 	c := newClient(&cfg)
 	c.layout = new(layout.Holder)
-	pc.Mesh.Cluster = cfg.Cluster
+	pc.Mesh.Cluster, pc.Mesh.Network = cfg.Cluster, cfg.Network
 	pc.Tables, pc.Layout, pc.Stall, pc.Resends, pc.Logger = cfg.Tables, c.layout, cfg.Stall, cfg.Resends, cfg.Logger
 	pc.MaxOps, pc.MaxHeld, pc.Forward = cfg.Pending, cfg.MaxHeld, cfg.Forward
 	for _, r := range cfg.Remotes {

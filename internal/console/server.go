@@ -13,7 +13,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // Limits on connections.
@@ -57,7 +59,7 @@ type Server struct {
 
 // Start listens at cfg.Listen and serves the console until Close is called.
 func Start(cfg Config) (*Server, error) {
-	l, err := listen(cfg.Listen, cfg.Certificate)
+	l, err := listen(peer.Of(cfg.Client).Network(), cfg.Listen, cfg.Certificate)
 	if err != nil {
 		return nil, err
 	}
@@ -101,14 +103,14 @@ func CheckListen(addr string, withTLS bool) error {
 	return nil
 }
 
-func listen(addr string, cert *tls.Certificate) (net.Listener, error) {
+func listen(n network.Network, addr string, cert *tls.Certificate) (net.Listener, error) {
 	if err := CheckListen(addr, cert != nil); err != nil {
 		return nil, err
 	}
 	if port, ok := strings.CutPrefix(strings.ToLower(addr), "localhost:"); ok {
 		addr = "127.0.0.1:" + port // The resolver could map the name to another address.
 	}
-	l, err := net.Listen("tcp", addr)
+	l, err := network.Listen(n, addr)
 	if err != nil || cert == nil {
 		return l, err
 	}

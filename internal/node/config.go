@@ -17,6 +17,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/mesh"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // Config configures a node. Each field's comment gives the meaning of its zero value. New validates
@@ -139,6 +140,8 @@ type Config struct {
 	Channels [foci.NumClasses]int
 	// FS is the file system. Nil means the operating system's.
 	FS vfs.FS
+	// Network opens the node's connections and listeners. Nil means the operating system's network.
+	Network network.Network
 	// Now returns the wall clock in Unix nanoseconds. Nil means the system clock.
 	Now func() int64
 	// Grace is how long Close waits for requests in progress. Zero means 1 s.

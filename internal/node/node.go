@@ -142,7 +142,7 @@ func (n *Node) serve() error {
 	pc := peer.Config{
 		Mesh: mesh.Config{
 			Cluster: n.cfg.Cluster, Node: n.self, Incarnation: n.backends.id.Incarnation, Role: n.cfg.Role,
-			Auth: n.cfg.Auth, Insecure: n.cfg.Insecure, Limits: n.cfg.Limits,
+			Auth: n.cfg.Auth, Insecure: n.cfg.Insecure, Limits: n.cfg.Limits, Network: n.cfg.Network,
 			Links: n.cfg.Links, Eager: n.cfg.Eager, Classes: n.cfg.Classes,
 			Channels: n.cfg.Channels, Timing: mesh.Timing{Grace: n.cfg.Grace, Return: n.cfg.Return},
 			Now: n.cfg.Now, Audit: n.cfg.Audit, Invited: n.admitGuests(), ForeignNode: n.cfg.ForeignNode,

@@ -29,6 +29,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/upload"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/httpconns"
+	"github.com/foci-store/foci/internal/transport/network"
 	"github.com/foci-store/foci/internal/transport/nowait"
 )
 
@@ -45,6 +46,8 @@ type Config struct {
 	Listen string // IP:port, or :port for all addresses
 	Domain string // Domain, if set, enables virtual-hosted addressing as BUCKET.Domain.
 	TLS    *tls.Config
+	// Network opens the listener. Nil means the operating system's network.
+	Network network.Network
 
 	// Names lists the machine's host names. The server refuses their subdomains outside Domain; see [call.checkHost].
 	Names []string
@@ -154,7 +157,7 @@ func New(cfg Config) *Server {
 // listen on that address.
 func Serve(cfg Config) (*Server, error) {
 	s := New(cfg)
-	l, err := net.Listen("tcp", cfg.Listen)
+	l, err := network.Listen(cfg.Network, cfg.Listen)
 	if err != nil {
 		return nil, &foci.Error{Kind: foci.Busy, Op: "s3", Where: cfg.Listen, Msg: "cannot listen on this address", Err: err, Fix: "choose a free address on this machine"}
 	}

@@ -101,7 +101,7 @@ func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, c
 		if c.Profiles {
 			also = append(also, metrics.Profiles)
 		}
-		if f.metrics, err = metrics.Serve(c.Metrics, token, n, log, also...); err != nil {
+		if f.metrics, err = metrics.Serve(n.Peer().Network(), c.Metrics, token, n, log, also...); err != nil {
 			return f, err
 		}
 	}
@@ -205,7 +205,7 @@ func (f *listeners) serveS3(c *settings.Node, n *instrumentedNode, log *slog.Log
 	cfg := s3.Config{
 		TrustedProxies: proxies, DisableSignatureV2: c.S3.DisableSignatureV2, PublicURL: c.S3.PublicURL, Revoked: n.Revoked,
 		KeepWarm: time.Duration(c.S3.KeepWarm), WebsiteHosts: c.S3.WebsiteHosts,
-		Listen: c.S3.Listen, Domain: c.S3.Domain, WebsiteDomain: c.S3.WebsiteDomain, Log: event.Of(log, event.S3), Audit: n.Audit(),
+		Network: n.Peer().Network(), Listen: c.S3.Listen, Domain: c.S3.Domain, WebsiteDomain: c.S3.WebsiteDomain, Log: event.Of(log, event.S3), Audit: n.Audit(),
 		Session: session, Ready: func() bool { return n.Peer().Layout() != nil }, AccessLogs: &n.accessLogs,
 		Clients: account.NewDirectory(keys, account.Users{Session: session}), Denied: n.Denied, Begin: n.begin, Answered: n.answered,
 	}

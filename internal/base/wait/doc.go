@@ -1,4 +1,4 @@
-// Package wait pauses a goroutine until a time has passed or a context ends.
+// Package wait pauses a goroutine until a time has passed, a context ends, or another goroutine leaves a slow section.
 //
-// It owns no state, starts no goroutine and takes no lock.
+// It owns no state and starts no goroutine.
 package wait

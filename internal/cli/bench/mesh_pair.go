@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // meshPair holds both ends of a link.
@@ -45,7 +46,7 @@ func newMeshPair(ctx context.Context, channels int) (*meshPair, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.client, err = mesh.New(mesh.Config{Role: foci.RoleTransport, Channels: each, Dial: p.dial})
+	p.client, err = mesh.New(mesh.Config{Role: foci.RoleTransport, Channels: each, Network: network.DialFunc(p.dial)})
 	if err == nil {
 		p.link, err = p.client.Dial(ctx, route.AddressOf(netip.MustParseAddrPort(p.server.Addrs()[0].String())), true)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/vbauerster/mpb/v8"
 
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // App holds the state that all commands share: the standard streams and the global flags.
@@ -30,6 +31,8 @@ type App struct {
 	// process's memory and report to systemd. Otherwise each value from Hangups, which may be nil, stands for a SIGHUP.
 	OwnsProcess bool
 	Hangups     chan os.Signal
+	// Network opens the command's connections and listeners. Nil means the operating system's network.
+	Network network.Network
 
 	Now func() int64 // Now is the clock of foci serve. Nil means the system clock; tests skew it.
 

@@ -187,6 +187,7 @@ func (r *Remote) Config() (client.Config, error) {
 	return client.Config{
 		Remotes: append(t.Remotes, t.Members...), Tables: tables, Cluster: t.Cluster, Credential: t.Credential,
 		Timeout: r.operationTimeout(), Stall: r.stall, Resends: resends, Stay: !r.sniff, Forward: forward,
+		Network: r.app.Network,
 	}, nil
 }
 

@@ -14,12 +14,12 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/storage/vfs"
-	"github.com/foci-store/foci/internal/testing/conntest"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 func TestChangesFromEveryNode(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		for _, size := range []int{1, 3, 5} {
 			c := newCluster(t, planned(t, size))
 			for _, n := range c.nodes {
@@ -45,7 +45,7 @@ func TestChangesFromEveryNode(t *testing.T) {
 
 // Of changes made from one layout, one wins, whatever happens to the messages.
 func TestOneOfManyWins(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, planned(t, 3))
 		c.change(c.nodes[0])
 		c.net.rough.Store(true)
@@ -77,7 +77,7 @@ func TestOneOfManyWins(t *testing.T) {
 }
 
 func TestMajorityLost(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, planned(t, 3))
 		c.adopt(c.change(c.nodes[0]), c.nodes...)
 		left, back := c.nodes[0], c.nodes[1]
@@ -103,7 +103,7 @@ func TestMajorityLost(t *testing.T) {
 }
 
 func TestRestartOfAll(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, planned(t, 3))
 		for range 3 {
 			e := c.change(c.nodes[1])
@@ -123,7 +123,7 @@ func TestRestartOfAll(t *testing.T) {
 
 // A keeper that has lost its directory is another server, which joins again.
 func TestEmptiedKeeper(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, planned(t, 3))
 		for _, n := range c.nodes { // the first one, too, must not bootstrap again
 			c.adopt(c.change(n), c.nodes...)
@@ -164,7 +164,7 @@ func (c *cluster) settled() bool {
 
 // A leader that is cut off commits nothing.
 func TestCutOffLeader(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, planned(t, 3))
 		e := c.change(c.nodes[0])
 		c.adopt(e, c.nodes...)
@@ -198,7 +198,7 @@ func TestCutOffLeader(t *testing.T) {
 
 // Followers that miss much get a snapshot.
 func TestSnapshot(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, planned(t, 3))
 		c.change(c.nodes[0])
 		late := c.nodes[2]
@@ -227,7 +227,7 @@ func TestSnapshot(t *testing.T) {
 
 // The directories of the keepers were put back from an older copy.
 func TestRestoredKeepers(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, planned(t, 1))
 		n := c.nodes[0]
 		c.change(n)
@@ -253,7 +253,7 @@ func TestRestoredKeepers(t *testing.T) {
 
 // The keepers move to other nodes, which take over the log; the former ones forget it.
 func TestKeepersMove(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		l := planned(t, 5)
 		l.Keepers = []foci.NodeID{l.Nodes[0].ID}
 		c := newCluster(t, l)
@@ -284,7 +284,7 @@ func TestKeepersMove(t *testing.T) {
 
 // A node that may hold the log of the layouts cannot leave the layout.
 func TestKeeperCannotLeave(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, planned(t, 4))
 		c.adopt(c.change(c.nodes[3]), c.nodes[:3]...)
 		next := c.nodes[0].next()
@@ -352,7 +352,7 @@ func TestDiskFull(t *testing.T) {
 
 // What was committed is there after all keepers have crashed.
 func TestCrash(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		first := planned(t, 3)
 		for seed := range uint64(5) {
 			c := newCluster(t, first)
@@ -381,7 +381,7 @@ func TestCrash(t *testing.T) {
 
 // Raft panics when a leader gets a snapshot of its own term, which no honest keeper sends.
 func TestSnapshotForLeader(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, planned(t, 1))
 		c.change(c.nodes[0])
 		s := c.nodes[0].k.server.Load()
@@ -401,7 +401,7 @@ func TestSnapshotForLeader(t *testing.T) {
 // The cluster began with one node. That one has lost everything, and starts with the layout of
 // the first day, by which it is the only keeper, before it hears of the others.
 func TestFirstKeeperForgets(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, planned(t, 3))
 		c.adopt(c.change(c.nodes[1]), c.nodes...)
 		first := c.nodes[0]

@@ -8,13 +8,13 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/storage/vfs"
-	"github.com/foci-store/foci/internal/testing/conntest"
+	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
 // TestBusyLeaderDoesNotHideACommit loses the response to a proposal, and lets the leader refuse the next attempts.
 // Busy would make the client repeat a change that has been applied.
 func TestBusyLeaderDoesNotHideACommit(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, planned(t, 3))
 		from := c.nodes[0]
 		c.adopt(c.change(from), c.nodes...)
@@ -58,7 +58,7 @@ func TestBusyLeaderDoesNotHideACommit(t *testing.T) {
 }
 
 func TestOnlyTheCommittedEpochIsCurrent(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, planned(t, 3))
 		epoch := c.change(c.nodes[0])
 		c.adopt(epoch, c.nodes...)

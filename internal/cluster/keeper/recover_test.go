@@ -10,7 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/testing/conntest"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -47,7 +47,7 @@ func (c *cluster) recover(n *node) *layout.Snapshot {
 
 // A majority of the keepers is lost, others take their place, and then the lost ones return.
 func TestRecovery(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, planned(t, 5))
 		c.change(c.nodes[0])
 		for _, n := range c.nodes[1:] { // the mesh tells them
@@ -89,7 +89,7 @@ func TestRecovery(t *testing.T) {
 // The keepers of a new cluster have had nothing to decide on, and a node that is none of them is
 // down. There is nothing to recover.
 func TestNothingToRecover(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, planned(t, 5))
 		requester := c.nodes[3].id
 		c.net.partition(func(from, _ foci.NodeID) bool { return from != requester }) // else they begin before they are asked
@@ -107,7 +107,7 @@ func TestNothingToRecover(t *testing.T) {
 // The first keeper has started a new Raft cluster, and the other keepers have not received its log yet. There is nothing
 // to recover.
 func TestNothingToRecoverDuringBootstrap(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, planned(t, 4))
 		first, requester := c.nodes[0], c.nodes[3]
 		hasLog := func() bool { return first.k.localView(serverID{}).joined }

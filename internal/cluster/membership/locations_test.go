@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/mesh"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // withStaleDNS makes a process join through a seed, and makes its dials to DNS names hang. A node
@@ -23,13 +24,13 @@ func withStaleDNS(seed string) func(*Config, *mesh.Config) {
 			c.Seeds = []route.Remote{route.AddressOf(netip.MustParseAddrPort(seed)).Remote()}
 		}
 		c.Addresses[0].Host = "n" + c.Node.Short() + ".test"
-		mc.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		mc.Network = network.DialFunc(func(ctx context.Context, network, addr string) (net.Conn, error) {
 			if strings.Contains(addr, ".test:") {
 				<-ctx.Done()
 				return nil, ctx.Err()
 			}
 			return new(net.Dialer).DialContext(ctx, network, addr)
-		}
+		})
 	}
 }
 

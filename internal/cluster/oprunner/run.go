@@ -3,7 +3,6 @@ package oprunner
 import (
 	"context"
 	"errors"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -91,15 +90,14 @@ func (r *Runner) Start(m quorum.Machine, op Op) *Running {
 	return o
 }
 
-// waits is a pool of the channels that Wait uses, because every get needs a channel. Each channel
-// carries one signal to one waiter.
-var waits = sync.Pool{New: func() any { return make(chan struct{}, 1) }}
-
 // Wait runs an operation and blocks until it ends; op.Done is not called. If
 // ctx ends first, Wait abandons the operation, and its result reflects what is
 // known so far.
 func (r *Runner) Wait(ctx context.Context, m quorum.Machine, op Op) {
-	ended := waits.Get().(chan struct{})
+	ended, isReused := r.waits.Get().(chan struct{})
+	if !isReused {
+		ended = make(chan struct{}, 1)
+	}
 	op.ended = ended
 	o := r.Start(m, op)
 	select {
@@ -108,7 +106,7 @@ func (r *Runner) Wait(ctx context.Context, m quorum.Machine, op Op) {
 		o.GiveUp()
 		<-ended
 	}
-	waits.Put(ended)
+	r.waits.Put(ended)
 }
 
 // notifyCaller notifies the caller that the result is known.

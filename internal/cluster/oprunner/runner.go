@@ -76,6 +76,10 @@ type Runner struct {
 	// Guarded by mu.
 	machine *core.Machine
 	closing bool
+
+	// waits is a pool of the channels that Wait uses, because every get needs a channel. Each channel carries one signal
+	// to one waiter. The pool is not global, because a channel must not move between the bubbles of testing/synctest.
+	waits sync.Pool
 }
 
 // New returns a runner that initially treats every node as down.

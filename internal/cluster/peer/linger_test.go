@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/wire"
-	"github.com/foci-store/foci/internal/testing/conntest"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
@@ -45,7 +45,7 @@ func keep(in *mesh.Incoming) {
 // TestHintForASilentReplica: a write whose caller was answered leaves a hint for
 // the replica that is alive and never answers, soon, and not at its deadline.
 func TestHintForASilentReplica(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		kept := make(chan struct{})
 		rs := hungDisk(t, func(_ int64, in *mesh.Incoming) {
 			keep(in)
@@ -69,7 +69,7 @@ func TestHintForASilentReplica(t *testing.T) {
 // caller is answered: the hint is kept although the first replica that is asked
 // for that refuses.
 func TestHintOutlivesClose(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var kept atomic.Bool
 		rs := hungDisk(t, func(n int64, in *mesh.Incoming) {
 			if n > 1 {

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/mesh"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // TestSecondDial: a client whose first connection is stuck, as when its packets were lost,
@@ -35,12 +36,12 @@ func TestSecondDial(t *testing.T) {
 	p, err := New(Config{Layout: new(layout.Holder), Seeds: []route.Remote{seed}, Mesh: mesh.Config{
 		Role:   foci.RoleTransport,
 		Timing: mesh.Timing{Handshake: time.Hour}, // the first dial does not fail during the test
-		Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
+		Network: network.DialFunc(func(ctx context.Context, network, addr string) (net.Conn, error) {
 			if dials.Add(1) == 1 {
 				return stuck, nil
 			}
 			return new(net.Dialer).DialContext(ctx, network, addr)
-		},
+		}),
 	}})
 	if err != nil {
 		t.Fatal(err)

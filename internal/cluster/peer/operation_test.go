@@ -16,7 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
-	"github.com/foci-store/foci/internal/testing/conntest"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
@@ -41,7 +41,7 @@ func TestWriteEnds(t *testing.T) {
 }
 
 func TestDeadline(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		for _, c := range []struct {
 			silent wire.Method
 			want   foci.Kind
@@ -176,7 +176,7 @@ func TestCloseWhileRunning(t *testing.T) {
 // TestCloseLetsLegsEnd: a write that was acknowledged by two of three still
 // reaches the third when its client leaves.
 func TestCloseLetsLegsEnd(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var rs *replicas
 		rs = newPipedReplicas(t, 3, func(r int, in *mesh.Incoming) bool {
 			if in.Method == wire.MethodStore && r == 2 {

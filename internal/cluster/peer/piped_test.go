@@ -19,7 +19,7 @@ import (
 )
 
 // newPipedReplicas is like newReplicas, but connects through pipes, for tests that run in
-// conntest.InBubble. These replicas cannot be stopped or restarted.
+// bubble.Test. These replicas cannot be stopped or restarted.
 func newPipedReplicas(t *testing.T, n int, serve func(r int, in *mesh.Incoming) bool) *replicas {
 	t.Helper()
 	rs := planReplicas(t, n, 1025, serve)

@@ -15,7 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/wire"
-	"github.com/foci-store/foci/internal/testing/conntest"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -159,7 +159,7 @@ func TestReadyInATableOfNobody(t *testing.T) {
 // TestDeadSeedsDelayNobody checks on a fake clock that a peer neither waits for silent seeds while another
 // seed responds, nor keeps trying when every seed refuses the connection.
 func TestDeadSeedsDelayNobody(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		const silent, alsoSilent, refusing = "127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"
 		rs := newPipedReplicas(t, 1, nil)
 		dial := rs.dial

@@ -23,6 +23,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/transport/mesh"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -194,7 +195,7 @@ func (rs *replicas) connect(change func(*peer.Config)) *peer.Peer {
 
 func (rs *replicas) join(change func(*peer.Config)) *peer.Peer {
 	rs.t.Helper()
-	cfg := peer.Config{Mesh: mesh.Config{Role: foci.RoleTransport, Dial: rs.dial}, Layout: new(layout.Holder)}
+	cfg := peer.Config{Mesh: mesh.Config{Role: foci.RoleTransport, Network: network.DialFunc(rs.dial)}, Layout: new(layout.Holder)}
 	for _, a := range rs.addrs {
 		cfg.Seeds = append(cfg.Seeds, remote(rs.t, a))
 	}

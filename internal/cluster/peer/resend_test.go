@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
-	"github.com/foci-store/foci/internal/testing/conntest"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
@@ -42,7 +42,7 @@ func (c content) fetch() wire.Fetch {
 // TestResentReadsDoNotAddUp: a read that is sent again to a node that is slow
 // cancels its earlier copies there, so that the node has one to work on.
 func TestResentReadsDoNotAddUp(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := newContent(1 << 20)
 		const copies = 3
 		var mu sync.Mutex
@@ -101,7 +101,7 @@ func (g *gauge) ReadAt(p []byte, off int64) (int, error) {
 // TestAnswerBehindAnotherIsAwaited: an answer that waits for another one on its
 // channel is not asked for again while that one moves.
 func TestAnswerBehindAnotherIsAwaited(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		const stall = 500 * time.Millisecond
 		second := newContent(100 << 10)
 		first := &gauge{content: newContent(5 << 19), mark: 3 << 19, reached: make(chan struct{})}
@@ -154,7 +154,7 @@ func TestAnswerBehindAnotherIsAwaited(t *testing.T) {
 // TestArrivingAnswerIsNotLate: the next group is not asked for what is on its way
 // from the first.
 func TestArrivingAnswerIsNotLate(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := newContent(3 << 20)
 		rs := newPipedReplicas(t, 3, func(_ int, in *mesh.Incoming) bool {
 			if in.Method == wire.MethodFetch {
@@ -189,7 +189,7 @@ func TestArrivingAnswerIsNotLate(t *testing.T) {
 // stalled itself. The next copy finds no other and has one opened, which the one
 // after it takes.
 func TestResendGoesByAnotherChannel(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		const resends = 2
 		channels := make(chan string, resends+1)
 		rs := newPipedReplicas(t, 1, func(_ int, in *mesh.Incoming) bool {

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/transport/mesh"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // TestClientSeeksSoon: however long a node has been away, a transport client
@@ -21,10 +22,10 @@ func TestClientSeeksSoon(t *testing.T) {
 		tries := make(chan time.Time, 10_000)
 		p, err := New(Config{Layout: new(layout.Holder), Mesh: mesh.Config{
 			Role: foci.RoleTransport,
-			Dial: func(context.Context, string, string) (net.Conn, error) {
+			Network: network.DialFunc(func(context.Context, string, string) (net.Conn, error) {
 				tries <- time.Now()
 				return nil, errors.New("nobody there")
-			},
+			}),
 		}})
 		if err != nil {
 			t.Fatal(err)

@@ -10,8 +10,9 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/wire"
-	"github.com/foci-store/foci/internal/testing/conntest"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/transport/mesh"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // throttledConn writes at most 100 KiB/s while throttled returns true.
@@ -37,7 +38,7 @@ func (c throttledConn) Write(p []byte) (n int, err error) {
 // The link to the forwarder becomes too slow for the deadline, after its channels have carried other
 // payloads. The write must reach the other replicas directly.
 func TestSlowLinkToTheForwarder(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var throttling atomic.Bool
 		var slowAddr atomic.Value
 		var rs *replicas
@@ -56,10 +57,10 @@ func TestSlowLinkToTheForwarder(t *testing.T) {
 		})
 		p := rs.connect(func(c *peer.Config) {
 			c.Stall, c.Linger, c.Forward = time.Second, time.Millisecond, foci.ForwardAlways
-			c.Mesh.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			c.Mesh.Network = network.DialFunc(func(ctx context.Context, network, addr string) (net.Conn, error) {
 				conn, err := rs.dial(ctx, network, addr)
 				return throttledConn{conn, func() bool { return slowAddr.Load() == addr }}, err
-			}
+			})
 		})
 		defer slowAddr.Store("")
 		awaitThreeLinks(t, p)

@@ -10,8 +10,9 @@ import (
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
-	"github.com/foci-store/foci/internal/testing/conntest"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/transport/mesh"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // slowConn is a connection that takes, and gives, 16 KiB every few milliseconds.
@@ -41,17 +42,17 @@ func (c slowConn) Read(p []byte) (int, error) {
 // slowly slows down the connections to piped replicas, and sets a short stall time.
 func slowly(c *peer.Config) {
 	c.Stall = 250 * time.Millisecond
-	dial := c.Mesh.Dial
-	c.Mesh.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+	dial := c.Mesh.Network.Dial
+	c.Mesh.Network = network.DialFunc(func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := dial(ctx, network, addr)
 		return slowConn{conn}, err
-	}
+	})
 }
 
 // TestSlowBodyIsSentOnce: a body that takes far longer to leave than the stall
 // time is neither asked about nor sent again as long as it moves.
 func TestSlowBodyIsSentOnce(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		rs := newPipedReplicas(t, 1, nil)
 		p := rs.connect(slowly)
 		began := time.Now()
@@ -70,7 +71,7 @@ func TestSlowBodyIsSentOnce(t *testing.T) {
 
 // TestSlowAnswerIsAskedForOnce is the same for a body that comes.
 func TestSlowAnswerIsAskedForOnce(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		body := make([]byte, 3<<20)
 		entry := record.Entry{Op: record.OpChunk, Version: foci.Version{Time: 5, Nonce: 5}, Size: uint64(len(body)), Length: uint32(len(body))}
 		entry.Hash = record.ContentHash(entry.Op, false, nil, body)
@@ -101,7 +102,7 @@ func TestSlowAnswerIsAskedForOnce(t *testing.T) {
 // TestStalledBodyIsAskedAbout: one that has left and is not answered is asked
 // about, and not sent again while it is being stored.
 func TestStalledBodyIsAskedAbout(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var rs *replicas
 		asked := make(chan struct{})
 		rs = newPipedReplicas(t, 1, func(_ int, in *mesh.Incoming) bool {

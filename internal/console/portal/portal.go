@@ -33,6 +33,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/ttlcache"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/httpconns"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 const (
@@ -118,7 +119,7 @@ func Start(cfg Config) (*Server, error) {
 	if own.Keys() == nil || !own.Certificates().Issues() {
 		return nil, foci.Errorf(foci.Invalid, "the console cannot authenticate people: it needs the cluster key, and with [tls] also the issuing key")
 	}
-	l, err := net.Listen("tcp", cfg.Listen)
+	l, err := network.Listen(cfg.Peer.Network(), cfg.Listen)
 	if err != nil {
 		return nil, &foci.Error{Kind: foci.Busy, Op: "console", Where: cfg.Listen, Msg: "cannot listen on this address", Err: err, Fix: "choose a free address on this machine"}
 	}

@@ -301,7 +301,7 @@ func (s *Server) connect(ctx context.Context, name string, allowed rights.Rights
 	}
 	l := s.cfg.Peer.Layout()
 	p, err := peer.New(peer.Config{
-		Mesh:   mesh.Config{Role: foci.RoleTransport, Cluster: l.Cluster, Auth: creds},
+		Mesh:   mesh.Config{Role: foci.RoleTransport, Cluster: l.Cluster, Auth: creds, Network: s.cfg.Peer.Network()},
 		Layout: new(layout.Holder), Seeds: seeds(l, s.cfg.Peer.Self().Node), MaxHeld: maxHeldPerView,
 	})
 	if err != nil {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/foci-store/foci/internal/jobs/runner"
 	"github.com/foci-store/foci/internal/remote/destination"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // maxResponse limits both the headers and the body that are read from a webhook's response, in bytes.
@@ -35,7 +36,7 @@ type webhook struct {
 
 func newWebhook(d *destination.Opened) *webhook {
 	return &webhook{url: d.Address, key: signingKey(d.Secret.SigningKey), authorization: d.Secret.Authorization, transport: &http.Transport{
-		Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: sendTimeout}).DialContext,
+		Proxy: http.ProxyFromEnvironment, DialContext: network.DialWithin(d.Network, sendTimeout),
 		TLSClientConfig: d.TLS(), TLSHandshakeTimeout: sendTimeout,
 		MaxConnsPerHost: runner.Concurrency, MaxIdleConnsPerHost: runner.Concurrency, IdleConnTimeout: 30 * time.Second,
 		MaxResponseHeaderBytes: maxResponse, DisableCompression: true,

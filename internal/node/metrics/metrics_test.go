@@ -38,7 +38,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // finds every documented family in them.
 func TestScrape(t *testing.T) {
 	a := pair(t)
-	s, err := Serve("127.0.0.1:0", nil, withS3{a}, slog.New(slog.DiscardHandler))
+	s, err := Serve(nil, "127.0.0.1:0", nil, withS3{a}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +71,7 @@ func (c changingGroups) Status() report.NodeReport {
 }
 
 func TestGroupChange(t *testing.T) {
-	s, err := Serve("127.0.0.1:0", nil, changingGroups{pair(t)}, slog.New(slog.DiscardHandler))
+	s, err := Serve(nil, "127.0.0.1:0", nil, changingGroups{pair(t)}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,7 +96,7 @@ func (c coding) Status() report.NodeReport {
 }
 
 func TestErasureCoding(t *testing.T) {
-	s, err := Serve("127.0.0.1:0", nil, coding{pair(t)}, slog.New(slog.DiscardHandler))
+	s, err := Serve(nil, "127.0.0.1:0", nil, coding{pair(t)}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -155,7 +155,7 @@ func scrape(t *testing.T, s *Server) string {
 
 // Connections that send nothing must not make a scrape or a liveness probe fail.
 func TestScrapeBesideIdleConnections(t *testing.T) {
-	s, err := Serve("127.0.0.1:0", nil, pair(t), slog.New(slog.DiscardHandler))
+	s, err := Serve(nil, "127.0.0.1:0", nil, pair(t), slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -185,7 +185,7 @@ func TestAddresses(t *testing.T) {
 	}
 	defer taken.Close()
 	for addr, want := range map[string]foci.Kind{"9100": foci.Invalid, "localhost:9100": foci.Invalid, "": foci.Invalid, taken.Addr().String(): foci.Busy, "0.0.0.0:0": foci.Denied, "[::]:0": foci.Denied} {
-		if _, err := Serve(addr, nil, nil, slog.Default()); foci.KindOf(err) != want {
+		if _, err := Serve(nil, addr, nil, nil, slog.Default()); foci.KindOf(err) != want {
 			t.Errorf("%q: %v, want %v", addr, err, want)
 		}
 	}

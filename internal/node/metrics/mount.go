@@ -93,7 +93,7 @@ var diskCacheMetrics = []struct {
 
 // ServeMount is like [Serve] for a mount. It calls snapshot for each scrape, and serves no probes.
 func ServeMount(addr string, token *Token, snapshot func() MountSnapshot, log *slog.Logger) (*Server, error) {
-	return serve(addr, token, mountCollector(snapshot), log)
+	return serve(nil, addr, token, mountCollector(snapshot), log)
 }
 
 // mountCollector turns the snapshots of a mount into metrics.

@@ -14,7 +14,7 @@ import (
 
 // TestProbes: probes need no token, where scrapers do.
 func TestProbes(t *testing.T) {
-	s, err := Serve("127.0.0.1:0", &Token{}, pair(t), slog.New(slog.DiscardHandler))
+	s, err := Serve(nil, "127.0.0.1:0", &Token{}, pair(t), slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/transport/httpconns"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // Limits of the listener. Scrapers are few, and their requests are short.
@@ -53,13 +54,13 @@ func Loopback(addr string) bool {
 // authentication. The optional functions in the last parameter register further handlers.
 //
 // Serve fails with the errors of [CheckAddr], and with Busy if it cannot listen on addr.
-func Serve(addr string, token *Token, source Source, log *slog.Logger, also ...func(*http.ServeMux, *Token)) (*Server, error) {
+func Serve(n network.Network, addr string, token *Token, source Source, log *slog.Logger, also ...func(*http.ServeMux, *Token)) (*Server, error) {
 	probes := func(mux *http.ServeMux, _ *Token) { answerProbes(mux, source) }
-	return serve(addr, token, newCollector(source), log, append(also[:len(also):len(also)], probes)...)
+	return serve(n, addr, token, newCollector(source), log, append(also[:len(also):len(also)], probes)...)
 }
 
 // serve serves the metrics of c, of the Go runtime and of the process.
-func serve(addr string, token *Token, c prometheus.Collector, log *slog.Logger, also ...func(*http.ServeMux, *Token)) (*Server, error) {
+func serve(n network.Network, addr string, token *Token, c prometheus.Collector, log *slog.Logger, also ...func(*http.ServeMux, *Token)) (*Server, error) {
 	if err := CheckAddr(addr, token != nil); err != nil {
 		return nil, err
 	}
@@ -71,7 +72,7 @@ func serve(addr string, token *Token, c prometheus.Collector, log *slog.Logger, 
 	for _, add := range also {
 		add(mux, token)
 	}
-	l, err := net.Listen("tcp", addr)
+	l, err := network.Listen(n, addr)
 	if err != nil {
 		return nil, &foci.Error{Kind: foci.Busy, Op: "metrics", Where: addr, Msg: "cannot listen on this address", Err: err, Fix: "choose an unused address of this machine"}
 	}

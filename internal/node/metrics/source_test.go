@@ -32,7 +32,7 @@ func (sharedDisk) Comparisons() []report.ComparisonReport {
 }
 
 func TestSeriesOfBackendsNameTheirDisk(t *testing.T) {
-	s, err := Serve("127.0.0.1:0", nil, sharedDisk{pair(t)}, slog.New(slog.DiscardHandler))
+	s, err := Serve(nil, "127.0.0.1:0", nil, sharedDisk{pair(t)}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

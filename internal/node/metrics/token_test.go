@@ -33,7 +33,7 @@ func TestTokenIsAskedFor(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := Serve("127.0.0.1:0", token, pair(t), slog.New(slog.DiscardHandler), Profiles)
+	s, err := Serve(nil, "127.0.0.1:0", token, pair(t), slog.New(slog.DiscardHandler), Profiles)
 	if err != nil {
 		t.Fatal(err)
 	}

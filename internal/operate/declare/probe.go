@@ -9,6 +9,7 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/s3repo"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/s3store"
 )
@@ -41,6 +42,7 @@ func (p *Plan) declaredDestination(ctx context.Context, name string) (*destinati
 		secret = stored.Secret
 	}
 	d := &destination.Opened{Destination: destination.Destination{Name: name}, Secret: secret}
+	d.Network = peer.Of(p.session.Client()).Network()
 	p.next.Destinations[name].copyTo(&d.Destination)
 	return d, nil
 }

@@ -34,7 +34,10 @@ func (o *Opened) Dial(ctx context.Context, log *slog.Logger) (_ *Cluster, err er
 	if err := o.Require(Foci); err != nil {
 		return nil, err
 	}
-	cfg := peer.Config{Mesh: mesh.Config{Role: foci.RoleTransport, Cluster: o.Cluster}, Stay: o.Stay, Layout: new(layout.Holder), Logger: log}
+	cfg := peer.Config{
+		Mesh: mesh.Config{Role: foci.RoleTransport, Cluster: o.Cluster, Network: o.Network},
+		Stay: o.Stay, Layout: new(layout.Holder), Logger: log,
+	}
 	if o.Secret.Credential != "" {
 		file := &credentialFile{text: []byte(o.Secret.Credential), owner: o}
 		if cfg.Mesh.Auth, err = auth.LoadCredential(file, credentialName, log); err != nil {

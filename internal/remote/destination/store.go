@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/remote/sealing"
 	"github.com/foci-store/foci/internal/remote/table"
 	"github.com/foci-store/foci/internal/transport/auth"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // Store reads and changes the destinations of a cluster. Its session must belong to a node or to an
@@ -36,6 +37,8 @@ func OnNode(s *client.Session, keys *auth.Keys) *Store {
 type Opened struct {
 	Destination
 	Secret Secret
+	// Network reaches the destination. Nil means the operating system's network.
+	Network network.Network
 
 	store *Store // store receives a renewed Foci credential. It is nil if the value did not come from Open.
 }
@@ -96,7 +99,7 @@ func (s *Store) Open(ctx context.Context, name string, kinds ...Kind) (*Opened, 
 	}
 	o, err := sealed.open(func(q *wire.OpenSecret) ([]byte, error) { return s.unseal(ctx, q) })
 	if o != nil {
-		o.store = s
+		o.store, o.Network = s, peer.Of(s.session.Client()).Network()
 	}
 	return o, err
 }

@@ -65,7 +65,7 @@ func New(d *destination.Opened, o Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{name: d.Name, transport: newTransport(d.TLS(), o), maxMemory: cmp.Or(o.Memory, memory.Size(defaultMemory/4, defaultMemory))}
+	s := &Store{name: d.Name, transport: newTransport(d.Network, d.TLS(), o), maxMemory: cmp.Or(o.Memory, memory.Size(defaultMemory/4, defaultMemory))}
 	s.memory = semaphore.NewWeighted(s.maxMemory)
 	lookup := map[destination.Addressing]minio.BucketLookupType{destination.PathStyle: minio.BucketLookupPath, destination.VirtualHost: minio.BucketLookupDNS}
 	s.lookup, s.attempts = lookup[d.Addressing], cmp.Or(o.Attempts, defaultAttempts)

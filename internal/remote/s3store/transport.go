@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"strconv"
 	"sync"
@@ -15,6 +14,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/foci-store/foci/internal/core/backoff"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 const (
@@ -45,9 +45,9 @@ type transport struct {
 	resume time.Time     // resume is the end of the latest pause.
 }
 
-func newTransport(config *tls.Config, o Options) *transport {
+func newTransport(n network.Network, config *tls.Config, o Options) *transport {
 	t := &transport{sending: o.Sending, stall: cmp.Or(o.Stall, defaultStall), base: &http.Transport{
-		Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext,
+		Proxy: http.ProxyFromEnvironment, DialContext: network.DialWithin(n, dialTimeout),
 		TLSClientConfig: config, TLSHandshakeTimeout: dialTimeout,
 		MaxIdleConns: maxIdleConns, MaxIdleConnsPerHost: maxIdleConns, IdleConnTimeout: idleTimeout,
 		ReadBufferSize: bufferSize, WriteBufferSize: bufferSize,

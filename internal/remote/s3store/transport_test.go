@@ -13,7 +13,7 @@ import (
 
 func TestThrottlingPausesAllRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		tr := newTransport(nil, Options{})
+		tr := newTransport(nil, nil, Options{})
 		wantPause := func(want time.Duration, retryAfter string, statuses ...int) {
 			t.Helper()
 			time.Sleep(time.Nanosecond) // The clock of this test is simulated.
@@ -37,7 +37,7 @@ func TestThrottlingPausesAllRequests(t *testing.T) {
 // Neither the bandwidth limit nor a slow caller counts as a stall of the store.
 func TestOnlyTheStoreCanStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := newTransport(nil, Options{Stall: time.Millisecond, BytesPerSecond: 10}).begin(httptest.NewRequest(http.MethodGet, "/", nil))
+		x := newTransport(nil, nil, Options{Stall: time.Millisecond, BytesPerSecond: 10}).begin(httptest.NewRequest(http.MethodGet, "/", nil))
 		body := &responseBody{x, io.NopCloser(bytes.NewReader(make([]byte, 100)))}
 		defer body.Close()
 		if _, err := body.Read(make([]byte, 1)); err != nil {

@@ -134,9 +134,10 @@ func (r *Reader) writeInBatch(p []byte) {
 	if b, leads := join(m); leads {
 		b.gather()
 		hashTogether(b.members)
-		close(b.done)
+		b.hashing.Unlock()
 	} else {
-		<-b.done
+		b.hashing.RLock()
+		defer b.hashing.RUnlock()
 	}
 	r.md5.Write(m.rest)
 }
@@ -150,7 +151,9 @@ type member struct {
 // batch is a set of writes that are hashed together.
 type batch struct {
 	members []*member // guarded by open.mu while the batch is open
-	done    chan struct{}
+	// hashing is locked from the start until the leader has hashed the batch. A channel would fail in tests, where a
+	// batch can have members from several bubbles of testing/synctest.
+	hashing sync.RWMutex
 }
 
 // open holds the batch that accepts members, or nil.
@@ -164,7 +167,8 @@ func join(m *member) (b *batch, leads bool) {
 	open.mu.Lock()
 	defer open.mu.Unlock()
 	if open.batch == nil {
-		open.batch = &batch{members: make([]*member, 0, lanes), done: make(chan struct{})}
+		open.batch = &batch{members: make([]*member, 0, lanes)}
+		open.batch.hashing.Lock()
 	}
 	b = open.batch
 	b.members = append(b.members, m)

@@ -131,7 +131,7 @@ func (m *machine) rememberedAddresses(p *startup.Plan) (all []settings.Address) 
 	}
 	host := "127.0.0.1"
 	if seeds := m.env.seeds(); seeds != nil {
-		host = cmp.Or(invite.LocalHost(seeds[0]), host)
+		host = cmp.Or(invite.LocalHost(nil, seeds[0]), host)
 	}
 	return []settings.Address{Address(host)}
 }
@@ -162,7 +162,7 @@ func isLocal(host string) bool {
 func reachableAddresses(l *layout.Layout, own *layout.Node) []route.Address {
 	for _, other := range l.Nodes {
 		if isLoopback(own.Addrs[0].Host) && !isLoopback(other.Addrs[0].Host) {
-			if a, err := parseAddress(invite.LocalHost(other.Addrs[0].Remote())); err == nil {
+			if a, err := parseAddress(invite.LocalHost(nil, other.Addrs[0].Remote())); err == nil {
 				return []route.Address{a}
 			}
 		}

@@ -3,10 +3,10 @@ package commit
 import (
 	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/latency"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/health"
 	"github.com/foci-store/foci/internal/storage/index"
@@ -37,7 +37,7 @@ type committer struct {
 	applier  *applier
 	ended    chan struct{} // closed when no more batches will be committed
 
-	turn sync.Mutex // guards what follows
+	turn wait.Mutex // turn guards the fields below. Its holder waits for items.
 
 	plan         *plan.Plan
 	stopped      bool              // the queue is closed and empty

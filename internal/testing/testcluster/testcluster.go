@@ -1,9 +1,13 @@
-// Package testcluster runs a small cluster in one process, on loopback and real disks. It
-// serves tests and examples of code that uses a client. In tests, the nodes skip fsync unless
+// Package testcluster runs a small cluster of storage nodes in one process. [Start] runs the nodes in the simulated time
+// of package bubble, with automatic placement and their default timers. In tests, the nodes skip fsync unless
 // Config.Change gives them another file system.
+//
+// The nodes have no gateway and run no jobs, so the packages that make up a server can use them in their own tests.
+// Other tests should run whole servers with package testserver.
 package testcluster
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -11,6 +15,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"testing"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -19,7 +24,9 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testports"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // NamedKey is the name of the second key in MasterKeys.
@@ -29,19 +36,28 @@ const NamedKey = "payroll"
 // replaces them. The names are "default" and NamedKey.
 var MasterKeys = keyring.Generate(keyring.Default, NamedKey)
 
-// Config describes a cluster.
+// Config describes a cluster. The zero value means three machines with one disk each.
 type Config struct {
-	Dir    string                        // directory for the nodes' files
-	Tables [][]foci.Table                // by node: the route tables in which it has an address
-	Groups int                           // number of groups, which are all default groups; nodes are assigned round-robin
-	Change func(i int, cfg *node.Config) // adjusts a node's configuration before it starts; may be nil
-	// Aligned gives the nth node of each group the same token range. The groups must have equal sizes.
-	Aligned bool
-	// Disks makes the cluster automatic, and replaces Groups. It lists the size limits of each node's disks, with 0 for no
-	// limit. Tables defaults to one address for each node.
+	// Tables lists, for each node, the route tables in which the node has an address. The default is one address for each
+	// element of Disks.
+	Tables [][]foci.Table
+	// Disks lists the size limits of each node's disks, with 0 for no limit. The default is one disk without a limit.
 	Disks [][]int64
 	// Machines names each node's machine. In an automatic cluster, the default is the node's name.
 	Machines []string
+	// Change, unless it is nil, adjusts a node's configuration before the node starts.
+	Change func(i int, cfg *node.Config)
+
+	// Groups, unless it is zero, selects manual placement instead of Disks. It is the number of groups, which are all
+	// default groups. The nodes are assigned to them in turn.
+	Groups int
+	// Aligned gives the nth node of each group the same token range. The groups must have equal sizes.
+	Aligned bool
+
+	// Dir is the directory for the nodes' files. [Start] creates a temporary directory by default.
+	Dir string
+
+	network network.Network // network is nil in real time.
 }
 
 // Nodes returns a Config.Tables value for n nodes with one address each.
@@ -50,27 +66,76 @@ func Nodes(n int) [][]foci.Table { return slices.Repeat([][]foci.Table{{0}}, n) 
 // Cluster is a running cluster. It is not safe for concurrent use.
 type Cluster struct {
 	Layout    *layout.Layout
-	Nodes     []*node.Node // an entry is nil while that node is down
-	Addrs     []string     // addresses at which clients dial the nodes
+	Nodes     []*node.Node    // an entry is nil while that node is down
+	Addrs     []string        // addresses at which clients dial the nodes
+	Network   network.Network // Network is the network on which clients reach Addrs.
 	cfg       Config
 	firstPort int
 	release   func() // releases the reserved ports
 }
 
-// New starts a cluster. If the cluster is automatic, New also waits until all disks are ready.
+// Start starts a cluster in the bubble of t, and stops the cluster when the test ends. If the cluster is automatic, Start
+// waits until all disks are ready.
+func Start(t testing.TB, cfg Config) *Cluster {
+	t.Helper()
+	if bubble.Host(t) == nil {
+		t.Fatal("the cluster needs simulated time: run the test in bubble.Test")
+	}
+	cfg.network = bubble.Host(t)
+	return StartInRealTime(t, cfg)
+}
+
+// StartInRealTime is like [Start] for a benchmark, or a test that waits for the kernel or another process. The nodes
+// listen on loopback. The lint lists the files that may call this function.
+func StartInRealTime(t testing.TB, cfg Config) *Cluster {
+	t.Helper()
+	if cfg.Dir == "" {
+		cfg.Dir = t.TempDir()
+	}
+	c, err := New(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := c.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return c
+}
+
+// New is like [StartInRealTime] for code that has no [testing.TB]. The caller sets Config.Dir, and closes the cluster.
 func New(cfg Config) (*Cluster, error) {
 	if cfg.Tables == nil {
-		cfg.Tables = Nodes(len(cfg.Disks))
+		cfg.Tables = Nodes(cmp.Or(len(cfg.Disks), 3))
 	}
-	first, release, err := testports.Find(len(slices.Concat(cfg.Tables...)))
-	if err != nil {
+	if cfg.Groups == 0 && cfg.Disks == nil {
+		cfg.Disks = slices.Repeat([][]int64{{0}}, len(cfg.Tables))
+	}
+	c := &Cluster{Nodes: make([]*node.Node, len(cfg.Tables)), Network: network.OrOS(cfg.network), cfg: cfg}
+	var err error
+	if c.firstPort, c.release, err = reservePorts(cfg.network, len(slices.Concat(cfg.Tables...))); err != nil {
 		return nil, err
 	}
-	c := &Cluster{Nodes: make([]*node.Node, len(cfg.Tables)), cfg: cfg, firstPort: first, release: release}
-	if err := c.init(first); err != nil {
+	if err := c.init(c.firstPort); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	return c, nil
+}
+
+// reservePorts returns the first of count ports that no other cluster uses, even while a node is down.
+func reservePorts(simulated network.Network, count int) (first int, release func(), err error) {
+	if simulated == nil {
+		return testports.Find(count)
+	}
+	// A listener on the last port of a block marks the block as taken, until the network closes.
+	const firstBlock, blockSize, blocks = 10000, 500, 40
+	for first = firstBlock; first < firstBlock+blocks*blockSize; first += blockSize {
+		if _, err = network.Listen(simulated, fmt.Sprint("127.0.0.1:", first+blockSize-1)); err == nil {
+			break
+		}
+	}
+	return first, func() {}, err
 }
 
 func (c *Cluster) init(port int) error {
@@ -129,7 +194,12 @@ func (c *Cluster) Dir(i int) string { return filepath.Join(c.cfg.Dir, Name(i)) }
 func (c *Cluster) Start(i int) (err error) {
 	cfg := node.Config{
 		Cluster: "test", Dir: c.Dir(i), Name: Name(i),
-		Layout: c.Layout, Role: foci.RoleData, Grace: 100 * time.Millisecond, Logger: Logger(), MasterKeys: MasterKeys, FS: defaultDisk(),
+		Layout: c.Layout, Role: foci.RoleData, Logger: Logger(), MasterKeys: MasterKeys, FS: defaultDisk(), Network: c.Network,
+	}
+	if c.cfg.network == nil {
+		cfg.Grace = 100 * time.Millisecond
+	} else {
+		cfg.KeepersNow = true
 	}
 	if c.cfg.Machines != nil {
 		cfg.Place.Machine = c.cfg.Machines[i]

@@ -3,11 +3,13 @@ package invite
 import (
 	"context"
 	"net"
+	"net/netip"
 	"strconv"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 const (
@@ -18,11 +20,10 @@ const (
 func hostPort(r route.Remote) string { return net.JoinHostPort(r.Host, strconv.Itoa(int(r.Port))) }
 
 // RedeemAt connects to a node, and calls [Secret.Redeem].
-func (s Secret) RedeemAt(ctx context.Context, node route.Remote) (*Admission, error) {
+func (s Secret) RedeemAt(ctx context.Context, n network.Network, node route.Remote) (*Admission, error) {
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
-	dialer := net.Dialer{Timeout: dialTimeout}
-	conn, err := dialer.DialContext(ctx, "tcp", hostPort(node))
+	conn, err := network.DialWithin(n, dialTimeout)(ctx, "tcp", hostPort(node))
 	if err != nil {
 		return nil, &foci.Error{Kind: foci.Unreachable, Msg: "no connection", Err: err, Fix: "check the address, and open its port in the firewall"}
 	}
@@ -31,11 +32,11 @@ func (s Secret) RedeemAt(ctx context.Context, node route.Remote) (*Admission, er
 }
 
 // LocalHost returns the IP address from which this machine reaches a node, or "". It sends nothing to the node.
-func LocalHost(node route.Remote) string {
-	conn, err := net.Dial("udp", hostPort(node))
+func LocalHost(n network.Network, node route.Remote) string {
+	conn, err := network.OrOS(n).Dial(context.Background(), "udp", hostPort(node))
 	if err != nil {
 		return ""
 	}
 	defer conn.Close()
-	return conn.LocalAddr().(*net.UDPAddr).IP.String()
+	return netip.MustParseAddrPort(conn.LocalAddr().String()).Addr().WithZone("").String()
 }

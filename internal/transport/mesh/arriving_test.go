@@ -8,7 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/wire"
-	"github.com/foci-store/foci/internal/testing/conntest"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/transport/frame"
 )
 
@@ -98,7 +98,7 @@ func TestStalledRequestsEnd(t *testing.T) {
 
 // TestSlowReaderIsNoStall: a body that is not read here is not the peer's fault.
 func TestSlowReaderIsNoStall(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var pipes pipeNet
 		server := pipes.start(t, 1, func(c *Config) { c.Timing.PingEvery, c.Timing.Progress = 20*time.Millisecond, 60*time.Millisecond })
 		client := startClient(t, oneChannel, pipes.attach)

@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testports"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // heard is what OnPeer said last of each peer.
@@ -37,7 +38,7 @@ func TestChurn(t *testing.T) {
 	rounds := testmain.Size(6, 12)
 	var c cable
 	h := heard{up: map[foci.NodeID]bool{}}
-	client := startClient(t, func(cfg *Config) { cfg.Dial, cfg.Observer = c.dial, PeerFunc(h.note) })
+	client := startClient(t, func(cfg *Config) { cfg.Network, cfg.Observer = network.DialFunc(c.dial), PeerFunc(h.note) })
 	servers := make([]*node, peers)
 	for i := range servers {
 		servers[i] = startNode(t, byte(i+1), func(cfg *Config) { cfg.Listen[0].Addr = testports.Addr(t) })

@@ -1,7 +1,6 @@
 package mesh
 
 import (
-	"context"
 	"log/slog"
 	"net"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/frame"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // Config configures a Mesh. A process that only dials must set Role. A process
@@ -56,8 +56,8 @@ type Config struct {
 	Eager   bool
 	Classes [foci.NumClasses]ClassConfig
 
-	// Dial opens a connection; nil = TCP with keepalive.
-	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	// Network opens the connections and the listeners. Nil means the operating system's network.
+	Network network.Network
 }
 
 // Observer receives the changes of a mesh's peers and listeners. The calls of

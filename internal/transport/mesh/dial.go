@@ -41,7 +41,7 @@ func (m *Mesh) reserveDial(ctx context.Context, addr route.Address) (release fun
 
 // connect opens a connection to addr.
 func (m *Mesh) connect(ctx context.Context, addr route.Address) (net.Conn, error) {
-	conn, err := m.cfg.Dial(ctx, addr.Family.Network(), addr.HostPort())
+	conn, err := m.cfg.Network.Dial(ctx, addr.Family.Network(), addr.HostPort())
 	if err != nil {
 		return nil, dialError(foci.Unreachable, addr.HostPort(), "", err)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/frame"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // script turns bytes into frames that check, so that a fuzzer gets past the
@@ -86,7 +87,7 @@ func playServer(t *testing.T, nd *node, b []byte) {
 func playClient(t *testing.T, b []byte) {
 	client := startClient(t, func(c *Config) {
 		c.Timing.BackoffMin, c.Timing.BackoffMax = time.Hour, time.Hour
-		c.Dial = dialOnce(b)
+		c.Network = network.DialFunc(dialOnce(b))
 	})
 	l, err := client.AddPeer(Peer{Node: nodeID(9), Addrs: at("pipe")})
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/testing/conntest"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/frame"
 	"github.com/foci-store/foci/internal/transport/handshake"
@@ -77,7 +77,7 @@ func TestSlowHello(t *testing.T) {
 		"TLS hello": {home.node(nodeID(1), time.Now()), clientHello(t)},
 	} {
 		t.Run(name, func(t *testing.T) {
-			conntest.InBubble(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				var pipes pipeNet
 				nd := pipes.start(t, 1, func(c *Config) { c.Auth, c.Timing.Handshake = tc.creds, 200*time.Millisecond })
 				conn, err := pipes.dial(t.Context(), "tcp", nd.addr)

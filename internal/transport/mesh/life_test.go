@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/testing/conntest"
+	"github.com/foci-store/foci/internal/testing/bubble"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // cable is a dialler whose connections a test can cut, and whose bytes it can
@@ -35,7 +36,7 @@ func (c *cable) dial(ctx context.Context, network, addr string) (net.Conn, error
 	if to := c.to.Load(); to != nil {
 		addr = *to
 	}
-	dial := dialTCP
+	dial := new(net.Dialer).DialContext
 	if c.pipes != nil {
 		dial = c.pipes.dial
 	}
@@ -100,7 +101,7 @@ func (c *cable) blackHole(on bool) {
 func TestCutUnderLoad(t *testing.T) {
 	var c cable
 	server := startNode(t, 1)
-	client := startNode(t, 2, func(cfg *Config) { cfg.Dial = c.dial })
+	client := startNode(t, 2, func(cfg *Config) { cfg.Network = network.DialFunc(c.dial) })
 	l := connect(t, client, server, true)
 	var done, sent, lost atomic.Int64
 	stop := make(chan struct{})
@@ -174,7 +175,7 @@ func TestReconnect(t *testing.T) {
 	var c cable
 	server := startNode(t, 1)
 	// PingMisses is too high for missed pings to close a channel, so the client must detect the closed connections.
-	client := startNode(t, 2, func(cfg *Config) { cfg.Dial, cfg.Timing.PingMisses = c.dial, 1000 })
+	client := startNode(t, 2, func(cfg *Config) { cfg.Network, cfg.Timing.PingMisses = network.DialFunc(c.dial), 1000 })
 	l := connect(t, client, server, true)
 	first := waitEvent(t, client, true).Peer.Incarnation
 	// A handshake that finishes late would bring the link up once more, with the first incarnation.
@@ -208,7 +209,7 @@ func TestReconnect(t *testing.T) {
 func TestLazyReconnect(t *testing.T) {
 	var c cable
 	server := startNode(t, 1)
-	client := startClient(t, func(cfg *Config) { cfg.Dial = c.dial })
+	client := startClient(t, func(cfg *Config) { cfg.Network = network.DialFunc(c.dial) })
 	l := connect(t, client, server, false)
 	waitEvent(t, client, true)
 	c.cut()
@@ -222,12 +223,12 @@ func TestLazyReconnect(t *testing.T) {
 // TestBlackHole: a peer that takes everything and answers nothing is given up
 // after three pings, together with what was asked of it.
 func TestBlackHole(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var pipes pipeNet
 		c := cable{pipes: &pipes}
 		const every = 200 * time.Millisecond
 		server := pipes.start(t, 1)
-		client := pipes.start(t, 2, func(cfg *Config) { cfg.Dial, cfg.Timing.PingEvery = c.dial, every })
+		client := pipes.start(t, 2, func(cfg *Config) { cfg.Network, cfg.Timing.PingEvery = network.DialFunc(c.dial), every })
 		l := connect(t, client, server, true)
 		waitEvent(t, client, true)
 		waitFor(t, "a round trip", func() bool { return l.RTT() > 0 })
@@ -366,7 +367,7 @@ func TestInboundRevives(t *testing.T) {
 	var c cable
 	server := startNode(t, 1)
 	client := startNode(t, 2, func(cfg *Config) {
-		cfg.Dial = c.dial
+		cfg.Network = network.DialFunc(c.dial)
 		cfg.Timing.BackoffMin, cfg.Timing.BackoffMax = time.Hour, time.Hour
 	})
 	nowhere := "127.0.0.1:1"

@@ -1,7 +1,6 @@
 package mesh
 
 import (
-	"context"
 	"errors"
 	"net"
 	"net/netip"
@@ -11,15 +10,6 @@ import (
 	"github.com/foci-store/foci/internal/core/link"
 	"github.com/foci-store/foci/internal/transport/interfaces"
 )
-
-// keepAlive keeps idle channels alive in stateful firewalls and detects dead hosts
-// within a minute.
-var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 30 * time.Second, Interval: 10 * time.Second, Count: 3}
-
-func dialTCP(ctx context.Context, network, addr string) (net.Conn, error) {
-	d := net.Dialer{KeepAliveConfig: keepAlive}
-	return d.DialContext(ctx, network, addr)
-}
 
 // listen binds all addresses, or none on error. It is not an error if no interface has an address
 // yet, provided that at least one other address is bound: followInterfaces binds the missing
@@ -57,8 +47,7 @@ func (m *Mesh) listen() error {
 
 // bind opens one listener.
 func (m *Mesh) bind(l Listener) (net.Listener, error) {
-	lc := net.ListenConfig{KeepAliveConfig: keepAlive}
-	ln, err := lc.Listen(m.ctx, l.network(), l.Addr)
+	ln, err := m.cfg.Network.Listen(m.ctx, l.network(), l.Addr)
 	if err != nil {
 		return nil, &foci.Error{
 			Kind: foci.Invalid, Op: "listen", Where: l.Addr, Msg: "cannot bind the address", Err: err,

@@ -19,6 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/handshake"
+	"github.com/foci-store/foci/internal/transport/network"
 	"github.com/foci-store/foci/internal/transport/stream"
 )
 
@@ -59,9 +60,7 @@ func New(cfg Config) (*Mesh, error) {
 	if err != nil {
 		return nil, err
 	}
-	if cfg.Dial == nil {
-		cfg.Dial = dialTCP
-	}
+	cfg.Network = network.OrOS(cfg.Network)
 	m := &Mesh{
 		cfg: cfg, log: cfg.Logger, began: time.Now(),
 		dials: make(chan struct{}, cfg.Limits.Dials), done: make(chan struct{}),
@@ -94,7 +93,7 @@ func New(cfg Config) (*Mesh, error) {
 	}
 	m.tasks.Go(m.reportPeers)
 	m.tasks.Go(m.watch)
-	if m.bindsInterface() {
+	if _, isOS := cfg.Network.(network.OS); isOS && m.bindsInterface() {
 		m.tasks.Go(m.followInterfaces)
 	}
 	if cfg.Auth.Certificates() != nil {

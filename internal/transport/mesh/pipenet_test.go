@@ -11,9 +11,10 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
-// pipeNet connects nodes through pipes, for tests that run in conntest.InBubble.
+// pipeNet connects nodes through pipes, for tests that run in bubble.Test.
 type pipeNet struct {
 	// buffered lets both sides write at the same time, as they do at the end of a TLS handshake.
 	buffered bool
@@ -32,7 +33,9 @@ func (p *pipeNet) start(t *testing.T, n byte, change ...func(*Config)) *node {
 
 // attach makes a process dial through the pipes. It also sets the incarnation to 1, because the default
 // is derived from the real clock and would be far ahead of the fake clock.
-func (p *pipeNet) attach(c *Config) { c.Listen, c.Dial, c.Incarnation = nil, p.dial, 1 }
+func (p *pipeNet) attach(c *Config) {
+	c.Listen, c.Network, c.Incarnation = nil, network.DialFunc(p.dial), 1
+}
 
 // listen gives a node a listener in a route table, and returns the listener's address.
 func (p *pipeNet) listen(nd *node, table foci.Table) string {

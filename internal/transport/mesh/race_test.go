@@ -14,7 +14,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/protocol/wire"
-	"github.com/foci-store/foci/internal/testing/conntest"
+	"github.com/foci-store/foci/internal/testing/bubble"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // podNet is a network of pipes with IP addresses and DNS. A dial to an unused IP address hangs.
@@ -68,7 +69,7 @@ func startPods(t *testing.T, cached string) (*podNet, *node, *Link) {
 func (p *podNet) start(n byte, inc foci.Incarnation, ip string) *node {
 	nd := startNode(p.t, n, func(c *Config) {
 		c.Listen, c.Incarnation, c.Timing = nil, inc, Timing{}
-		c.Dial = func(ctx context.Context, _, addr string) (net.Conn, error) { return p.dial(ctx, ip, addr) }
+		c.Network = network.DialFunc(func(ctx context.Context, _, addr string) (net.Conn, error) { return p.dial(ctx, ip, addr) })
 	})
 	nd.addr = ip + ":1025"
 	p.place(ip, pod{node: nd})
@@ -131,7 +132,7 @@ func servesWithin(t *testing.T, l *Link, inc foci.Incarnation, delay time.Durati
 func TestReplacedNodeIsReachedDespiteStaleDNS(t *testing.T) {
 	for name, cached := range map[string]string{"black hole": "10.0.0.2", "no record": "", "another node": "10.0.0.3", "this node": "10.0.0.1"} {
 		t.Run(name, func(t *testing.T) {
-			conntest.InBubble(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				p, first, l := startPods(t, cached)
 				p.start(3, 1, "10.0.0.3")
 				<-time.After(time.Minute) // The backoff reaches its maximum.
@@ -143,7 +144,7 @@ func TestReplacedNodeIsReachedDespiteStaleDNS(t *testing.T) {
 }
 
 func TestRestartClosesChannelsToAVanishedProcess(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		p, first, l := startPods(t, "10.0.0.2")
 		p.start(2, 1, "10.0.0.2")
 		servesWithin(t, l, 1, 30*time.Second)
@@ -160,7 +161,7 @@ func reportLocation(to *node, table foci.Table, ip string) {
 }
 
 func TestLocationJoinsADialThatHangs(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		p, first, l := startPods(t, "10.0.0.2")
 		p.start(2, 1, "10.0.0.22")
 		<-time.After(10 * time.Millisecond) // The link does not abandon a dial that is this young.
@@ -170,7 +171,7 @@ func TestLocationJoinsADialThatHangs(t *testing.T) {
 }
 
 func TestWrongLocationsOpenNoChannel(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		p, first, l := startPods(t, "")
 		p.start(3, 1, "10.0.0.3")
 		second := p.start(2, 1, "10.0.0.22")
@@ -190,7 +191,7 @@ func TestWrongLocationsOpenNoChannel(t *testing.T) {
 }
 
 func TestWorkingNameNeedsNoLocation(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		p, first, l := startPods(t, "10.0.0.2")
 		p.start(2, 1, "10.0.0.2")
 		<-time.After(30 * time.Second)
@@ -204,7 +205,7 @@ func TestWorkingNameNeedsNoLocation(t *testing.T) {
 
 // TestSeedBehindALoadBalancer covers a link whose first address leads to another node on the next dial.
 func TestSeedBehindALoadBalancer(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		p, first, l := startPods(t, "10.0.0.2")
 		p.place("10.96.0.1", pod{node: p.start(2, 1, "10.0.0.22")})
 		if _, err := first.Dial(t.Context(), addrOf("10.96.0.1:1025"), true); err != nil {

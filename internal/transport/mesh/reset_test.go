@@ -10,8 +10,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/link"
-	"github.com/foci-store/foci/internal/testing/conntest"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
+	"github.com/foci-store/foci/internal/transport/network"
 	"github.com/foci-store/foci/internal/transport/stream"
 )
 
@@ -160,7 +161,7 @@ func TestLinkedLosesAll(t *testing.T) {
 
 // TestStates: a peer that is killed is suspected within 100 ms, and then down.
 func TestStates(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var pipes pipeNet
 		server, client := pipes.start(t, 1), pipes.start(t, 2)
 		l := connect(t, client, server, true)
@@ -200,7 +201,7 @@ func TestStates(t *testing.T) {
 // and the class that prefers one goes by it. When packets vanish on that table
 // what was on it moves to the other, and the peer stays up.
 func TestTwoTables(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var pipes pipeNet
 		server := pipes.start(t, 1)
 		zero, one := server.addr, pipes.listen(server, 1)
@@ -209,12 +210,12 @@ func TestTwoTables(t *testing.T) {
 			cfg.Timing.PingEvery = 100 * time.Millisecond
 			cfg.Timing.Handshake = 200 * time.Millisecond
 			cfg.Classes[foci.Recovery].Tables = foci.TablesInOrder(1, 0)
-			cfg.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			cfg.Network = network.DialFunc(func(ctx context.Context, network, addr string) (net.Conn, error) {
 				if addr == one {
 					return by[1].dial(ctx, network, addr)
 				}
 				return by[0].dial(ctx, network, addr)
-			}
+			})
 		})
 		addrs := at(zero, one)
 		addrs[1].Table = 1

@@ -8,7 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/files"
-	"github.com/foci-store/foci/internal/testing/conntest"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -17,7 +17,7 @@ import (
 // has no open channel, whichever side dialled, and opens no other; others are
 // left alone.
 func TestDeniedChannelsAreClosed(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		enterKeyValidity()
 		deny := filepath.Join(t.TempDir(), "deny")
 		creds := auth.WithKey(auth.Key{1})
@@ -65,7 +65,7 @@ func TestDeniedChannelsAreClosed(t *testing.T) {
 // TestRemovedKeyClosesChannels: when a key is taken out of the file the channels
 // of those that have no other end.
 func TestRemovedKeyClosesChannels(t *testing.T) {
-	conntest.InBubble(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		enterKeyValidity()
 		path := filepath.Join(t.TempDir(), "cluster.key")
 		put := func(keys ...auth.Key) {

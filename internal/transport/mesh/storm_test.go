@@ -12,6 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/testing/testmain"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // storm is a dialler most of whose connections break with a reset, at some byte
@@ -22,7 +23,7 @@ type storm struct {
 }
 
 func (s *storm) dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	conn, err := dialTCP(ctx, network, addr)
+	conn, err := new(net.Dialer).DialContext(ctx, network, addr)
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +84,7 @@ func TestStorm(t *testing.T) {
 	requests := testmain.Size(1000, 4000)
 	var s storm
 	server := startNode(t, 1)
-	client := startNode(t, 2, func(cfg *Config) { cfg.Dial, cfg.Eager = s.dial, true })
+	client := startNode(t, 2, func(cfg *Config) { cfg.Network, cfg.Eager = network.DialFunc(s.dial), true })
 	l, err := client.AddPeer(Peer{Node: server.id, Addrs: at(server.addr), Eager: true})
 	if err != nil {
 		t.Fatal(err)

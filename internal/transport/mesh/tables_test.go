@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/testing/testmain"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // breaker dials, and breaks what leads to one address.
@@ -51,7 +52,7 @@ func TestTablesOfAClass(t *testing.T) {
 	})
 	net := &breaker{conns: map[string][]net.Conn{}}
 	client := startClient(t, func(c *Config) {
-		c.Dial, c.Timing.PingEvery, c.Timing.Return = net.dial, 100*time.Millisecond, 300*time.Millisecond
+		c.Network, c.Timing.PingEvery, c.Timing.Return = network.DialFunc(net.dial), 100*time.Millisecond, 300*time.Millisecond
 		c.Classes[foci.Reg].Tables = foci.TablesInOrder(1, 0)
 	})
 	slow, fast := addrOf(server.Addrs()[0].String()), addrOf(server.Addrs()[1].String())
@@ -96,7 +97,7 @@ func TestDialByAnotherTable(t *testing.T) {
 	})
 	first, second := addrOf(server.Addrs()[0].String()), addrOf(server.Addrs()[1].String())
 	net := &breaker{conns: map[string][]net.Conn{}, broken: first.HostPort()}
-	client := startClient(t, func(c *Config) { c.Dial = net.dial })
+	client := startClient(t, func(c *Config) { c.Network = network.DialFunc(net.dial) })
 	l, err := client.AddPeer(Peer{Node: server.id, Addrs: at(first.HostPort()), Eager: true})
 	if err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/link"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // gate dials until it is shut. A dial that begins after that waits until
@@ -53,7 +54,7 @@ func waiting(l *Link) int {
 // fails when the peer is down, was not sent; one that a channel had was.
 func TestUnsentRequest(t *testing.T) {
 	g := &gate{release: make(chan struct{})}
-	server, client := startNode(t, 1), startClient(t, func(c *Config) { c.Dial = g.dial })
+	server, client := startNode(t, 1), startClient(t, func(c *Config) { c.Network = network.DialFunc(g.dial) })
 	l := connect(t, client, server, false)
 	held := &Request{Class: foci.Reg, Method: methodHold}
 	lost := ask(t, l, held)
@@ -76,7 +77,7 @@ func TestUnsentRequest(t *testing.T) {
 // suspected and then down, ends as no route: nothing was done.
 func TestRelayUnsent(t *testing.T) {
 	g := &gate{release: make(chan struct{})}
-	c := startChain(t, func(cfg *Config) { cfg.Dial = g.dial })
+	c := startChain(t, func(cfg *Config) { cfg.Network = network.DialFunc(g.dial) })
 	if o := c.call(methodEcho, nil, nil); o.err != nil {
 		t.Fatal(o.err)
 	}

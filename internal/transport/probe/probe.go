@@ -10,7 +10,6 @@ package probe
 import (
 	"context"
 	"errors"
-	"net"
 	"os"
 	"sync"
 	"time"
@@ -20,6 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // Within is the longest time that [All] takes.
@@ -61,7 +61,7 @@ func test(ctx context.Context, cfg mesh.Config, t Target) report.PathProbe {
 	err := sendLongMessage(ctx, cfg, t)
 	switch {
 	case err == nil:
-	case isTimeout(err) && answersSmallPacket(ctx, t.Addr):
+	case isTimeout(err) && answersSmallPacket(ctx, cfg.Network, t.Addr):
 		r.Long = err.Error()
 	default:
 		r.Error = err.Error()
@@ -73,7 +73,7 @@ func test(ctx context.Context, cfg mesh.Config, t Target) report.PathProbe {
 func sendLongMessage(ctx context.Context, cfg mesh.Config, t Target) error {
 	m, err := mesh.New(mesh.Config{
 		Cluster: cfg.Cluster, Node: cfg.Node, Incarnation: cfg.Incarnation, Role: cfg.Role, Auth: cfg.Auth,
-		Now: cfg.Now, Timing: mesh.Timing{Handshake: stepTimeout},
+		Now: cfg.Now, Network: cfg.Network, Timing: mesh.Timing{Handshake: stepTimeout},
 	})
 	if err != nil {
 		return err
@@ -99,10 +99,10 @@ func isTimeout(err error) bool {
 
 // answersSmallPacket reports whether an address responds in any way to a small packet. The
 // packet is invalid, so a node responds by closing the connection.
-func answersSmallPacket(ctx context.Context, addr route.Address) bool {
+func answersSmallPacket(ctx context.Context, n network.Network, addr route.Address) bool {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	conn, err := new(net.Dialer).DialContext(ctx, addr.Family.Network(), addr.HostPort())
+	conn, err := network.OrOS(n).Dial(ctx, addr.Family.Network(), addr.HostPort())
 	if err != nil {
 		return false
 	}

@@ -2,7 +2,6 @@ package stream
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -321,26 +320,21 @@ type callResult struct {
 	err   error
 }
 
-var answerChannels = sync.Pool{New: func() any { return make(chan callResult, 1) }}
-
 // Call sends a request and waits for the complete reply, including the body. If ctx ends first, Call
 // returns the context's cause as an error of kind Canceled.
 func Call(ctx context.Context, to Sender, class foci.Class, method wire.Method, head, body []byte) (*Reply, error) {
-	got := answerChannels.Get().(chan callResult)
+	got := make(chan callResult, 1)
 	q := &Request{Class: class, Method: method, Head: head, Body: body, result: got}
 	if err := to.Send(q); err != nil {
-		answerChannels.Put(got)
 		return nil, err
 	}
 	select {
 	case a := <-got:
-		answerChannels.Put(got)
 		return a.reply, a.err
 	case <-ctx.Done():
 	}
 	q.Cancel()
 	a := <-got
-	answerChannels.Put(got)
 	if a.err != nil && foci.KindOf(a.err) == foci.Canceled {
 		a.err = foci.Errorf(foci.Canceled, "%v request to node %s: %w", class, to.Node().Short(), context.Cause(ctx))
 	}

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/conntest"
 )
 
@@ -15,7 +16,7 @@ import (
 // nothing, whether the channel's writer is idle or blocked.
 func TestCloseOverTLS(t *testing.T) {
 	for _, queued := range []int{0, 1 << 20} {
-		conntest.InBubble(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			keys := conntest.TLS(t)
 			near, far := net.Pipe()
 			defer far.Close()
