@@ -146,7 +146,7 @@ comes from this machine. Only the nodes can decrypt a stored bearer token, so pa
 			if err != nil {
 				return err
 			}
-			keys, err := p.Check(c.Context(), token)
+			keys, err := p.Check(c.Context(), a.Network, token)
 			if err != nil && strings.Contains(err.Error(), "unknown authority") { // Check does not wrap the x509 error, so match its text.
 				a.Message("to trust a private certificate authority, run foci provider set %s --ca FILE", p.Name)
 			}

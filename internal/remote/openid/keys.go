@@ -17,6 +17,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // Limits of the cache of keys.
@@ -63,8 +64,8 @@ func (d *published) candidates(h jose.Header) (keys []crypto.PublicKey) {
 }
 
 // download fetches the documents of a provider. A document that cannot be fetched keeps its old content.
-func (p *Provider) download(ctx context.Context, bearer string, old published, now time.Time) published {
-	d, client := old, p.httpClient(bearer)
+func (p *Provider) download(ctx context.Context, client *http.Client, old published, now time.Time) published {
+	d := old
 	var discoveryErr, keysErr error
 	if p.JWKS == "" || p.ClientID != "" {
 		if found, err := oidc.NewProvider(oidc.ClientContext(ctx, client), p.Issuer); err != nil {
@@ -194,11 +195,11 @@ func (c *cache) refresh(ctx context.Context, now time.Time, oldUsable bool, down
 
 // Check downloads the documents of a provider, and returns the number of signing keys. The caller must supply the
 // bearer token if the provider has one, because only the nodes can decrypt the stored token.
-func (p *Provider) Check(ctx context.Context, bearer *string) (keys int, err error) {
+func (p *Provider) Check(ctx context.Context, n network.Network, bearer *string) (keys int, err error) {
 	if bearer == nil && p.sealed.BearerToken != nil {
 		return 0, p.fail(foci.Invalid, "only the nodes can decrypt the stored bearer token", "pass the token with --bearer-token FILE")
 	}
-	d := p.download(ctx, *cmp.Or(bearer, new("")), published{}, time.Now())
+	d := p.download(ctx, p.httpClient(n, *cmp.Or(bearer, new(""))), published{}, time.Now())
 	if d.err == nil && len(d.keys) == 0 {
 		d.err = errors.New("the provider publishes no public signing key")
 	}

@@ -115,7 +115,7 @@ func (v *Verifier) FinishLogin(ctx context.Context, p *Provider, l Login, query 
 		return nil, err
 	}
 	config.Endpoint.AuthStyle = authStyle(discovery, config.ClientSecret != "")
-	ctx = oidc.ClientContext(ctx, p.httpClient(""))
+	ctx = oidc.ClientContext(ctx, p.httpClient(v.network, ""))
 	tokens, err := config.Exchange(ctx, query.Get("code"), oauth2.VerifierOption(l.Verifier))
 	if err != nil {
 		return nil, p.exchangeError(err)

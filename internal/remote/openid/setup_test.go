@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/internal/remote/openid"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testprovider"
 )
 
@@ -41,19 +42,19 @@ func TestNodesUseTheInternalAddress(t *testing.T) {
 	// The provider may name its keys at the public or at the internal address, but browsers need the public address.
 	r.definition.InternalURL, r.definition.Hosts = p.Issuer(), nil
 	p.Advertise("issuer", public)
-	_, err = r.definition.Check(t.Context(), nil)
+	_, err = r.definition.Check(t.Context(), bubble.Net(t), nil)
 	wantError(t, err, openid.ErrUnavailable, "sends browsers to the internal address")
 	p.Advertise("authorization_endpoint", public+"/authorize")
 	r.accepts(p.Token(testprovider.Claims{"iss": public}))
 	p.Advertise("jwks_uri", public+"/keys")
-	if _, err := r.definition.Check(t.Context(), nil); err != nil {
+	if _, err := r.definition.Check(t.Context(), bubble.Net(t), nil); err != nil {
 		t.Error(err)
 	}
 	p.Advertise("jwks_uri", other+"/keys")
-	_, err = r.definition.Check(t.Context(), nil)
+	_, err = r.definition.Check(t.Context(), bubble.Net(t), nil)
 	wantError(t, err, openid.ErrUnavailable, "not registered")
 	r.definition.InternalURL = serve(t, func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, other, http.StatusFound) })
-	_, err = r.definition.Check(t.Context(), nil)
+	_, err = r.definition.Check(t.Context(), bubble.Net(t), nil)
 	wantError(t, err, openid.ErrUnavailable, "does not follow this redirect")
 	if n := strays.Load(); n > 0 {
 		t.Errorf("%d requests went to the public address or to another host", n)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // Limits of the requests to a provider.
@@ -25,15 +26,16 @@ type transport struct {
 	next     http.RoundTripper
 }
 
-// httpClient returns a client for the requests to p. The client keeps no idle connections.
-func (p *Provider) httpClient(bearer string) *http.Client {
+// httpClient returns a client for the requests to p on the network n. The client keeps no idle connections.
+func (p *Provider) httpClient(n network.Network, bearer string) *http.Client {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if p.CA != "" {
 		config.RootCAs = x509.NewCertPool()
 		config.RootCAs.AppendCertsFromPEM([]byte(p.CA))
 	}
 	next := &http.Transport{
-		Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, TLSHandshakeTimeout: RequestTimeout,
+		DialContext: network.OrOS(n).Dial,
+		Proxy:       http.ProxyFromEnvironment, TLSClientConfig: config, TLSHandshakeTimeout: RequestTimeout,
 		DisableKeepAlives: true, MaxResponseHeaderBytes: maxHeader,
 	}
 	return &http.Client{Transport: &transport{p, bearer, next}, Timeout: RequestTimeout, CheckRedirect: p.checkRedirect}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/transport/auth"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // MaxToken limits a token, in bytes.
@@ -59,16 +60,18 @@ var algorithms = []jose.SignatureAlgorithm{
 
 // Verifier verifies the tokens of providers. It is safe for concurrent use.
 type Verifier struct {
-	store Store
-	keys  *auth.Keys
+	store   Store
+	keys    *auth.Keys
+	network network.Network
 
 	mu     sync.Mutex
 	caches map[string]*cache // caches is indexed by the provider's name; guarded by mu
 }
 
-// NewVerifier returns the Verifier of a node. The keys argument is nil if the cluster has no key.
-func NewVerifier(store Store, keys *auth.Keys) *Verifier {
-	return &Verifier{store: store, keys: keys, caches: map[string]*cache{}}
+// NewVerifier returns the Verifier of a node, which reaches the providers on n. The keys argument is nil if the
+// cluster has no key.
+func NewVerifier(store Store, keys *auth.Keys, n network.Network) *Verifier {
+	return &Verifier{store: store, keys: keys, network: n, caches: map[string]*cache{}}
 }
 
 // Retain drops the cached keys of all providers except the given ones.
@@ -108,7 +111,7 @@ func (v *Verifier) documents(ctx context.Context, p *Provider, now time.Time, su
 			old.err = err
 			return old
 		}
-		return p.download(ctx, bearer, old, now)
+		return p.download(ctx, p.httpClient(v.network, bearer), old, now)
 	})
 }
 

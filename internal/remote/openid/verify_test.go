@@ -12,6 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/remote/openid"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testprovider"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -27,7 +28,7 @@ type rig struct {
 
 func newRig(t *testing.T, p *testprovider.Provider) *rig {
 	definition := &openid.Provider{Name: "corp", Issuer: p.Issuer(), ClientID: testprovider.ClientID, Audiences: []string{"s3"}}
-	return &rig{p, t, definition, openid.NewVerifier(openid.Store{}, nil), time.Now()}
+	return &rig{p, t, definition, openid.NewVerifier(openid.Store{}, nil, bubble.Net(t)), time.Now()}
 }
 
 func (r *rig) verify(token string) error {
@@ -214,20 +215,20 @@ func TestAdviceAboutHostsLeadsToAWorkingProvider(t *testing.T) {
 	}
 	hosts := len(definition.Hosts)
 	for range 2 {
-		_, err := definition.Check(t.Context(), nil)
+		_, err := definition.Check(t.Context(), bubble.Net(t), nil)
 		if err == nil {
 			t.Fatal("the check accepts a host that is not registered")
 		}
 		_, flags, _ := strings.Cut(err.Error(), "foci provider set corp --allow-host ")
 		definition.Hosts = strings.Split(flags, " --allow-host ")
 	}
-	if _, err := definition.Check(t.Context(), nil); err != nil || len(definition.Hosts) != hosts+2 {
+	if _, err := definition.Check(t.Context(), bubble.Net(t), nil); err != nil || len(definition.Hosts) != hosts+2 {
 		t.Fatalf("with the hosts %q: %v", definition.Hosts, err)
 	}
 
 	// The provider's text must not become a part of a command.
 	p.Advertise("token_endpoint", "https://a;b/token")
-	if _, err := definition.Check(t.Context(), nil); err == nil || !strings.HasSuffix(err.Error(), " --allow-host URL") {
+	if _, err := definition.Check(t.Context(), bubble.Net(t), nil); err == nil || !strings.HasSuffix(err.Error(), " --allow-host URL") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -62,7 +62,8 @@ func NewDirectory(keys *auth.Keys, users Users) *Directory {
 	return &Directory{
 		Log: slog.New(slog.DiscardHandler), keys: keys, users: users, open: open,
 		cache: ttlcache.New[outcome](maxCached, CacheTTL), sessions: ttlcache.New[outcome](maxCached, CacheTTL), records: newRecordCaches(),
-		verifier: openid.NewVerifier(openid.Store{Session: users.Session}, keys), uses: newUseRecorder(users.saveUses),
+		verifier: openid.NewVerifier(openid.Store{Session: users.Session}, keys, peer.Of(users.Session.Client()).Network()),
+		uses:     newUseRecorder(users.saveUses),
 		unstored: &observationQueue{users: users},
 	}
 }

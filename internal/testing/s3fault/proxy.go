@@ -16,6 +16,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
 // Proxy forwards path-style S3 requests to one store.
@@ -33,9 +35,10 @@ type Proxy struct {
 	counts map[Op]int
 }
 
-// Start starts a proxy for the store at target, which is host:port or an http URL. The proxy ends with the test.
+// Start starts a proxy for the store at target, which is host:port or an http URL. The proxy uses
+// [bubble.Net], and ends with the test.
 func Start(t testing.TB, target string) *Proxy {
-	upstream := &http.Transport{DisableCompression: true, MaxIdleConnsPerHost: 64}
+	upstream := &http.Transport{DialContext: bubble.Net(t).Dial, DisableCompression: true, MaxIdleConnsPerHost: 64}
 	p := &Proxy{counts: map[Op]int{}}
 	p.forward = &httputil.ReverseProxy{
 		Transport: upstream, ErrorLog: log.New(io.Discard, "", 0),
@@ -48,7 +51,7 @@ func Start(t testing.TB, target string) *Proxy {
 			return nil
 		},
 	}
-	p.server = httptest.NewServer(http.HandlerFunc(p.serve))
+	p.server = bubble.Server(t, http.HandlerFunc(p.serve))
 	p.URL, p.Addr = p.server.URL, p.server.Listener.Addr().String()
 	t.Cleanup(func() {
 		p.Clear()

@@ -1,5 +1,5 @@
-// Package testprovider runs a small OpenID provider on the loopback address, for tests. It serves discovery, keys,
-// UserInfo and the authorization code flow with PKCE.
+// Package testprovider runs a small OpenID provider on the loopback address of [bubble.Net], for tests. It serves
+// discovery, keys, UserInfo and the authorization code flow with PKCE.
 //
 // The server has its own goroutines. Provider.mu is never held with another lock.
 package testprovider
@@ -23,6 +23,7 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/remote/openid"
+	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
 // The provider's only client.
@@ -55,16 +56,14 @@ type grant struct {
 }
 
 // Start starts a provider that serves HTTP until the test ends.
-func Start(t testing.TB) *Provider { return start(t, (*httptest.Server).Start) }
+func Start(t testing.TB) *Provider { return start(t, bubble.Server) }
 
 // StartTLS is like [Start] with HTTPS; see [Provider.CA].
-func StartTLS(t testing.TB) *Provider { return start(t, (*httptest.Server).StartTLS) }
+func StartTLS(t testing.TB) *Provider { return start(t, bubble.TLSServer) }
 
-func start(t testing.TB, serve func(*httptest.Server)) *Provider {
+func start(t testing.TB, serve func(testing.TB, http.Handler) *httptest.Server) *Provider {
 	p := &Provider{key: newKey(), discovery: Claims{}, grants: map[string]grant{}}
-	p.server = httptest.NewUnstartedServer(http.HandlerFunc(p.serve))
-	serve(p.server)
-	t.Cleanup(p.server.Close)
+	p.server = serve(t, http.HandlerFunc(p.serve))
 	return p
 }
 
