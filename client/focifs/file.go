@@ -7,9 +7,9 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"sync"
 	"sync/atomic"
 
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
@@ -32,7 +32,7 @@ type openFile struct {
 	opened    mount.Attr // opened has the attributes at the time of opening.
 	closed    atomic.Bool
 
-	mu sync.Mutex // guards the field below
+	mu wait.Mutex // guards the field below
 	// offset is the position of Read and Write. In a directory, it is the offset of the last entry returned.
 	offset int64
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -14,6 +13,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/archive"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/filesys/fscopy"
 	"github.com/foci-store/foci/internal/filesys/volume"
@@ -99,7 +99,7 @@ func (c *cluster) readBlocks(ctx context.Context, bucket string, blocks []fsform
 	session := c.client.Session(client.SessionOptions{FileSystem: client.FileSystemAccepted}) // A read may repair a replica.
 	eg, copying := errgroup.WithContext(ctx)
 	eg.SetLimit(blocksPerFile * parallel)
-	var mu sync.Mutex // mu guards add, missing and failed.
+	var mu wait.Mutex // mu guards add, missing and failed.
 	var failed error
 	for _, id := range blocks {
 		if copying.Err() != nil {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -14,6 +13,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/archive"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
@@ -57,7 +57,7 @@ func (b *saving) readLocks(ctx context.Context, bucket string, add func(*archive
 	s := b.client.Session(client.SessionOptions{Timeout: requestTimeout})
 	eg, ctx := errgroup.WithContext(ctx)
 	eg.SetLimit(locksAtOnce)
-	var mu sync.Mutex // guards add
+	var mu wait.Mutex // guards add
 	var after client.ListVersionsOptions
 	listed := b.retry(ctx, func() string { return "the versions of bucket " + bucket }, func(int) error {
 		for v, err := range s.ListVersions(ctx, bucket, after) {

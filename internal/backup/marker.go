@@ -6,12 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"sync"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/archive"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
@@ -38,7 +38,7 @@ type progress struct {
 	ReplacedUsers map[string][]string `json:"replaced_users,omitempty"`
 
 	s  *client.Session
-	mu sync.Mutex // guards Done, Counted and ReplacedUsers, and orders the writes
+	mu wait.Mutex // guards Done, Counted and ReplacedUsers, and orders the writes
 }
 
 // readProgress reads the marker object. It returns nil if the cluster has no marker.

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
@@ -130,7 +130,7 @@ type partial struct {
 	session *client.Session
 	large   *semaphore.Weighted
 
-	preparing sync.Once // preparing prepares the bucket when the first object is found. It guards the next three fields.
+	preparing wait.Once // preparing prepares the bucket when the first object is found. It guards the next three fields.
 	prepared  error
 	adopted   bool // adopted reports that the bucket was missing or empty, and has received the backup's settings.
 	bucket    client.Bucket

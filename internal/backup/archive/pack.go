@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"slices"
-	"sync"
 
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
@@ -59,7 +59,7 @@ type Unpacker struct {
 	// Unwrap is as in [Reader]. It is called when a key is first needed.
 	Unwrap UnwrapFunc
 
-	mu   sync.Mutex
+	mu   wait.Mutex
 	keys []fileKey // guarded by mu
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 )
 
 // CheckpointInterval is how often a running backup must call [Draft.Checkpoint].
@@ -34,7 +35,7 @@ type Draft struct {
 	files   atomic.Int64 // files counts the data files.
 	written atomic.Int64
 
-	writing sync.Mutex // writing orders the writes of the manifest, and guards ended.
+	writing wait.Mutex // writing orders the writes of the manifest, and guards ended.
 	ended   bool
 
 	mu sync.Mutex

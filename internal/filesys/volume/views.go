@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
@@ -33,7 +34,7 @@ type view struct {
 type viewPool struct {
 	closing sync.WaitGroup // closing counts the closed views that still have goroutines.
 
-	mu    sync.Mutex
+	mu    wait.Mutex
 	open  []*view     // open is sorted by the start of the last use.
 	timer *time.Timer // timer closes idle views. It is nil while no view is open.
 }

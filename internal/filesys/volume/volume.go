@@ -13,6 +13,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/filesys/diskcache"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
@@ -83,7 +84,7 @@ type Volume struct {
 	stop       context.CancelCauseFunc
 	goroutines sync.WaitGroup
 	work       chan struct{} // work tells the loop to run the machine.
-	closeOnce  sync.Once
+	closeOnce  wait.Once
 	closeErr   error
 
 	mu      sync.Mutex // guards the fields below

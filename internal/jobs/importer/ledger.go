@@ -11,11 +11,11 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 )
 
@@ -78,7 +78,7 @@ type ledger struct {
 	prefix  string
 	stored  []ledgerPage // stored has the pages of earlier runs.
 
-	mu      sync.Mutex // mu guards the fields below.
+	mu      wait.Mutex // mu guards the fields below.
 	pending ledgerPage
 	since   time.Time // since is when pending got its first fact.
 	err     error     // err is the first error of storing a page.

@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/remote/s3store"
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/iam"
@@ -28,7 +28,7 @@ type run struct {
 	stop    context.CancelCauseFunc
 	outages atomic.Int64 // outages counts the consecutive failures that were not specific to one key.
 
-	reporting sync.Mutex
+	reporting wait.Mutex
 }
 
 // Run imports buckets with a session that has administrator rights. It reports the keys and the buckets that it

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"iter"
-	"sync"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/jobs/runner"
 )
 
@@ -58,7 +58,7 @@ const verifiers = 16
 
 // verify compares every key, and returns the number of keys. It calls report for one difference at a time.
 func verify(ctx context.Context, src *Source, t Target, content bool, report func(Difference)) (keys int, err error) {
-	var mu sync.Mutex
+	var mu wait.Mutex
 	eg, ctx := errgroup.WithContext(ctx)
 	eg.SetLimit(verifiers + 1)
 	eg.Go(func() error {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/core/mirrorplan"
 	"github.com/foci-store/foci/internal/remote/job"
 )
@@ -48,7 +48,7 @@ type failback struct {
 	// identified reports that the destination is a Foci cluster whose identity the mirror has saved.
 	identified bool
 
-	reporting sync.Mutex
+	reporting wait.Mutex
 }
 
 func (a Admin) openFailback(ctx context.Context, j job.Job, o *FailbackOptions) (*failback, error) {

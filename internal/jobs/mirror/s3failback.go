@@ -5,13 +5,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/core/mirrorplan"
 	"github.com/foci-store/foci/internal/jobs/importer"
 	"github.com/foci-store/foci/internal/remote/s3store"
@@ -23,7 +23,8 @@ type s3SecondSite struct {
 	run    *failback
 	target *s3Target
 	reader *importer.Reader
-	locked func() bool // locked reports whether the bucket has object lock.
+	// locked reports whether the bucket has object lock. It sends at most one request.
+	locked func() bool
 	// wasUnversioned calls [s3SecondSite.hasNullCopy] once.
 	wasUnversioned func() (bool, error)
 }
@@ -43,9 +44,14 @@ func newS3SecondSite(ctx context.Context, f *failback, t *s3Target) (*s3SecondSi
 		},
 	}
 	reader, err := importer.NewReader(ctx, t.store, t.src.Session, o, to.versioned, to.locked)
-	locked := sync.OnceValue(func() bool { return to.locked || to.versioned && reader.HasObjectLock(ctx) })
+	var once wait.Once
+	hasLock := to.locked
+	locked := func() bool {
+		once.Do(func() { hasLock = hasLock || to.versioned && reader.HasObjectLock(ctx) })
+		return hasLock
+	}
 	s := &s3SecondSite{run: f, target: t, reader: reader, locked: locked}
-	s.wasUnversioned = sync.OnceValues(func() (bool, error) { return s.hasNullCopy(ctx) })
+	s.wasUnversioned = wait.OnceValues(func() (bool, error) { return s.hasNullCopy(ctx) })
 	return s, err
 }
 

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/s3/access"
@@ -27,7 +27,7 @@ type ownerCheck struct {
 	users   account.Users
 	buckets *catalog.Catalog
 
-	mu        sync.Mutex
+	mu        wait.Mutex
 	allowedAt time.Time // allowedAt is when the last successful check began.
 }
 

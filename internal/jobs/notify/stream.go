@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"sync"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/foci-store/foci/internal/remote/destination"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // connectTimeout limits the connection to one NATS server.
@@ -31,9 +33,15 @@ type stream struct {
 	closed bool
 }
 
+// dialer implements [nats.CustomDialer].
+type dialer network.DialFunc
+
+func (d dialer) Dial(kind, addr string) (net.Conn, error) { return d(context.Background(), kind, addr) }
+
 func newStream(d *destination.Opened) *stream {
 	s := &stream{servers: d.Address, subject: d.Subject, options: []nats.Option{
 		nats.Name("foci"), nats.NoReconnect(), nats.IgnoreDiscoveredServers(), nats.Timeout(connectTimeout), nats.FlusherTimeout(sendTimeout),
+		nats.SetCustomDialer(dialer(network.DialWithin(d.Network, connectTimeout))),
 		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}), // The default handler prints to standard error.
 	}}
 	if strings.Contains(strings.ToLower(d.Address), "tls://") {

@@ -61,7 +61,7 @@ type run struct {
 	working     context.Context         // working ends when deliveries must be abandoned.
 	driver      driver
 
-	saving sync.Mutex // saving serializes saves, and guards stored.
+	saving wait.Mutex // saving serializes saves, and guards stored.
 	stored job.State  // stored is the last state that this run has written.
 
 	mu       sync.Mutex // mu guards the fields below and the driver.

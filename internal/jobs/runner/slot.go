@@ -3,7 +3,6 @@ package runner
 import (
 	"context"
 	"errors"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -98,7 +97,7 @@ func (s *slot) hold(ctx context.Context, lease *lock.Session, held *lock.Held) {
 type leases struct {
 	session *client.Session
 
-	mu    sync.Mutex // guards the fields below
+	mu    wait.Mutex // guards the fields below
 	lease *lock.Session
 	users int
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/alerting"
 	"github.com/foci-store/foci/internal/jobs/notify"
@@ -56,7 +57,7 @@ type watch struct {
 	// sent counts the messages that the webhook has accepted.
 	sent atomic.Uint64
 
-	turn      sync.Mutex // turn serializes the rounds, and guards the fields below.
+	turn      wait.Mutex // turn serializes the rounds, and guards the fields below.
 	machine   alerting.Machine
 	checkedAt time.Time
 	unprobed  int             // unprobed counts the checks since the last probe.
@@ -212,7 +213,7 @@ func (w *watch) open(sealed *destination.Sealed) (*destination.Opened, error) {
 	if sealed == nil {
 		return nil, errors.New("the node has no usable definition of the destination")
 	}
-	return sealed.Open(w.Keys)
+	return sealed.Open(w.Keys, peer.Of(w.Client).Network())
 }
 
 // send sends the messages in order, until one fails or the limit has passed. A message that the webhook has refused must

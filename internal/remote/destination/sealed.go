@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/remote/sealing"
 	"github.com/foci-store/foci/internal/transport/auth"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // Sealed is a destination whose secret can be decrypted with only the cluster key. A node can store its
@@ -41,21 +42,21 @@ func (s *Store) Sealed(ctx context.Context, name string, kinds ...Kind) (*Sealed
 }
 
 // Open decrypts the secret with a node's cluster keys, and makes no request. The keys argument is nil if the cluster has
-// no key.
-func (s *Sealed) Open(keys *auth.Keys) (*Opened, error) {
-	return s.open(func(q *wire.OpenSecret) ([]byte, error) { return unsealWith(keys, q) })
+// no key. The destination is reached over n.
+func (s *Sealed) Open(keys *auth.Keys, n network.Network) (*Opened, error) {
+	return s.open(n, func(q *wire.OpenSecret) ([]byte, error) { return unsealWith(keys, q) })
 }
 
 func unsealWith(keys *auth.Keys, q *wire.OpenSecret) ([]byte, error) {
 	return keys.OpenDestination(time.Now(), q.Destination, q.Binding, q.GatewayKey, q.Sealed)
 }
 
-func (s *Sealed) open(unseal func(*wire.OpenSecret) ([]byte, error)) (*Opened, error) {
+func (s *Sealed) open(n network.Network, unseal func(*wire.OpenSecret) ([]byte, error)) (*Opened, error) {
 	d := &s.Destination
 	if err := d.Validate(); err != nil {
 		return nil, err
 	}
-	o := &Opened{Destination: *d}
+	o := &Opened{Destination: *d, Network: n}
 	if d.sealed == nil && len(s.Secret) == 0 {
 		return o, o.Secret.validate(d.Kind)
 	}

@@ -97,9 +97,10 @@ func (s *Store) Open(ctx context.Context, name string, kinds ...Kind) (*Opened, 
 	if err != nil {
 		return nil, err
 	}
-	o, err := sealed.open(func(q *wire.OpenSecret) ([]byte, error) { return s.unseal(ctx, q) })
+	unseal := func(q *wire.OpenSecret) ([]byte, error) { return s.unseal(ctx, q) }
+	o, err := sealed.open(peer.Of(s.session.Client()).Network(), unseal)
 	if o != nil {
-		o.store, o.Network = s, peer.Of(s.session.Client()).Network()
+		o.store = s
 	}
 	return o, err
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 )
 
 // Backlog lists the versions that a mirror has not delivered, although their IDs are older than [Status.Arrived]. An import
@@ -19,7 +20,7 @@ type Backlog struct {
 	before int64 // before is the time that the listed IDs precede, in ns since 1970.
 	seed   maphash.Seed
 
-	reading sync.Mutex // reading guards feed and through. Lock it before mu.
+	reading wait.Mutex // reading guards feed and through. Lock it before mu.
 	feed    *client.ChangeFeed
 	through time.Time
 

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/transport/network"
 )
@@ -94,15 +95,15 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 // awaitResume waits for the end of the current pause.
 func (t *transport) awaitResume(ctx context.Context) error {
 	t.mu.Lock()
-	wait := time.Until(t.resume)
+	left := time.Until(t.resume)
 	t.mu.Unlock()
-	if wait <= 0 {
+	if left <= 0 {
 		return nil
 	}
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-time.After(wait):
+	case <-time.After(left):
 		return nil
 	}
 }
@@ -181,7 +182,7 @@ type requestBody struct {
 	x       *exchange
 	sending func() // sending may be nil.
 
-	mu     sync.Mutex
+	mu     wait.Mutex
 	body   io.ReadCloser // body is nil after detach.
 	unread int64         // unread is negative if the length is unknown.
 }

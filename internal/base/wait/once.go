@@ -1,0 +1,28 @@
+package wait
+
+// Once is like [sync.Once] for a function that waits for a timer, a channel or the network. See [Mutex] for the reason.
+type Once struct {
+	mu   Mutex
+	done bool
+}
+
+// Do calls f unless Do has been called before. No call of Do returns before f has returned.
+func (o *Once) Do(f func()) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if !o.done {
+		o.done = true
+		f()
+	}
+}
+
+// OnceValues is like [sync.OnceValues] for a function that needs a [Once].
+func OnceValues[T any](f func() (T, error)) func() (T, error) {
+	var once Once
+	var value T
+	var err error
+	return func() (T, error) {
+		once.Do(func() { value, err = f() })
+		return value, err
+	}
+}
