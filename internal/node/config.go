@@ -146,9 +146,7 @@ type Config struct {
 	Now func() int64
 	// Grace is how long Close waits for requests in progress. Zero means 1 s.
 	Grace time.Duration
-	// KeepersNow starts the keepers of a new cluster immediately, because they can start only while all
-	// of them are up. Otherwise they wait ten seconds, or until the first layout change, because most
-	// test clusters never need them.
+	// KeepersNow has no effect.
 	KeepersNow bool
 
 	// Logger receives the node's log. Nil discards it.

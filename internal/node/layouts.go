@@ -26,7 +26,6 @@ import (
 )
 
 const (
-	keeperIdle    = 10 * time.Second // see Config.KeepersNow
 	changeTimeout = 20 * time.Second
 	maintainEvery = 3 * time.Second
 
@@ -60,13 +59,9 @@ type layoutService struct {
 
 // startKeeper starts this node's keeper, which takes part in the consensus on layout changes.
 func (ls *layoutService) startKeeper() {
-	idle := keeperIdle
-	if ls.cfg.KeepersNow {
-		idle = 0
-	}
 	ls.turn = make(chan struct{}, 1)
 	ls.keeper.Store(keeper.Start(keeper.Config{
-		FS: ls.home.FS(), Dir: ls.cfg.Dir, Node: ls.self, Log: event.Of(ls.log, event.Keeper), Idle: idle,
+		FS: ls.home.FS(), Dir: ls.cfg.Dir, Node: ls.self, Log: event.Of(ls.log, event.Keeper),
 		Host: keeperHost{ls},
 	}))
 }

@@ -48,11 +48,6 @@ type Config struct {
 	// an election. Zero means DefaultHeartbeat. The leader sends two or three
 	// messages per interval.
 	Heartbeat time.Duration
-
-	// Idle delays the first start of Raft on a node that has no keeper directory yet. A message or
-	// proposal ends the delay early. The delay saves a cluster that lives for only seconds from
-	// starting Raft at all.
-	Idle time.Duration
 }
 
 // MaxMessage is the maximum size of a message or response, in bytes.
@@ -69,10 +64,8 @@ type Keeper struct {
 	files          atomic.Pointer[vfs.Waiting] // files is the file system of the last attempt to open the directory, or nil.
 	stoppedReason  atomic.Pointer[string]      // why the server is not running; nil if there is no problem
 	wake           chan struct{}               // capacity 1; wakes run
-	needed         atomic.Bool                 // set once a message or a proposal has arrived; ends the Config.Idle delay
-	startedAt      time.Time
-	recheckMembers atomic.Bool   // recheck the Raft membership even if the layout is unchanged
-	proposalSlots  chan struct{} // semaphore for the proposals that this leader is processing
+	recheckMembers atomic.Bool                 // recheck the Raft membership even if the layout is unchanged
+	proposalSlots  chan struct{}               // semaphore for the proposals that this leader is processing
 }
 
 // maxProposals is how many proposals a leader works on at a time.
@@ -84,7 +77,7 @@ func Start(c Config) *Keeper {
 	if c.Heartbeat == 0 {
 		c.Heartbeat = DefaultHeartbeat
 	}
-	k := &Keeper{c: c, startedAt: time.Now(), done: make(chan struct{}), wake: make(chan struct{}, 1), proposalSlots: make(chan struct{}, maxProposals)}
+	k := &Keeper{c: c, done: make(chan struct{}), wake: make(chan struct{}, 1), proposalSlots: make(chan struct{}, maxProposals)}
 	k.ctx, k.cancel = context.WithCancel(context.Background())
 	go k.run()
 	return k
@@ -109,13 +102,6 @@ func (k *Keeper) Adopted() {
 	}
 }
 
-// endIdleDelay lets Raft start at once, without waiting for Config.Idle to pass.
-func (k *Keeper) endIdleDelay() {
-	if !k.needed.Load() && !k.needed.Swap(true) {
-		k.Adopted()
-	}
-}
-
 // Serve handles a message that another node sent with Host.Call. The from argument identifies the
 // sender. The caller should return any error to the sender.
 func (k *Keeper) Serve(ctx context.Context, from foci.NodeID, q []byte) ([]byte, error) {
@@ -125,7 +111,6 @@ func (k *Keeper) Serve(ctx context.Context, from foci.NodeID, q []byte) ([]byte,
 	if len(q) == 0 || len(q) > MaxMessage {
 		return nil, foci.Errorf(foci.Protocol, "the keeper message has %d bytes, want 1 to %d", len(q), MaxMessage)
 	}
-	k.endIdleDelay()
 	kind, body := q[0], q[1:]
 	switch kind {
 	case kindView:

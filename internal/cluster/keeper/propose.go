@@ -34,7 +34,6 @@ func (k *Keeper) Propose(ctx context.Context, base foci.Epoch, next *layout.Layo
 	if next.Epoch != base+1 {
 		return foci.Errorf(foci.Invalid, "the layout that is based on epoch %d has epoch %d, want %d", base, next.Epoch, base+1)
 	}
-	k.endIdleDelay()
 	c, err := newChange(base, next)
 	if err != nil {
 		return err

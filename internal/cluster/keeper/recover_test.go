@@ -112,10 +112,7 @@ func TestNothingToRecoverDuringBootstrap(t *testing.T) {
 		first, requester := c.nodes[0], c.nodes[3]
 		hasLog := func() bool { return first.k.localView(serverID{}).joined }
 		c.net.partition(func(from, _ foci.NodeID) bool { return from == first.id && hasLog() })
-		testwait.True(t, long, "the first keeper has a log", func() bool {
-			requester.k.Status(t.Context()) // The queries start the idle keepers.
-			return hasLog()
-		})
+		testwait.True(t, long, "the first keeper has a log", hasLog)
 		if o, err := requester.k.Outlook(t.Context()); err != nil || !o.Works {
 			t.Errorf("got %+v, %v; want working keepers", o, err)
 		}

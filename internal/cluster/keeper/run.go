@@ -49,14 +49,9 @@ func (k *Keeper) step() time.Duration {
 	keeper := slices.Contains(current.KeeperIDs(), k.c.Node)
 	s := k.server.Load()
 	if s == nil {
-		if _, err := k.c.FS.Stat(k.dir()); err != nil {
-			if !keeper {
-				k.stoppedReason.Store(nil)
-				return 0
-			}
-			if idle := k.c.Idle - time.Since(k.startedAt); idle > 0 && !k.needed.Load() {
-				return idle
-			}
+		if _, err := k.c.FS.Stat(k.dir()); err != nil && !keeper {
+			k.stoppedReason.Store(nil)
+			return 0
 		}
 		var err error
 		if s, err = k.open(current.Lineage); err != nil {
