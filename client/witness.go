@@ -2,10 +2,10 @@ package client
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/witness"
@@ -25,12 +25,13 @@ func (s *Session) mayAskWitness(ctx context.Context, n foci.Name) bool {
 func (s *Session) findWithWitness(ctx context.Context, n foci.Name, newQuery finder) (quorum.Found, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	ask := sync.OnceValues(func() (quorum.Found, bool) {
-		found, ok := s.askWitness(ctx, n, newQuery)
+	var confirmed quorum.Found
+	ask := wait.OnceValue(func() (ok bool) {
+		confirmed, ok = s.askWitness(ctx, n, newQuery)
 		if ok {
 			cancel()
 		}
-		return found, ok
+		return ok
 	})
 	delay, groups := witnessDelay, len(s.client.layout.Load().GroupsOf(n.Bucket))
 	if groups-len(s.client.peer.Down(n.Bucket, foci.ObjectID(n))) < foci.Quorum.Need(groups) {
@@ -42,14 +43,13 @@ func (s *Session) findWithWitness(ctx context.Context, n foci.Name, newQuery fin
 	if hasState(err) {
 		return found, err
 	}
-	found, ok := ask()
 	switch {
-	case !ok:
+	case !ask():
 		return quorum.Found{}, err
-	case !found.ReplicaState.Exists():
-		return found, errNoObject
+	case !confirmed.ReplicaState.Exists():
+		return confirmed, errNoObject
 	}
-	return found, nil
+	return confirmed, nil
 }
 
 // askWitness returns the state of one replica, and reports whether the witness confirms that state.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/diskgen"
 	"github.com/foci-store/foci/internal/core/diskhealth"
@@ -41,10 +42,10 @@ type backendSet struct {
 	savedDisks atomic.Pointer[map[foci.BackendID]disklife.Record] // savedDisks is id.Disks, for readers that do not hold mu.
 
 	// joining is held while a layout is adopted, and while a backend joins late or is reopened. Acquire it before mu.
-	joining sync.Mutex
+	joining wait.Mutex
 	newest  *layout.Snapshot // newest is the last layout that the backends were given. It is guarded by mu.
 
-	mu sync.Mutex        // serializes changes to the table and to id
+	mu wait.Mutex        // serializes changes to the table and to id
 	id identity.Identity // id is the content of the identity file, which lists the backend directories.
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/disklife"
@@ -91,7 +92,7 @@ func (o *opening) look() {
 
 // surveyCache holds the latest survey of the nodes, which all disks of this node share.
 type surveyCache struct {
-	asking sync.Mutex // asking is held during a survey.
+	asking wait.Mutex // asking is held during a survey.
 	latest atomic.Pointer[timedSurvey]
 }
 

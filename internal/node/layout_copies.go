@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -71,7 +70,7 @@ type layoutCopy struct {
 
 // copySlot is the copy on one open backend.
 type copySlot struct {
-	writing sync.Mutex // writing is held during a write, so that a slow write cannot replace a newer copy.
+	writing wait.Mutex // writing is held during a write, so that a slow write cannot replace a newer copy.
 	stored  atomic.Pointer[layoutCopy]
 	failure string // failure is the last logged error. It is guarded by writing.
 }

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"io"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/base/memory"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/pathfinder"
 	"github.com/foci-store/foci/internal/cluster/peer"
@@ -62,7 +62,7 @@ type Node struct {
 	beacon *beacon.Beacon     // nil: no multicast
 	stop   context.CancelFunc // cancels running
 
-	closing sync.Once
+	closing wait.Once
 	closed  error
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/petermattis/goid"
 
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/core/invariant"
 )
 
@@ -23,6 +24,23 @@ func (m *Mutex[R]) Lock() {
 
 // Unlock unlocks m.
 func (m *Mutex[R]) Unlock() {
+	var r R
+	held.leave(r)
+	m.mu.Unlock()
+}
+
+// WaitMutex is a [wait.Mutex] with rank R in the lock order.
+type WaitMutex[R Rank] struct{ mu wait.Mutex }
+
+// Lock is like [Mutex.Lock].
+func (m *WaitMutex[R]) Lock() {
+	var r R
+	held.enter(r)
+	m.mu.Lock()
+}
+
+// Unlock unlocks m.
+func (m *WaitMutex[R]) Unlock() {
 	var r R
 	held.leave(r)
 	m.mu.Unlock()

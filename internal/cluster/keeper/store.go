@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
@@ -40,7 +41,7 @@ type store struct {
 
 	lineage foci.Birth
 
-	saving     sync.Mutex               // saving is held while a snapshot is compared and written.
+	saving     wait.Mutex               // saving is held while a snapshot is compared and written.
 	superseded atomic.Pointer[snapshot] // superseded is the earlier of the two snapshots that save last compared.
 
 	// reading is held for each read, and guards closed. Raft's shutdown does not wait for the goroutine that

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
@@ -25,7 +26,7 @@ type transport struct {
 	ctx        context.Context
 	disconnect context.CancelFunc
 
-	installing sync.Mutex // held while raft installs a snapshot
+	installing wait.Mutex // held while raft installs a snapshot
 
 	mu            sync.Mutex
 	lastHeartbeat map[raft.ServerID]heartbeat // guarded by mu

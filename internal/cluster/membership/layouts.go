@@ -43,7 +43,7 @@ type layouts struct {
 
 	// adopting serializes adoption, so that an older layout is never persisted
 	// after a newer one.
-	adopting lockorder.Mutex[lockorder.Adoption]
+	adopting lockorder.WaitMutex[lockorder.Adoption]
 
 	mu lockorder.Mutex[lockorder.Leaf]
 

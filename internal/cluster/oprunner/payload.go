@@ -3,11 +3,11 @@ package oprunner
 import (
 	"bytes"
 	"io"
-	"sync"
 	"sync/atomic"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/buffer"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/core/txn"
 )
 
@@ -30,7 +30,7 @@ type Payload struct {
 	summed   []byte         // the record's bytes that sums covers, if sums is set
 	sums     []uint32
 
-	mu        sync.RWMutex // held for reading while r is read
+	mu        wait.RWMutex // held for reading while r is read
 	r         io.ReaderAt  // guarded by mu; nil if detached, released, or stored in the record
 	onRelease []func()     // guarded by mu; called by the last release
 }

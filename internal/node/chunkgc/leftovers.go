@@ -3,7 +3,6 @@ package chunkgc
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -163,7 +162,7 @@ func (p *cleanup) destroyErasures(ctx context.Context, objects []store.Erasures)
 	for some := range slices.Chunk(all, store.LeftoverStep) {
 		reads := map[foci.Name]func() error{} // Each object is read once, after its erasures are confirmed.
 		for _, t := range some {
-			reads[t.name] = sync.OnceValue(func() error { return p.cfg.Host.ReadAll(ctx, t.name, timeout) })
+			reads[t.name] = wait.OnceValue(func() error { return p.cfg.Host.ReadAll(ctx, t.name, timeout) })
 		}
 		p.destroy(ctx, l, some, wire.Erasures, func(t *tombstone) error { return reads[t.name]() })
 	}

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/claims"
 	"github.com/foci-store/foci/internal/core/ring"
@@ -91,7 +92,7 @@ type pass struct {
 // releaseExpired releases the uploads of the heads that the node's backends have stopped keeping. A
 // requested pass examines every object with history, whether or not it is due.
 func (c *Collector) releaseExpired(ctx context.Context, requested bool) {
-	ready := sync.OnceValue(func() error { return c.checkReady(ctx) })
+	ready := wait.OnceValue(func() error { return c.checkReady(ctx) })
 	lists := map[*store.Backend]*watchlist{}
 	c.cfg.Host.Own(func(lb *layout.Backend, b *store.Backend) {
 		list := c.lists[b]

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/compaction"
@@ -139,7 +140,7 @@ func (c *Collector) sweepNow(ctx context.Context, q *status.CollectRequest) {
 	if q.Abort {
 		age = min(age, q.OlderThan)
 	}
-	cutoff, ready := q.Asked-int64(age), sync.OnceValue(func() error { return c.checkReady(ctx) })
+	cutoff, ready := q.Asked-int64(age), wait.OnceValue(func() error { return c.checkReady(ctx) })
 	c.cfg.Host.Own(func(lb *layout.Backend, b *store.Backend) {
 		var verdicts sync.Map // verdicts maps an upload to whether it is dead.
 		known := 0

@@ -3,10 +3,10 @@ package datadir
 import (
 	"crypto/rand"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
@@ -33,7 +33,7 @@ type Dir struct {
 	log         *slog.Logger
 	hadManifest bool
 
-	fileMu        sync.Mutex                // fileMu is held while backend.json or left.json is written.
+	fileMu        wait.Mutex                // fileMu is held while backend.json or left.json is written.
 	identity      atomic.Pointer[identity]  // identity is the content of backend.json.
 	forgottenFile atomic.Pointer[Forgotten] // forgottenFile is the content of left.json, or nil.
 

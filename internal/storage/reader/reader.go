@@ -3,10 +3,10 @@ package reader
 import (
 	"errors"
 	"slices"
-	"sync"
 	"syscall"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
@@ -16,7 +16,7 @@ import (
 // between [Reader.Enter] and [Reader.Leave], because [Reader.Close] closes them and a backend that was opened
 // on a full disk replaces its index.
 type Reader struct {
-	life     sync.RWMutex // life is held for reading while index and files are used.
+	life     wait.RWMutex // life is held for reading while index and files are used.
 	closed   bool
 	index    *index.Index
 	files    *segment.Files

@@ -5,11 +5,11 @@ import (
 	"io/fs"
 	"slices"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"syscall"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
@@ -22,7 +22,7 @@ type Manifest struct {
 	dir     string
 	backend foci.BackendID
 
-	changing sync.Mutex // held during a change, which takes several fsyncs
+	changing wait.Mutex // held during a change, which takes several fsyncs
 	sequence uint64     // of the last attempt to write; guarded by changing
 
 	entries  atomic.Pointer[[]Entry] // as of the last change that was written; never modified

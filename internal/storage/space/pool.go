@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/foci-store/foci/internal/base/wait"
 )
 
 // The files of a limited disk are measured again after measurePause, plus measureFactor times the duration of the last measurement.
@@ -22,7 +24,7 @@ type Pool struct {
 	limit   atomic.Int64
 	spent   atomic.Int64 // spent is the used part of the allowance for small writes. It is reset when an ordinary write fits.
 
-	measuring sync.Mutex // measuring is held during a measurement. Acquire it before mu.
+	measuring wait.Mutex // measuring is held during a measurement. Acquire it before mu.
 
 	mu      sync.Mutex // mu guards the fields below.
 	used    int64

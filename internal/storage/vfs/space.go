@@ -10,6 +10,7 @@ import (
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/foci-store/foci/internal/base/errno"
+	"github.com/foci-store/foci/internal/base/wait"
 )
 
 // IsFull reports whether err says that a disk or a quota has no space left.
@@ -34,7 +35,7 @@ type Waiting struct {
 // space is the disk state that a Waiting shares with its parent and children.
 type space struct {
 	retryInterval time.Duration // the interval at which a waiting change is retried
-	gate          sync.RWMutex  // held for reading during a change
+	gate          wait.RWMutex  // held for reading during a change
 	cut           chan struct{} // once closed, changes through every Waiting that shares this state block forever
 	once          sync.Once
 

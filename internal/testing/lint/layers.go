@@ -28,6 +28,7 @@ var layers = []layer{
 	{"internal/base/sharelink", 3},
 	{"internal/base/memory", 4},
 	{"internal/base/errno", 1},
+	{"internal/base/wait", 1},
 	{"internal/base", 2},
 
 	{"internal/core/schedule", 4},
