@@ -36,29 +36,3 @@ func (m *Mutex) Unlock() {
 		panic("wait: unlock of an unlocked mutex")
 	}
 }
-
-// Once is like [sync.Once], but its callers wait for a [Mutex].
-type Once struct {
-	mu     Mutex
-	isDone bool
-}
-
-// Do calls f if this is the first call of Do. Otherwise it waits until the first call has returned.
-func (o *Once) Do(f func()) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if !o.isDone {
-		o.isDone = true
-		f()
-	}
-}
-
-// OnceValue is like [sync.OnceValue], but its callers wait for a [Mutex].
-func OnceValue[T any](f func() T) func() T {
-	var once Once
-	var result T
-	return func() T {
-		once.Do(func() { result = f() })
-		return result
-	}
-}

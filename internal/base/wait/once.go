@@ -26,3 +26,13 @@ func OnceValues[T any](f func() (T, error)) func() (T, error) {
 		return value, err
 	}
 }
+
+// OnceValue is like [sync.OnceValue], but its callers wait for a [Mutex].
+func OnceValue[T any](f func() T) func() T {
+	var once Once
+	var result T
+	return func() T {
+		once.Do(func() { result = f() })
+		return result
+	}
+}
