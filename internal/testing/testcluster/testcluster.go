@@ -114,28 +114,13 @@ func New(cfg Config) (*Cluster, error) {
 	}
 	c := &Cluster{Nodes: make([]*node.Node, len(cfg.Tables)), Network: network.OrOS(cfg.network), cfg: cfg}
 	var err error
-	if c.firstPort, c.release, err = reservePorts(cfg.network, len(slices.Concat(cfg.Tables...))); err != nil {
+	if c.firstPort, c.release, err = testports.FindOn(c.Network, len(slices.Concat(cfg.Tables...))); err != nil {
 		return nil, err
 	}
 	if err := c.init(c.firstPort); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	return c, nil
-}
-
-// reservePorts returns the first of count ports that no other cluster uses, even while a node is down.
-func reservePorts(simulated network.Network, count int) (first int, release func(), err error) {
-	if simulated == nil {
-		return testports.Find(count)
-	}
-	// A listener on the last port of a block marks the block as taken, until the network closes.
-	const firstBlock, blockSize, blocks = 10000, 500, 40
-	for first = firstBlock; first < firstBlock+blocks*blockSize; first += blockSize {
-		if _, err = network.Listen(simulated, fmt.Sprint("127.0.0.1:", first+blockSize-1)); err == nil {
-			break
-		}
-	}
-	return first, func() {}, err
 }
 
 func (c *Cluster) init(port int) error {

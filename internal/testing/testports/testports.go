@@ -8,10 +8,14 @@
 package testports
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"net"
 	"testing"
+
+	"github.com/foci-store/foci/internal/testing/bubble"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // The slots lie between the well-known ports and the ephemeral range, which starts at 32768 on
@@ -27,10 +31,10 @@ const (
 const MaxPorts = slotSize - 1
 
 // Reserve reserves n consecutive free ports on 127.0.0.1 until the test ends, and returns the
-// first.
+// first. In a bubble, the ports are those of the in-memory network.
 func Reserve(t testing.TB, n int) (first int) {
 	t.Helper()
-	first, release, err := Find(n)
+	first, release, err := FindOn(bubble.Net(t), n)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,21 +49,26 @@ func Addr(t testing.TB) string {
 }
 
 // Find is like Reserve, but holds the ports until release is called.
-func Find(n int) (first int, release func(), err error) { return find(n, low, slots) }
+func Find(n int) (first int, release func(), err error) { return FindOn(network.OS{}, n) }
+
+// FindOn is like Find on a given network.
+func FindOn(on network.Network, n int) (first int, release func(), err error) {
+	return find(on, n, low, slots)
+}
 
 // find searches the given number of slots, starting at port low.
-func find(n, low, slots int) (first int, release func(), err error) {
+func find(on network.Network, n, low, slots int) (first int, release func(), err error) {
 	if n > MaxPorts {
 		return 0, nil, fmt.Errorf("%d ports in a row: at most %d", n, MaxPorts)
 	}
 	start := rand.IntN(slots)
 	for i := range slots {
 		first = low + (start+i)%slots*slotSize
-		held, err := listen(first + MaxPorts)
+		held, err := listen(on, first+MaxPorts)
 		if err != nil {
 			continue // another test has reserved this slot
 		}
-		if allFree(first, n) {
+		if allFree(on, first, n) {
 			return first, func() { _ = held.Close() }, nil
 		}
 		_ = held.Close() // the listener accepted no connections
@@ -67,14 +76,14 @@ func find(n, low, slots int) (first int, release func(), err error) {
 	return 0, nil, fmt.Errorf("no slot of %d free ports between %d and %d", n, low, low+slots*slotSize)
 }
 
-func listen(port int) (net.Listener, error) {
-	return net.Listen("tcp4", fmt.Sprintf("127.0.0.1:%d", port))
+func listen(on network.Network, port int) (net.Listener, error) {
+	return on.Listen(context.Background(), "tcp4", fmt.Sprintf("127.0.0.1:%d", port))
 }
 
 // allFree reports whether the n ports starting at first are all unused.
-func allFree(first, n int) bool {
+func allFree(on network.Network, first, n int) bool {
 	for i := range n {
-		ln, err := listen(first + i)
+		ln, err := listen(on, first+i)
 		if err != nil {
 			return false
 		}

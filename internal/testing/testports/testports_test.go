@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net"
 	"testing"
+
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // TestReserve: reservations share no port, and one that was released is given
@@ -32,7 +34,7 @@ func TestReserveEnds(t *testing.T) {
 	const few = 4 // slots outside of the range that other tests use
 	given := 0
 	for {
-		_, release, err := find(1, 7000, few)
+		_, release, err := find(network.OS{}, 1, 7000, few)
 		if err != nil {
 			break
 		}
