@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/node/identity"
 	"github.com/foci-store/foci/internal/node/metrics"
 	"github.com/foci-store/foci/internal/server/contexts"
+	"github.com/foci-store/foci/internal/server/hostenv"
 	"github.com/foci-store/foci/internal/server/settings"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/clitest"
@@ -47,7 +48,7 @@ func TestSettingsFromEveryEditor(t *testing.T) {
 	for _, name := range clitest.ConfigDirVariables { // Other tests must not see the new context.
 		t.Setenv(name, t.TempDir())
 	}
-	if err := contexts.Change(func(all *contexts.All) error {
+	if err := contexts.Change(hostenv.Host{}, func(all *contexts.All) error {
 		return all.Add(contexts.Context{Name: "home", Remotes: []string{"127.0.0.1:1"}})
 	}); err != nil {
 		t.Fatal(err)
@@ -56,7 +57,7 @@ func TestSettingsFromEveryEditor(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	clitest.SameFromEveryEditor(t, filepath.Join(config, "foci", "contexts.json"), func() (any, error) { return contexts.Load() })
+	clitest.SameFromEveryEditor(t, filepath.Join(config, "foci", "contexts.json"), func() (any, error) { return contexts.Load(hostenv.Host{}) })
 }
 
 func TestSyntaxErrorsNameTheirCause(t *testing.T) {

@@ -9,12 +9,17 @@ import (
 	"log/slog"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/server/container"
+	"github.com/foci-store/foci/internal/server/hostenv"
 	"github.com/foci-store/foci/internal/server/settings"
 )
 
 // Config describes the start of a server.
 type Config struct {
+	// Host supplies the network, the files, the clock and the environment. The zero value means those of the process.
+	Host hostenv.Host
+
 	// File is the path of the configuration file. The default is foci.toml, if that file exists.
 	File string
 	// Override, unless it is nil, changes the settings each time that they are read from File.
@@ -29,9 +34,9 @@ type Config struct {
 	Log io.Writer
 	// IsQuiet discards the node's part of the log.
 	IsQuiet bool
-	// Now is the node's clock. Nil means the system clock.
-	Now func() int64
 
+	// ChangeNode, unless it is nil, adjusts the configuration of the node. Tests use it for values that have no setting.
+	ChangeNode func(*node.Config)
 	// BeforeNode, unless it is nil, runs when the settings are complete, and before the node opens its disks. Its context
 	// ends when the server stops. An error ends the start.
 	BeforeNode func(context.Context, *slog.Logger) error

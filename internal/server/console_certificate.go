@@ -12,7 +12,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -41,7 +40,7 @@ type consoleCertificate struct {
 const certificateCheck = time.Second
 
 // loadConsoleCertificate returns nil if the console has no TLS.
-func loadConsoleCertificate(c *settings.Node, log *slog.Logger) (*consoleCertificate, error) {
+func loadConsoleCertificate(c *settings.Node, hostname string, log *slog.Logger) (*consoleCertificate, error) {
 	held := &consoleCertificate{log: log}
 	switch {
 	case c.Console.Cert != "":
@@ -53,7 +52,7 @@ func loadConsoleCertificate(c *settings.Node, log *slog.Logger) (*consoleCertifi
 	if public, _ := c.Console.URL(); public != nil { // The settings have been validated.
 		names = append(names, public.Hostname())
 	}
-	pair, err := selfSigned(filepath.Join(c.Dir, selfSignedFile), names, log)
+	pair, err := selfSigned(filepath.Join(c.Dir, selfSignedFile), names, hostname, log)
 	if err != nil {
 		return nil, err
 	}
@@ -104,15 +103,15 @@ const (
 )
 
 // selfSigned returns the certificate in a file, so that a browser's exception for it survives a restart. It replaces the
-// file if that certificate is missing, expires soon or lacks one of the names.
-func selfSigned(path string, names []string, log *slog.Logger) (tls.Certificate, error) {
+// file if that certificate is missing, expires soon or lacks one of the names. A new certificate also covers the host name.
+func selfSigned(path string, names []string, hostname string, log *slog.Logger) (tls.Certificate, error) {
 	old, err := LoadKeyPair(path, path)
 	lacks := func(name string) bool { return !console.Certifies(&old, name) }
 	if err == nil && time.Until(old.Leaf.NotAfter) > selfSignedRenew && !slices.ContainsFunc(names, lacks) {
 		return old, nil
 	}
-	if host, err := os.Hostname(); err == nil && !strings.ContainsFunc(host, func(r rune) bool { return r > '~' }) {
-		names = append(names, host)
+	if hostname != "" && !strings.ContainsFunc(hostname, func(r rune) bool { return r > '~' }) {
+		names = append(names, hostname)
 	}
 	text, err := newSelfSigned(names)
 	if err != nil {

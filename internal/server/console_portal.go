@@ -35,7 +35,7 @@ func (f *listeners) serveConsole(c *settings.Node, s3Addr string, n *instrumente
 	if cfg.S3, err = s3URL(&c.S3, s3Addr); err != nil {
 		return err
 	}
-	if f.consoleCertificate, err = loadConsoleCertificate(c, event.Of(log, event.Certificate)); err != nil {
+	if f.consoleCertificate, err = loadConsoleCertificate(c, f.host.Hostname(), event.Of(log, event.Certificate)); err != nil {
 		return err
 	}
 	if f.consoleCertificate != nil {

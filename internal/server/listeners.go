@@ -8,7 +8,6 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -31,6 +30,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/traffic"
 	"github.com/foci-store/foci/internal/s3/upload"
 	"github.com/foci-store/foci/internal/server/container"
+	"github.com/foci-store/foci/internal/server/hostenv"
 	"github.com/foci-store/foci/internal/server/settings"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -38,6 +38,8 @@ import (
 
 // listeners holds a node's endpoints outside the mesh: metrics, the S3 gateway, the console and trace export.
 type listeners struct {
+	host hostenv.Host
+
 	metrics *metrics.Server // nil if metrics are not served
 	s3      *s3.Server      // nil if S3 is not served
 	console *portal.Server  // nil if the console is not served
@@ -88,7 +90,10 @@ func LoadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 //
 // Unless prepare is nil, openListeners calls it before the S3 gateway opens. Since prepare may wait for a quorum, the
 // metrics, the probes and the console open first. The console waits if it cannot know the gateway's port in advance.
-func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, creds *auth.Credentials, token *metrics.Token, log *slog.Logger, prepare func() error) (f listeners, err error) {
+func openListeners(h hostenv.Host, c *settings.Node, fallbackS3Addr string, served *node.Node, creds *auth.Credentials,
+	token *metrics.Token, log *slog.Logger, prepare func() error,
+) (f listeners, err error) {
+	f.host = h
 	n := &instrumentedNode{Node: served}
 	n.rates = limit.NewRates(time.Now, n.throttled.add)
 	n.traffic = new(traffic.Counters)
@@ -131,7 +136,7 @@ func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, c
 // Attach starts the background tasks and the listeners of c for a node that the caller has started. Closing the result
 // leaves the node running. The address is that of the S3 gateway.
 func Attach(n *node.Node, c *settings.Node, log *slog.Logger) (s3Addr string, _ io.Closer, err error) {
-	f, err := openListeners(c, "", n, nil, nil, log, nil)
+	f, err := openListeners(hostenv.Host{}, c, "", n, nil, nil, log, nil)
 	return f.s3Addr(), &f, err
 }
 
@@ -211,13 +216,12 @@ func (f *listeners) serveS3(c *settings.Node, n *instrumentedNode, log *slog.Log
 	}
 	cfg.Clients.Log = cfg.Log
 	cfg.Rates, cfg.Traffic, cfg.Console = n.rates, n.traffic, consoleFinder(&c.Console)
-	hostname, _ := os.Hostname() // The gateway ignores an empty name.
-	cfg.Names = []string{hostname}
+	cfg.Names = []string{f.host.Hostname()} // The gateway ignores an empty name.
 	for _, a := range c.Addresses {
 		cfg.Names = append(cfg.Names, a.Addr)
 	}
 	if c.S3.LinksToNode {
-		cfg.Host = func() string { return container.Host(c) }
+		cfg.Host = func() string { return container.Host(f.host, c) }
 	}
 	if c.S3.Cert != "" {
 		f.certificate = new(atomic.Pointer[tls.Certificate])

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/server/hostenv"
 	"github.com/foci-store/foci/internal/server/settings"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testports"
@@ -43,7 +44,7 @@ func TestMetricsAndConsoleOpenFirst(t *testing.T) {
 			t.Errorf("%s: status %d, want %d: %.80s", path, r.StatusCode, status, text)
 		}
 	}
-	f, err := openListeners(config, "", c.Nodes[0], creds, nil, testcluster.Logger(), func() error {
+	f, err := openListeners(hostenv.Host{}, config, "", c.Nodes[0], creds, nil, testcluster.Logger(), func() error {
 		want(config.Metrics, "/metrics", http.StatusOK)
 		want(config.Console.Listen, "/login", http.StatusOK)
 		want(config.Metrics, "/readyz", http.StatusServiceUnavailable)

@@ -62,7 +62,7 @@ func (s *Server) rehearseStart() (what string, err error) {
 	if c.Key == running.Key && c.TLS == running.TLS && c.Auth == running.Auth {
 		c.Key, c.TLS = "", settings.TLS{}
 	}
-	if _, err := c.Config(slog.New(slog.DiscardHandler)); err != nil {
+	if _, err := c.Config(s.cfg.Host, slog.New(slog.DiscardHandler)); err != nil {
 		return config, err
 	}
 	if path := c.Encryption.MasterKeyFile; path != "" && c.Encryption != running.Encryption {

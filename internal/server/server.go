@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/base/release"
+	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/node/metrics"
 	"github.com/foci-store/foci/internal/server/container"
@@ -51,7 +52,7 @@ func (s *Server) serve(ctx context.Context, started startedFunc) (*Server, error
 	if started != nil {
 		prepare = func() error { return started(s.ctx, s.node, s.log) }
 	}
-	f, err := openListeners(&s.settings, s.cfg.FallbackS3, s.node, s.creds, s.token, s.log, prepare)
+	f, err := openListeners(s.cfg.Host, &s.settings, s.cfg.FallbackS3, s.node, s.creds, s.token, s.log, prepare)
 	if err != nil {
 		return nil, s.closeAfter(err)
 	}
@@ -79,7 +80,7 @@ func (s *Server) startNode(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	cfg, err := s.settings.Config(s.log)
+	cfg, err := s.settings.Config(s.cfg.Host, s.log)
 	if err != nil {
 		return err
 	}
@@ -94,7 +95,7 @@ func (s *Server) startNode(ctx context.Context) (err error) {
 	}
 	s.creds, s.expiring = cfg.Auth, &expiries{keys: cfg.Auth.Keys()}
 	cfg.Events, cfg.Audit, cfg.Expiries = events, s.audit, s.expiring
-	cfg.Now, cfg.GroupFixedBy = s.cfg.Now, s.placing.GroupFixedBy
+	cfg.GroupFixedBy = s.placing.GroupFixedBy
 	if s.cfg.IsQuiet {
 		cfg.Logger = nil
 	}
@@ -107,13 +108,15 @@ func (s *Server) startNode(ctx context.Context) (err error) {
 }
 
 func (s *Server) newNode(cfg node.Config) (*node.Node, error) {
-	if s.prepared == nil {
-		return node.New(cfg)
+	if s.prepared != nil {
+		s.prepared.Apply(&cfg)
 	}
-	s.prepared.Apply(&cfg)
+	if s.cfg.ChangeNode != nil {
+		s.cfg.ChangeNode(&cfg)
+	}
 	n, err := node.New(cfg)
-	if err != nil {
-		return nil, err
+	if err != nil || s.prepared == nil {
+		return n, err
 	}
 	if err := s.prepared.Check(n); err != nil {
 		return nil, errors.Join(err, n.Close())
@@ -159,6 +162,17 @@ func (s *Server) DiskStart() *container.Start {
 	return s.prepared.Start()
 }
 
+// Addr returns the host and port at which commands and other machines reach the node. It returns "" if the node takes
+// its addresses from the layout.
+func (s *Server) Addr() string {
+	if len(s.settings.Addresses) == 0 {
+		return ""
+	}
+	own, _ := route.ParseAddress(s.settings.Addresses[0].Addr) // The settings have been validated.
+	own.Host = container.Host(s.cfg.Host, &s.settings)
+	return own.HostPort()
+}
+
 // S3Addr returns the address at which the S3 gateway listens, or "" if S3 is not served.
 func (s *Server) S3Addr() string { return s.listeners.s3Addr() }
 
@@ -180,7 +194,7 @@ func (s *Server) urlOf(listening string, hasTLS bool) string {
 		return ""
 	}
 	if net.ParseIP(host).IsUnspecified() && len(s.settings.Addresses) > 0 {
-		host = container.Host(&s.settings)
+		host = container.Host(s.cfg.Host, &s.settings)
 	}
 	if hasTLS {
 		return "https://" + net.JoinHostPort(host, port)

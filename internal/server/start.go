@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"os"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/node"
@@ -58,7 +57,7 @@ func Survive(ctx context.Context, cfg Config, unused func(why error)) error {
 func (s *Server) prepareDisks(ctx context.Context) error {
 	given, err := s.cfg.given()
 	if err == nil && given.Dir == "" {
-		given.Dir, err = container.DefaultDir()
+		given.Dir, err = container.DefaultDir(s.cfg.Host)
 	}
 	if err == nil && given.S3.Cert != "" { // A mistyped path must not leave a new cluster or a used secret behind.
 		err = checkKeyPair(given.S3.Cert, given.S3.Key)
@@ -66,9 +65,8 @@ func (s *Server) prepareDisks(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	hostname, _ := os.Hostname() // Without a host name, the node has a default name.
 	s.log, _, _ = given.Logger(s.cfg.Log)
-	s.prepared, err = container.PrepareDisks(ctx, &s.cfg.Disks, given, hostname, s.log)
+	s.prepared, err = container.PrepareDisks(ctx, s.cfg.Host, &s.cfg.Disks, given, s.log)
 	return err
 }
 
@@ -103,15 +101,14 @@ func (s *Server) abandonDisks(err error) error {
 // the node's directory. It replaces cfg.File.
 func StartContainer(ctx context.Context, cfg Config, dir string) (_ *Server, err error) {
 	s := &Server{cfg: cfg}
-	if s.cfg.File, err = container.OwnConfig(dir, os.Getenv); err != nil {
+	if s.cfg.File, err = container.OwnConfig(dir, cfg.Host.Getenv); err != nil {
 		return nil, err
 	}
 	if s.cfg.File != "" {
 		return s.serve(ctx, nil)
 	}
-	hostname, _ := os.Hostname() // Without a host name, the node has a default name and address.
 	log, _, _ := new(settings.Node).Logger(cfg.Log)
-	if s.prepared, err = container.PrepareSingle(ctx, dir, hostname, os.Getenv, log); err != nil {
+	if s.prepared, err = container.PrepareSingle(ctx, cfg.Host, dir, log); err != nil {
 		return nil, err
 	}
 	s.cfg.File, s.placing = s.prepared.ConfigFile, s.prepared.Placing
@@ -122,7 +119,7 @@ func StartContainer(ctx context.Context, cfg Config, dir string) (_ *Server, err
 // closes [Server.Done].
 func StartPod(ctx context.Context, cfg Config, dir string) (*Server, error) {
 	log, _, _ := (&settings.Node{LogFormat: "json"}).Logger(cfg.Log)
-	p, err := container.PreparePod(ctx, dir, os.Getenv, log)
+	p, err := container.PreparePod(ctx, cfg.Host, dir, log)
 	if err != nil {
 		return nil, err
 	}

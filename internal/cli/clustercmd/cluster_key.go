@@ -87,7 +87,7 @@ func changeKeys(a *command.App, c *cobra.Command, change func(context.Context, *
 	c.Flags().StringVar(&f.Path, "key", "", "the node's file with the cluster key (default: as for foci serve DISK)")
 	c.RunE = func(c *cobra.Command, _ []string) (err error) {
 		if f.Path == "" {
-			dir, err := container.DefaultDir()
+			dir, err := container.DefaultDir(a.Host())
 			if err != nil {
 				return err
 			}

@@ -57,7 +57,7 @@ func contextAdd(a *command.App) *cobra.Command {
 			if err := n.Validate(); err != nil {
 				return command.Usage(err)
 			}
-			if err := contexts.Change(func(all *contexts.All) error { return all.Add(n) }); err != nil {
+			if err := contexts.Change(a.Host(), func(all *contexts.All) error { return all.Add(n) }); err != nil {
 				return err
 			}
 			return a.Print(n, func() error { return a.Line("context %s is selected", n.Name) })
@@ -77,7 +77,7 @@ func contextList(a *command.App) *cobra.Command {
 		Short: "List the contexts; * marks the selected one",
 		Args:  command.UsageArgs(cobra.NoArgs),
 		RunE: func(*cobra.Command, []string) error {
-			all, err := contexts.Load()
+			all, err := contexts.Load(a.Host())
 			if err != nil {
 				return err
 			}
@@ -101,9 +101,9 @@ func contextShow(a *command.App) *cobra.Command {
 		Use:               "show [NAME]",
 		Short:             "Print the named or selected context as JSON",
 		Args:              command.UsageArgs(cobra.MaximumNArgs(1)),
-		ValidArgsFunction: command.CompleteContexts,
+		ValidArgsFunction: a.CompleteContexts,
 		RunE: func(_ *cobra.Command, args []string) error {
-			all, err := contexts.Load()
+			all, err := contexts.Load(a.Host())
 			if err != nil {
 				return err
 			}
@@ -122,9 +122,9 @@ func contextUse(a *command.App) *cobra.Command {
 		Use:               "use NAME",
 		Short:             "Select a context",
 		Args:              command.UsageArgs(cobra.ExactArgs(1)),
-		ValidArgsFunction: command.CompleteContexts,
+		ValidArgsFunction: a.CompleteContexts,
 		RunE: func(_ *cobra.Command, args []string) error {
-			return contexts.Change(func(all *contexts.All) error {
+			return contexts.Change(a.Host(), func(all *contexts.All) error {
 				if all.Named(args[0]) == nil {
 					return command.NoContext(args[0])
 				}
@@ -140,9 +140,9 @@ func contextRemove(a *command.App) *cobra.Command {
 		Use:               "rm NAME",
 		Short:             "Remove a context without affecting its cluster",
 		Args:              command.UsageArgs(cobra.ExactArgs(1)),
-		ValidArgsFunction: command.CompleteContexts,
+		ValidArgsFunction: a.CompleteContexts,
 		RunE: func(_ *cobra.Command, args []string) error {
-			return contexts.Change(func(all *contexts.All) error {
+			return contexts.Change(a.Host(), func(all *contexts.All) error {
 				if !all.Remove(args[0]) {
 					return command.NoContext(args[0])
 				}

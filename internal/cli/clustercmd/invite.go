@@ -33,7 +33,7 @@ func inviteCommand(a *command.App) *cobra.Command {
 			return command.Usagef("--expires %v: want 1s to 24h", lifetime)
 		}
 		if dir == "" {
-			if dir, err = container.DefaultDir(); err != nil {
+			if dir, err = container.DefaultDir(a.Host()); err != nil {
 				return err
 			}
 		}

@@ -14,14 +14,11 @@ import (
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/operate/checkup"
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/server"
-	"github.com/foci-store/foci/internal/server/container"
-	"github.com/foci-store/foci/internal/server/settings"
 )
 
 const serveDisksHelp = `Store data on the given disks, and serve S3 on port 9000 and the console on port 9001. Each DISK is an
@@ -109,13 +106,7 @@ func announce(ctx context.Context, a *command.App, s *server.Server) error {
 	for _, row := range rows {
 		err = cmp.Or(err, a.Line("%-14s %s", row[0], row[1]))
 	}
-	return cmp.Or(err, a.Line("node %s serves at %s; foci status shows its health", c.Name, hostPortOf(c)))
-}
-
-func hostPortOf(c *settings.Node) string {
-	own, _ := route.ParseAddress(c.Addresses[0].Addr) // The settings have been validated.
-	own.Host = container.Host(c)
-	return own.HostPort()
+	return cmp.Or(err, a.Line("node %s serves at %s; foci status shows its health", c.Name, s.Addr()))
 }
 
 // describeSafety returns the usable space, and the failures that new buckets survive.

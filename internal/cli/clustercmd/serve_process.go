@@ -30,7 +30,7 @@ type serverProcess struct {
 
 // config returns the parts of a server's configuration that come from the process.
 func (p *serverProcess) config() server.Config {
-	return server.Config{Log: p.app.Stderr, Now: p.app.Now, BeforeNode: p.adopt}
+	return server.Config{Host: p.app.Host(), Log: p.app.Stderr, BeforeNode: p.adopt}
 }
 
 // adopt prepares the process for a node.

@@ -12,6 +12,7 @@ import (
 	"github.com/vbauerster/mpb/v8"
 
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/server/hostenv"
 	"github.com/foci-store/foci/internal/transport/network"
 )
 
@@ -23,8 +24,8 @@ type App struct {
 	Stderr io.Writer
 	JSON   bool // --json: one JSON object per line on stdout
 
-	// Env holds the variables that select and configure the connection to a cluster, such as FOCI_REMOTE.
-	// Nil means the environment of the process.
+	// Env holds the variables that select a cluster, locate the user's contexts and configure a server, such as
+	// FOCI_REMOTE and HOME. Nil means the environment of the process.
 	Env map[string]string
 
 	// OwnsProcess reports that the command is the whole process. Only then does a server subscribe to SIGHUP, manage the
@@ -44,13 +45,8 @@ type App struct {
 	progressLine atomic.Pointer[mpb.Progress]
 }
 
-// getenv returns a variable of the command's environment; see App.Env.
-func (a *App) getenv(name string) string {
-	if a.Env == nil {
-		return os.Getenv(name)
-	}
-	return a.Env[name]
-}
+// Host returns the machine on which the command runs.
+func (a *App) Host() hostenv.Host { return hostenv.Host{Network: a.Network, Env: a.Env, Now: a.Now} }
 
 // Execute runs root, prints its error, and returns the exit status. It returns soon after ctx is
 // done, even if the command is blocked.

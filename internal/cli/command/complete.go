@@ -76,8 +76,8 @@ func completionsFor(ctx context.Context, s *client.Session, typed string) (found
 }
 
 // CompleteContexts completes context names.
-func CompleteContexts(_ *cobra.Command, args []string, _ string) (names []string, _ cobra.ShellCompDirective) {
-	if all, err := contexts.Load(); err == nil && len(args) == 0 {
+func (a *App) CompleteContexts(_ *cobra.Command, args []string, _ string) (names []string, _ cobra.ShellCompDirective) {
+	if all, err := contexts.Load(a.Host()); err == nil && len(args) == 0 {
 		for _, c := range all.Contexts {
 			names = append(names, c.Name)
 		}

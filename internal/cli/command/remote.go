@@ -69,7 +69,7 @@ func (r *Remote) Add(a *App, c *cobra.Command) {
 	f.StringArrayVarP(&r.remotes, "remote", "R", nil, "node to contact, as host:port or srv:name; repeatable (default: $FOCI_REMOTE, or the context's nodes)")
 	f.StringVar(&r.context, "context", "", "context to use, as listed by foci context ls (default: $FOCI_CONTEXT, or the selected context)")
 	_ = c.RegisterFlagCompletionFunc("context", func(c *cobra.Command, _ []string, begun string) ([]string, cobra.ShellCompDirective) {
-		return CompleteContexts(c, nil, begun)
+		return r.app.CompleteContexts(c, nil, begun)
 	}) // Registration fails only for an unknown flag.
 	f.StringVar(&r.tables, "tables", "", "route tables in order of preference: 2,0 fails over from table 2 to table 0, and 0+1,2 spreads large transfers over 0 and 1 (default: the context's tables, or the tables in which the contacted nodes respond, in their order)")
 	f.StringVar(&r.cluster, "cluster", "", "expected cluster name; nodes of other clusters reject the connection (default: $FOCI_CLUSTER, or the context's cluster)")
@@ -195,7 +195,7 @@ func (r *Remote) Config() (client.Config, error) {
 func (r *Remote) forwarding() (mode foci.Forwarding, err error) {
 	source, text := "--forward", r.forward
 	if text == "" {
-		source, text = "FOCI_FORWARD", r.app.getenv("FOCI_FORWARD")
+		source, text = "FOCI_FORWARD", r.app.Host().Getenv("FOCI_FORWARD")
 	}
 	if text != "" && mode.UnmarshalText([]byte(text)) != nil {
 		return mode, Usagef("%s %.80q: want auto, always or never", source, text)

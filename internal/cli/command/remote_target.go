@@ -20,15 +20,15 @@ func (r *Remote) target() (contexts.Context, error) {
 	remotes, name := r.remotes, r.context
 	if len(remotes) == 0 && name == "" {
 		// FOCI_REMOTE may list several nodes.
-		remotes = strings.FieldsFunc(r.app.getenv("FOCI_REMOTE"), func(c rune) bool { return c == ',' || c == ' ' })
-		name = r.app.getenv("FOCI_CONTEXT")
+		remotes = strings.FieldsFunc(r.app.Host().Getenv("FOCI_REMOTE"), func(c rune) bool { return c == ',' || c == ' ' })
+		name = r.app.Host().Getenv("FOCI_CONTEXT")
 	}
 	for _, remote := range remotes {
 		if _, err := route.ParseRemote(remote); err != nil {
 			return contexts.Context{}, Usage(err)
 		}
 	}
-	t, err := contextOf(remotes, name)
+	t, err := r.contextOf(remotes, name)
 	if err != nil && (len(remotes) == 0 || name != "") {
 		return t, err
 	}
@@ -41,17 +41,17 @@ func (r *Remote) target() (contexts.Context, error) {
 	default:
 		r.UsedContext, r.usesDefaultRemote = t, t.Name == ""
 	}
-	t.Cluster = cmp.Or(r.cluster, r.app.getenv("FOCI_CLUSTER"), t.Cluster)
+	t.Cluster = cmp.Or(r.cluster, r.app.Host().Getenv("FOCI_CLUSTER"), t.Cluster)
 	t.Tables = cmp.Or(r.tables, t.Tables)
-	t.Credential = cmp.Or(r.credential, r.app.getenv("FOCI_CREDENTIAL"), t.Credential)
+	t.Credential = cmp.Or(r.credential, r.app.Host().Getenv("FOCI_CREDENTIAL"), t.Credential)
 	return t, nil
 }
 
 // contextOf picks a saved context. It returns the context with the given name if there is a name,
 // the context that knows remotes if there are remotes, and otherwise the selected context. If no
 // context matches and no name was given, it returns a context for defaultRemote.
-func contextOf(remotes []string, name string) (contexts.Context, error) {
-	all, err := contexts.Load()
+func (r *Remote) contextOf(remotes []string, name string) (contexts.Context, error) {
+	all, err := contexts.Load(r.app.Host())
 	if err != nil {
 		return contexts.Context{}, err
 	}
@@ -96,7 +96,7 @@ func (r *Remote) saveMembers(c *client.Client) {
 	if !r.UsedContext.RecordMembers(members) {
 		return
 	}
-	_ = contexts.Change(func(all *contexts.All) error { // On failure, the next command simply tries the same nodes.
+	_ = contexts.Change(r.app.Host(), func(all *contexts.All) error { // On failure, the next command simply tries the same nodes.
 		if known := all.Named(r.UsedContext.Name); known != nil {
 			known.RecordMembers(members)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/server/contexts"
 	"github.com/foci-store/foci/internal/server/credential"
+	"github.com/foci-store/foci/internal/server/hostenv"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -58,7 +59,7 @@ func (l *Spec) saveContext(nodes []Node) (string, error) {
 	if l.Key {
 		c.Credential = l.AdminCredential()
 	}
-	return c.Name, contexts.Change(func(a *contexts.All) error { return a.Add(c) })
+	return c.Name, contexts.Change(hostenv.Host{}, func(a *contexts.All) error { return a.Add(c) })
 }
 
 // AdminCredential returns the path of the admin credential. It belongs to the user who runs the

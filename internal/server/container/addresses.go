@@ -12,8 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/core/startup"
+	"github.com/foci-store/foci/internal/server/hostenv"
 	"github.com/foci-store/foci/internal/server/settings"
-	"github.com/foci-store/foci/internal/transport/interfaces"
 	"github.com/foci-store/foci/internal/transport/invite"
 )
 
@@ -49,10 +49,10 @@ func loopbackFor(ip netip.Addr) string {
 
 // Host returns the host at which users reach a node that has the given valid settings. If the node listens on all addresses,
 // the result changes with the machine's address.
-func Host(c *settings.Node) string {
+func Host(h hostenv.Host, c *settings.Node) string {
 	own, _ := route.ParseAddress(c.Addresses[0].Addr)
 	if c.Addresses[0].IsWildcard {
-		if ip := interfaces.Primary(own.Family == route.IPv4); ip.IsValid() {
+		if ip := h.PrimaryIP(own.Family == route.IPv4); ip.IsValid() {
 			return ip.String()
 		}
 	}
@@ -116,7 +116,7 @@ func (m *machine) rememberedAddresses(p *startup.Plan) (all []settings.Address) 
 	texts := strings.Fields(m.vol.state().Addresses)
 	var listed, stored []string
 	if len(texts) == 0 || p.Layout != m.facts.Home.Layout {
-		listed, stored = recordedAddresses(p.Layout, p.Node), recordedAddresses(m.facts.Home.Layout, p.Node)
+		listed, stored = m.recordedAddresses(p.Layout, p.Node), m.recordedAddresses(m.facts.Home.Layout, p.Node)
 	}
 	// Prefer the layout's addresses to those in a restored directory, unless this machine replaces another.
 	listen := m.vol.state().Listen
@@ -131,20 +131,20 @@ func (m *machine) rememberedAddresses(p *startup.Plan) (all []settings.Address) 
 	}
 	host := "127.0.0.1"
 	if seeds := m.env.seeds(); seeds != nil {
-		host = cmp.Or(invite.LocalHost(nil, seeds[0]), host)
+		host = cmp.Or(invite.LocalHost(m.host.Network, seeds[0]), host)
 	}
 	return []settings.Address{Address(host)}
 }
 
 // recordedAddresses returns a node's addresses in a layout, which may be nil. The disks of a single machine may have moved to
 // another machine, so the result omits the addresses that such a node cannot use.
-func recordedAddresses(summary *startup.Layout, node foci.NodeID) (texts []string) {
+func (m *machine) recordedAddresses(summary *startup.Layout, node foci.NodeID) (texts []string) {
 	l := layoutOf(summary)
 	if l == nil || !slices.Contains(l.NodeIDs(), node) {
 		return nil
 	}
-	for _, a := range reachableAddresses(l, &l.Nodes[slices.Index(l.NodeIDs(), node)]) {
-		if len(l.Nodes) > 1 || isLocal(a.Host) {
+	for _, a := range m.reachableAddresses(l, &l.Nodes[slices.Index(l.NodeIDs(), node)]) {
+		if len(l.Nodes) > 1 || m.isLocal(a.Host) {
 			texts = append(texts, a.String())
 		}
 	}
@@ -152,17 +152,17 @@ func recordedAddresses(summary *startup.Layout, node foci.NodeID) (texts []strin
 }
 
 // isLocal is false for a host name, which may now stand for another machine.
-func isLocal(host string) bool {
+func (m *machine) isLocal(host string) bool {
 	ip, err := netip.ParseAddr(host)
-	return err == nil && interfaces.Has(ip)
+	return err == nil && m.host.HasIP(ip)
 }
 
 // reachableAddresses returns a member's addresses for a start without --addr. A layout from 0.7.0 has the addresses with
 // which the member joined, so it may list the first machine with loopback although the other machines are elsewhere.
-func reachableAddresses(l *layout.Layout, own *layout.Node) []route.Address {
+func (m *machine) reachableAddresses(l *layout.Layout, own *layout.Node) []route.Address {
 	for _, other := range l.Nodes {
 		if isLoopback(own.Addrs[0].Host) && !isLoopback(other.Addrs[0].Host) {
-			if a, err := parseAddress(invite.LocalHost(nil, other.Addrs[0].Remote())); err == nil {
+			if a, err := parseAddress(invite.LocalHost(m.host.Network, other.Addrs[0].Remote())); err == nil {
 				return []route.Address{a}
 			}
 		}

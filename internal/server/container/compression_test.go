@@ -7,7 +7,7 @@ import (
 )
 
 func TestCompressionIsDeclared(t *testing.T) {
-	e, err := parseEnvironment(map[string]string{envCompress: "True"})
+	e, err := parseEnvironment(nil, map[string]string{envCompress: "True"})
 	must(t, err)
 	if e.declared.Compress != client.CompressionOn {
 		t.Errorf("%s=True declares %q, want on", envCompress, e.declared.Compress)

@@ -74,7 +74,7 @@ func (e *environment) inspectDisks(recorded map[foci.BackendID]string, keyPaths 
 			dirs = append(dirs, &d.Dir)
 		}
 	}
-	describeRivals(dirs)
+	describeRivals(e.fs, dirs)
 	return dirs, nil
 }
 
@@ -97,7 +97,7 @@ func atOnce[T, R any](items []T, timeout time.Duration, f func(T) R) []R {
 
 // inspect describes a directory, which need not exist. It may block forever.
 func (e *environment) inspect(path string, keys *hardware.Keys) *inspected {
-	fsys, v := vfs.OS(), e.volumeOf(path)
+	fsys, v := e.fs, e.volumeOf(path)
 	d := &inspected{startup.Dir{Path: path, Place: keys.Place(&v), FileSystem: v.FileSystem, Devices: v.DeviceIDs()}, v.Path}
 	if i := slices.IndexFunc(keys.All, func(key hardware.Volume) bool { return mounts.Contains(v.Path, key.Path) }); i >= 0 {
 		d.KeyInside = keys.All[i].Path
@@ -111,7 +111,7 @@ func (e *environment) inspect(path string, keys *hardware.Keys) *inspected {
 		err = nil
 	}
 	if err == nil && slices.Contains(names, datadir.IdentityFile) {
-		err = readLabel(&d.Dir)
+		err = readLabel(fsys, &d.Dir)
 	}
 	others := slices.DeleteFunc(names, func(name string) bool { return diskwatch.IsLitter(fsys, path, name) })
 	unwritable := fmt.Sprintf("mount the disk writable, and run chown %d on the directory", os.Getuid())
@@ -126,7 +126,7 @@ func (e *environment) inspect(path string, keys *hardware.Keys) *inspected {
 			"name an empty directory, such as "+filepath.Join(path, "foci"))
 	default:
 		d.IsEmpty = true
-		if err := checkWritable(existing); err != nil {
+		if err := checkWritable(fsys, existing); err != nil {
 			refuse(&d.Dir, "the directory cannot be written: "+vfs.Cause(err).Error(), unwritable)
 		}
 	}
@@ -142,17 +142,17 @@ func refuseUnreadable(d *startup.Dir, msg, fix string) {
 	d.IsUnreadable = true
 }
 
-func readLabel(d *startup.Dir) error {
-	label, err := datadir.ReadLabel(vfs.OS(), d.Path)
+func readLabel(fsys vfs.FS, d *startup.Dir) error {
+	label, err := datadir.ReadLabel(fsys, d.Path)
 	d.Label = startup.Label{Disk: label.Backend, Birth: label.Birth, IsNew: label.IsNew, IsDiscarded: label.IsDiscarded}
-	if c, _ := identity.LoadCopy(vfs.OS(), d.Path); c != nil { // The node replaces a missing or damaged copy.
+	if c, _ := identity.LoadCopy(fsys, d.Path); c != nil { // The node replaces a missing or damaged copy.
 		d.Copy = &startup.Copy{Node: c.Node, Written: c.Written, Keys: c.KeyMarks, Layout: summarize(c.Layout)}
 	}
 	return err
 }
 
-func checkWritable(dir string) error {
-	pin := vfs.NewPin(vfs.OS(), dir, nil)
+func checkWritable(fsys vfs.FS, dir string) error {
+	pin := vfs.NewPin(fsys, dir, nil)
 	defer pin.Release()
 	if err := pin.Attach(); err != nil {
 		return err
@@ -161,24 +161,24 @@ func checkWritable(dir string) error {
 }
 
 // describeRivals sets the logs of the directories that have the same label as another directory.
-func describeRivals(dirs []*startup.Dir) {
+func describeRivals(fsys vfs.FS, dirs []*startup.Dir) {
 	rivals := slices.DeleteFunc(slices.Clone(dirs), func(d *startup.Dir) bool {
 		return d.Label.Disk.IsZero() || !slices.ContainsFunc(dirs, func(o *startup.Dir) bool { return o != d && o.Label.Disk == d.Label.Disk })
 	})
 	var numbers []uint64
-	for _, logs := range atOnce(rivals, inspectTimeout, func(d *startup.Dir) []startup.Log { return readLogs(d.Path, nil) }) {
+	for _, logs := range atOnce(rivals, inspectTimeout, func(d *startup.Dir) []startup.Log { return readLogs(fsys, d.Path, nil) }) {
 		for _, log := range logs {
 			numbers = append(numbers, log.Last.Number)
 		}
 	}
-	for i, logs := range atOnce(rivals, slowTimeout, func(d *startup.Dir) []startup.Log { return readLogs(d.Path, numbers) }) {
+	for i, logs := range atOnce(rivals, slowTimeout, func(d *startup.Dir) []startup.Log { return readLogs(fsys, d.Path, numbers) }) {
 		rivals[i].Logs = logs
 	}
 }
 
 // readLogs describes the logs of a disk, with the synced parts of the given segments. It returns nil if a log is unreadable.
-func readLogs(disk string, numbers []uint64) (logs []startup.Log) {
-	fsys, dirs := vfs.OS(), []string{disk}
+func readLogs(fsys vfs.FS, disk string, numbers []uint64) (logs []startup.Log) {
+	dirs := []string{disk}
 	names, err := fsys.List(disk)
 	if err != nil {
 		return nil
@@ -208,10 +208,10 @@ func readLogs(disk string, numbers []uint64) (logs []startup.Log) {
 }
 
 // measureDisks sets the size of each disk's files. The size of an unreadable disk stays 0.
-func measureDisks(dirs []*startup.Dir) {
+func measureDisks(fsys vfs.FS, dirs []*startup.Dir) {
 	used := slices.DeleteFunc(slices.Clone(dirs), func(d *startup.Dir) bool { return d.Trouble != nil })
 	sizeOf := func(d *startup.Dir) int64 {
-		bytes, _ := datadir.DiskSize(vfs.OS(), d.Path)
+		bytes, _ := datadir.DiskSize(fsys, d.Path)
 		return bytes
 	}
 	for i, bytes := range atOnce(used, slowTimeout, sizeOf) {

@@ -19,6 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/server/hostenv"
 	"github.com/foci-store/foci/internal/server/settings"
 	"github.com/foci-store/foci/internal/storage/hardware"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -74,6 +75,7 @@ type environment struct {
 	cluster  string
 
 	allowsSystemDisk bool
+	fs               vfs.FS
 	volumeOf         func(path string) hardware.Volume
 
 	// The fields below concern only a node with named disks.
@@ -88,9 +90,18 @@ type environment struct {
 	fstabPath      string
 }
 
-func newEnvironment() *environment {
-	volumeOf := func(path string) hardware.Volume { return hardware.Of(vfs.OS(), path) }
-	return &environment{settings: table{}, volumeOf: volumeOf, fstabPath: mounts.FstabPath}
+func newEnvironment(fsys vfs.FS) *environment {
+	volumeOf := func(path string) hardware.Volume {
+		v := hardware.Of(fsys, path)
+		if v.Path == "" { // A simulated file system has no hardware, but its paths and devices still tell disks apart.
+			abs, _ := filepath.Abs(path) // The start fails without a working directory.
+			existing, real := hardware.Resolve(abs)
+			v.Path = real
+			v.FileSystem, _ = vfs.DiskID(fsys, existing) // Zero means unknown.
+		}
+		return v
+	}
+	return &environment{settings: table{}, fs: fsys, volumeOf: volumeOf, fstabPath: mounts.FstabPath}
 }
 
 // readVariable returns the value of a variable, or the content of the file that NAME_FILE names.
@@ -112,20 +123,20 @@ func readVariable(getenv func(string) string, name string) (string, error) {
 	return value, nil
 }
 
-func readEnvironment(getenv func(string) string) (*environment, error) {
+func readEnvironment(h hostenv.Host) (*environment, error) {
 	values := map[string]string{}
 	for _, name := range variables {
-		value, err := readVariable(getenv, name)
+		value, err := readVariable(h.Getenv, name)
 		if err != nil {
 			return nil, err
 		}
 		values[name] = value
 	}
-	return parseEnvironment(values)
+	return parseEnvironment(h.Files(), values)
 }
 
-func parseEnvironment(values map[string]string) (*environment, error) {
-	e := newEnvironment()
+func parseEnvironment(fsys vfs.FS, values map[string]string) (*environment, error) {
+	e := newEnvironment(fsys)
 	if err := e.parseAll(values); err != nil {
 		return nil, err
 	}

@@ -72,7 +72,7 @@ func addressOf(dir string, node foci.NodeID) (route.Address, error) {
 func (n *Node) redeem(ctx context.Context, e *environment) error {
 	var admission *invite.Admission
 	err := retry(ctx, n.log, "waiting for the machine that "+e.term(envJoin)+" names", func() (err error) {
-		admission, err = e.secret.RedeemAt(ctx, nil, e.seeds()[0])
+		admission, err = e.secret.RedeemAt(ctx, n.host.Network, e.seeds()[0])
 		if foci.KindOf(err) == foci.Denied || err != nil && time.Now().After(e.secret.Expires()) {
 			return fatal{err}
 		}

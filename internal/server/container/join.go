@@ -27,7 +27,9 @@ func (n *Node) dial(ctx context.Context, remotes ...string) (*client.Client, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	return client.Dial(ctx, client.Config{Remotes: remotes, Cluster: n.config.Cluster, Credential: n.vol.path(credential.AdminFile)})
+	return client.Dial(ctx, client.Config{
+		Network: n.host.Network, Remotes: remotes, Cluster: n.config.Cluster, Credential: n.vol.path(credential.AdminFile),
+	})
 }
 
 // backendDir returns a new directory for a backend on a disk, relative to the node's directory. On the first disk,

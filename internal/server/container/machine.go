@@ -20,7 +20,6 @@ import (
 	"github.com/foci-store/foci/internal/server/credential"
 	"github.com/foci-store/foci/internal/server/settings"
 	"github.com/foci-store/foci/internal/storage/store"
-	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 const (
@@ -73,7 +72,7 @@ func (n *Node) prepareMachine(ctx context.Context, e *environment, hostname stri
 		return err
 	}
 	if e.confirm != nil {
-		measureDisks(m.facts.Dirs)
+		measureDisks(e.fs, m.facts.Dirs)
 	}
 	if m.plan, err = m.run(ctx); err != nil {
 		return err
@@ -133,7 +132,7 @@ func (m *machine) sizesOf(dirs []string) []int64 {
 	sizes, spaces, sharers := make([]int64, len(dirs)), make([]wire.DiskSpace, len(dirs)), map[uint64]int64{}
 	for i, dir := range dirs {
 		for spaces[i].Total == 0 && dir != filepath.Dir(dir) { // The directory may not exist yet.
-			spaces[i], dir = store.SpaceAt(vfs.OS(), dir), filepath.Dir(dir)
+			spaces[i], dir = store.SpaceAt(m.env.fs, dir), filepath.Dir(dir)
 		}
 		sharers[spaces[i].ID]++
 	}

@@ -5,13 +5,13 @@ import (
 	"context"
 	"log/slog"
 	"net"
-	"os"
 	"path/filepath"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/server/credential"
+	"github.com/foci-store/foci/internal/server/hostenv"
 	"github.com/foci-store/foci/internal/server/settings"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -40,12 +40,12 @@ func (e *environment) term(variable string) string {
 
 // DefaultDir returns the node's directory for a command without --dir: $XDG_STATE_HOME/foci if that variable is an
 // absolute path, [SystemDir] for root and for a user whose home is SystemDir, and otherwise ~/.local/state/foci.
-func DefaultDir() (string, error) {
-	home, err := os.UserHomeDir()
-	switch state := os.Getenv("XDG_STATE_HOME"); {
+func DefaultDir(h hostenv.Host) (string, error) {
+	home, err := h.HomeDir()
+	switch state := h.Getenv("XDG_STATE_HOME"); {
 	case filepath.IsAbs(state):
 		return filepath.Join(state, "foci"), nil
-	case os.Geteuid() == 0, home == SystemDir:
+	case h.IsRoot(), home == SystemDir:
 		return SystemDir, nil
 	case err != nil:
 		return "", foci.Errorf(foci.Invalid, "the user has no home directory for the keys: give --dir")
@@ -67,8 +67,8 @@ type Flags struct {
 }
 
 // PrepareDisks prepares the node of foci serve DISK. The argument given holds the settings that the operator has chosen.
-func PrepareDisks(ctx context.Context, f *Flags, given settings.Node, hostname string, log *slog.Logger) (*Node, error) {
-	e := newEnvironment()
+func PrepareDisks(ctx context.Context, h hostenv.Host, f *Flags, given settings.Node, log *slog.Logger) (*Node, error) {
+	e := newEnvironment(h.Files())
 	e.hasFlags = true
 	err := e.parseAll(map[string]string{envJoin: f.Join, envJoinSecret: f.Secret, envRedundancy: f.Redundancy, envNodeName: given.Name})
 	if err != nil {
@@ -82,11 +82,11 @@ func PrepareDisks(ctx context.Context, f *Flags, given settings.Node, hostname s
 	case given.Role != "" && given.Role != foci.RoleData.String(), given.TLS != settings.TLS{}, given.Insecure:
 		return nil, foci.Errorf(foci.Invalid, "a list of disks cannot be combined with --role, --insecure or [tls]")
 	}
-	return e.prepareDisks(ctx, given, hostname, log)
+	return e.prepareDisks(ctx, h, given, log)
 }
 
-func (e *environment) prepareDisks(ctx context.Context, given settings.Node, hostname string, log *slog.Logger) (*Node, error) {
-	vol, lock, err := openVolume(given.Dir)
+func (e *environment) prepareDisks(ctx context.Context, h hostenv.Host, given settings.Node, log *slog.Logger) (*Node, error) {
+	vol, lock, err := openVolume(e.fs, given.Dir)
 	if err != nil {
 		return nil, err
 	}
@@ -105,9 +105,9 @@ func (e *environment) prepareDisks(ctx context.Context, given settings.Node, hos
 		return nil, err
 	}
 	e.givenAddresses = given.Addresses
-	n := &Node{vol: vol, log: log, config: &given, groups: usualReplicas}
-	n.Placing.Place = given.Place()
-	return n, n.prepareMachine(ctx, e, hostname)
+	n := &Node{host: h, vol: vol, log: log, config: &given, groups: usualReplicas}
+	n.Placing.Place = given.Place(h)
+	return n, n.prepareMachine(ctx, e, h.Hostname())
 }
 
 // Complete extends the operator's settings with the values that a start with named disks has chosen. It does nothing

@@ -15,8 +15,10 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/core/startup"
 	"github.com/foci-store/foci/internal/server/contexts"
+	"github.com/foci-store/foci/internal/server/hostenv"
 	"github.com/foci-store/foci/internal/server/settings"
 	"github.com/foci-store/foci/internal/storage/hardware"
+	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 // The tests in test/deploy run the prepared nodes on mounted disks.
@@ -44,7 +46,7 @@ func (s firstStart) run(t *testing.T, disks string) (*Node, error) {
 	for _, name := range []string{"HOME", "XDG_CONFIG_HOME", "AppData"} {
 		t.Setenv(name, t.TempDir())
 	}
-	e := newEnvironment()
+	e := newEnvironment(vfs.OS())
 	e.hasFlags, e.volumeOf = true, volumeOf
 	for disk := range strings.FieldsSeq(disks) {
 		device, _, _ := strings.Cut(disk, "/")
@@ -58,7 +60,7 @@ func (s firstStart) run(t *testing.T, disks string) (*Node, error) {
 	for _, address := range s.addresses {
 		given.Addresses = append(given.Addresses, Address(address))
 	}
-	return e.prepareDisks(t.Context(), given, "box", quiet)
+	return e.prepareDisks(t.Context(), hostenv.Host{Name: "box"}, given, quiet)
 }
 
 func storedLayout(t *testing.T, n *Node) *layout.Layout {
@@ -106,7 +108,7 @@ func TestSecondServerKeepsTheContext(t *testing.T) {
 			}
 		}}.run(t, "dev1")
 		must(t, err)
-		all, err := contexts.Load()
+		all, err := contexts.Load(hostenv.Host{})
 		must(t, err)
 		if len(all.Contexts) != 1 || !strings.HasPrefix(all.Contexts[0].Credential, wantSelected) {
 			t.Fatalf("the contexts are %+v, want one for %s", all.Contexts, wantSelected)
@@ -234,7 +236,8 @@ func TestRestoredMemberAvoidsLoopback(t *testing.T) {
 		want, _ = parseAddress(interfaces[i].(*net.IPNet).IP.String())
 		l.Nodes = append(l.Nodes, layout.Node{Addrs: []route.Address{want}})
 	}
-	if got := reachableAddresses(l, &l.Nodes[0]); !slices.Equal(got, []route.Address{want}) {
+	m := &machine{starter: &starter{Node: new(Node)}}
+	if got := m.reachableAddresses(l, &l.Nodes[0]); !slices.Equal(got, []route.Address{want}) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }

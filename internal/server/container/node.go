@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/server/credential"
+	"github.com/foci-store/foci/internal/server/hostenv"
 	"github.com/foci-store/foci/internal/server/settings"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -34,6 +35,7 @@ type Node struct {
 	ConfigFile string
 	Placing    Placing
 
+	host   hostenv.Host
 	vol    *volume
 	config *settings.Node
 	log    *slog.Logger

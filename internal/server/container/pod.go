@@ -19,6 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/node/identity"
 	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/operate/topology"
+	"github.com/foci-store/foci/internal/server/hostenv"
 	"github.com/foci-store/foci/internal/server/kubeapi"
 	"github.com/foci-store/foci/internal/server/settings"
 )
@@ -56,7 +57,8 @@ type Pod struct {
 }
 
 // PreparePod prepares the node of a pod. It waits until the pod knows its cluster, which can depend on the other pods.
-func PreparePod(ctx context.Context, dir string, getenv func(string) string, log *slog.Logger) (*Pod, error) {
+func PreparePod(ctx context.Context, h hostenv.Host, dir string, log *slog.Logger) (*Pod, error) {
+	getenv := h.Getenv
 	if getenv(envPod) == "" {
 		return nil, foci.Errorf(foci.Invalid, "%s is not set: this command runs in the pods of the Helm chart; elsewhere, use foci container", envPod)
 	}
@@ -71,12 +73,13 @@ func PreparePod(ctx context.Context, dir string, getenv func(string) string, log
 	if p.api, err = kubeapi.New(spec.ServiceAccount, getenv); err != nil {
 		return nil, err
 	}
-	vol, lock, err := openVolume(dir)
+	vol, lock, err := openVolume(h.Files(), dir)
 	if err != nil {
 		return nil, err
 	}
 	defer lock.Close()
 	p.ConfigFile, p.vol, p.log, p.groups, p.disks = vol.path(settings.File), vol, log, spec.copies(), spec.Disks
+	p.host = h
 	p.limit = diskLimit{int64(spec.DiskLimit), "the value diskLimit"}
 	p.pickGroup, p.upkeep = p.group, p.keepUp
 	p.declared = func() (*provision.Declaration, error) { return spec.declaration(vol.state()) }
@@ -156,7 +159,7 @@ func (p *Pod) learnCluster(ctx context.Context) (c *cluster, err error) {
 
 // fillVolume stores the cluster's keys on the volume, and a layout if the volume has none.
 func (p *Pod) fillVolume(ctx context.Context, c *cluster) error {
-	e := newEnvironment()
+	e := newEnvironment(p.vol.fs)
 	e.keys = c.keys
 	r := startup.Request{Kind: startup.Pod, Name: p.config.Name, Keys: identity.MarkKeys(c.keys), Joins: true, Terms: startup.Terms{Key: p.spec.Secret}}
 	s, err := p.newStarter(podKind{}, e, r)

@@ -17,7 +17,9 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/server/hostenv"
 	"github.com/foci-store/foci/internal/server/settings"
+	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -93,7 +95,7 @@ func TestPodConfig(t *testing.T) {
 
 // podEnvironment returns the environment of the pod foci-0. The handler takes the place of the Kubernetes API, and extra
 // holds further settings.
-func podEnvironment(t *testing.T, extra string, handler http.HandlerFunc) func(string) string {
+func podEnvironment(t *testing.T, extra string, handler http.HandlerFunc) hostenv.Host {
 	api := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Connection", "close")
 		handler(w, r)
@@ -107,7 +109,7 @@ func podEnvironment(t *testing.T, extra string, handler http.HandlerFunc) func(s
 	config := writeFile(t, mounts, "foci.toml", "name = 'POD'\nkey = 'cluster.key'\n"+extra)
 	spec := fmt.Sprintf(`{"release": "foci", "secret": "foci-keys", "config": %q, "serviceAccount": %q, "disks": 1, "groups": 3,
 		"protocol": %d, "autoSettings": {"s3": {"listen": ":9000"}}}`, config, mounts, wire.Protocol)
-	return getenv("FOCI_POD="+spec, "FOCI_POD_NAME=foci-0", "KUBERNETES_SERVICE_HOST="+host, "KUBERNETES_SERVICE_PORT="+port)
+	return hostWith("FOCI_POD="+spec, "FOCI_POD_NAME=foci-0", "KUBERNETES_SERVICE_HOST="+host, "KUBERNETES_SERVICE_PORT="+port)
 }
 
 // restartPod prepares a pod that has data and belongs to a generated cluster, with the arguments of [podEnvironment].
@@ -120,7 +122,7 @@ func restartPod(t *testing.T, extra string, handler http.HandlerFunc) (p *Pod) {
 	before, err := readKeys(dir)
 	must(t, err)
 	synctest.Test(t, func(t *testing.T) {
-		p, err = PreparePod(t.Context(), dir, env, quiet)
+		p, err = PreparePod(t.Context(), env, dir, quiet)
 	})
 	must(t, err)
 	if after, err := readKeys(dir); err != nil || after[0] != before[0] {
@@ -198,7 +200,7 @@ func TestUnrelatedSecretIsLeftAlone(t *testing.T) {
 }
 
 func TestReplacedKeyIsKept(t *testing.T) {
-	v, lock, err := openVolume(t.TempDir())
+	v, lock, err := openVolume(vfs.OS(), t.TempDir())
 	must(t, err)
 	defer lock.Close()
 	for _, keys := range [][]auth.Key{{{1}}, {{2}, {1}}, {{2}}, {{3}}} {
@@ -215,7 +217,7 @@ func TestReplacedKeyIsKept(t *testing.T) {
 
 // The released chart needs a layout in the given Secret only for an empty volume.
 func TestGivenKeyWithoutLayout(t *testing.T) {
-	p := &Pod{Node: Node{vol: &volume{dir: t.TempDir()}}, spec: &podSpec{}}
+	p := &Pod{Node: Node{vol: &volume{fs: vfs.OS(), dir: t.TempDir()}}, spec: &podSpec{}}
 	p.spec.Given.Dir = t.TempDir()
 	writeFile(t, p.spec.Given.Dir, "cluster.key", keyText(1))
 	_, _, err := p.localSources()

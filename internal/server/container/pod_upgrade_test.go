@@ -100,7 +100,7 @@ func TestNewPodReplacesOldPods(t *testing.T) {
 
 // podWithAPI returns a pod that has only its description and its client of the Kubernetes API.
 func podWithAPI(t *testing.T, handler http.HandlerFunc) *Pod {
-	env := podEnvironment(t, "", handler)
+	env := podEnvironment(t, "", handler).Getenv
 	spec, err := parsePodSpec(env(envPod))
 	must(t, err)
 	api, err := kubeapi.New(spec.ServiceAccount, env)
@@ -134,7 +134,7 @@ func TestPrepareUpgrade(t *testing.T) {
 		"replicas is lowered": {pods: append(old[:3:3], oldLabels), healing: heals, wantText: "lowers replicas to 3"},
 	} {
 		api := &upgradeAPI{pods: c.pods, outputs: map[string]string{"fs": c.systems, "healing": c.healing}, firstIsDown: c.firstIsDown}
-		err := PrepareUpgrade(t.Context(), 3, podEnvironment(t, "", api.serve), io.Discard)
+		err := PrepareUpgrade(t.Context(), 3, podEnvironment(t, "", api.serve).Getenv, io.Discard)
 		if (err != nil) != (c.wantText != "") || !strings.Contains(fmt.Sprint(err), c.wantText) || api.noted() != c.wantChange {
 			t.Errorf("%s: the error is %v and the changes are %q, want %q and %q", name, err, api.noted(), c.wantText, c.wantChange)
 		}

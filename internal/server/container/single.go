@@ -21,6 +21,7 @@ import (
 	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/server/contexts"
 	"github.com/foci-store/foci/internal/server/credential"
+	"github.com/foci-store/foci/internal/server/hostenv"
 	"github.com/foci-store/foci/internal/server/settings"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -51,18 +52,19 @@ func OwnConfig(dir string, getenv func(string) string) (string, error) {
 
 // PrepareSingle prepares the node of foci container. On an empty volume, it creates a new cluster, or waits for the layout
 // of the cluster that FOCI_JOIN names.
-func PrepareSingle(ctx context.Context, dir, hostname string, getenv func(string) string, log *slog.Logger) (*Node, error) {
-	e, err := readEnvironment(getenv)
+func PrepareSingle(ctx context.Context, h hostenv.Host, dir string, log *slog.Logger) (*Node, error) {
+	hostname := h.Hostname()
+	e, err := readEnvironment(h)
 	if err != nil {
 		return nil, err
 	}
-	vol, lock, err := openVolume(dir)
+	vol, lock, err := openVolume(e.fs, dir)
 	if err != nil {
 		return nil, err
 	}
 	defer lock.Close()
 	n := &Node{
-		ConfigFile: vol.path(singleConfig), vol: vol, log: log, groups: usualReplicas, disks: 1,
+		ConfigFile: vol.path(singleConfig), host: h, vol: vol, log: log, groups: usualReplicas, disks: 1,
 		limit:    diskLimit{e.limit, envDiskLimit},
 		declared: func() (*provision.Declaration, error) { return &e.declared, nil },
 		Placing:  Placing{Place: e.place},
@@ -258,7 +260,7 @@ func (n *Node) saveContext() (command string) {
 	if n.ConfigFile == "" {
 		own.Name = serveContextName
 	}
-	err := contexts.Change(func(all *contexts.All) error {
+	err := contexts.Change(n.host, func(all *contexts.All) error {
 		if n.ConfigFile == "" {
 			own.Name = serverContextName(all.Contexts, own.Credential)
 		}

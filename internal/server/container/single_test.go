@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foci-store/foci/internal/server/hostenv"
 	"github.com/foci-store/foci/internal/server/settings"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -32,23 +33,22 @@ func wantError(t *testing.T, what string, err error, want string) {
 	}
 }
 
-// getenv returns an environment with the given entries of the form NAME=VALUE. Later entries take precedence.
-func getenv(entries ...string) func(string) string {
-	values := map[string]string{}
+// hostWith returns a host with the given variables of the form NAME=VALUE. Later entries take precedence.
+func hostWith(entries ...string) hostenv.Host {
+	h := hostenv.Host{Env: map[string]string{}}
 	for _, entry := range entries {
 		name, value, _ := strings.Cut(entry, "=")
-		values[name] = value
+		h.Env[name] = value
 	}
-	return func(name string) string { return values[name] }
+	return h
 }
 
 func prepare(t *testing.T, dir, hostname string, env ...string) (*Node, error) {
-	for _, name := range []string{"HOME", "XDG_CONFIG_HOME", "AppData"} {
-		t.Setenv(name, t.TempDir())
-	}
 	// The directories of tests may be in memory.
-	usual := []string{"FOCI_ACCESS_KEY=admin", "FOCI_SECRET_KEY=top-secret", "FOCI_ALLOW_SYSTEM_DISK=true"}
-	return PrepareSingle(t.Context(), dir, hostname, getenv(append(usual, env...)...), quiet)
+	usual := []string{"HOME=" + t.TempDir(), "FOCI_ACCESS_KEY=admin", "FOCI_SECRET_KEY=top-secret", "FOCI_ALLOW_SYSTEM_DISK=true"}
+	h := hostWith(append(usual, env...)...)
+	h.Name = hostname
+	return PrepareSingle(t.Context(), h, dir, quiet)
 }
 
 func keyText(b byte) string { return string(auth.Key{b}.Text()) }
@@ -181,7 +181,7 @@ func FuzzEnvironment(f *testing.F) {
 	f.Fuzz(func(t *testing.T, i uint8, value string) {
 		values := map[string]string{envAccessKey: "admin", envSecretKey: "top-secret"}
 		values[variables[int(i)%len(variables)]] = value
-		e, err := parseEnvironment(values)
+		e, err := parseEnvironment(nil, values)
 		if err != nil {
 			return
 		}

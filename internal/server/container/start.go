@@ -121,10 +121,10 @@ func (s *starter) write(w startup.Write, p *startup.Plan) error {
 		}
 		return s.saveIdentity(p)
 	case startup.DiscardRaftLog:
-		if err := vfs.OS().RemoveAll(s.vol.path(keeper.Dir)); err != nil {
+		if err := s.vol.fs.RemoveAll(s.vol.path(keeper.Dir)); err != nil {
 			return notWritable(s.vol.dir, err)
 		}
-		return vfs.SyncDir(vfs.OS(), s.vol.dir)
+		return vfs.SyncDir(s.vol.fs, s.vol.dir)
 	case startup.SaveLayout:
 		return s.vol.saveLayout(layoutOf(p.Layout))
 	}

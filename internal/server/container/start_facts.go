@@ -13,7 +13,6 @@ import (
 	"github.com/foci-store/foci/internal/node/identity"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/hardware"
-	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 // This file translates the settings, the node's directory and layouts into the facts of package startup.
@@ -61,7 +60,7 @@ func (s *starter) readHome() error {
 	if err != nil {
 		return err
 	}
-	if s.id, _, err = identity.LoadNewest(vfs.OS(), s.vol.dir); err != nil {
+	if s.id, _, err = identity.LoadNewest(s.vol.fs, s.vol.dir); err != nil {
 		return err
 	}
 	h.Layout, h.Node, h.Replacing, h.CopiesLayout = summarize(l), s.id.Node, s.id.Anew, s.id.CopiesLayout

@@ -12,7 +12,6 @@ import (
 	"github.com/foci-store/foci/internal/core/startup"
 	"github.com/foci-store/foci/internal/node/identity"
 	"github.com/foci-store/foci/internal/storage/datadir"
-	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 // saveIdentity performs [startup.SaveIdentity]. It sets the ID of a new node in the plan.
@@ -58,7 +57,7 @@ func (s *starter) saveIdentity(p *startup.Plan) (err error) {
 		return nil
 	}
 	id.Saved = s.id.Saved + 1
-	if err := id.Save(vfs.OS(), s.vol.dir); err != nil {
+	if err := id.Save(s.vol.fs, s.vol.dir); err != nil {
 		return notWritable(s.vol.path(identity.File), err)
 	}
 	return nil

@@ -39,6 +39,7 @@ const (
 
 // volume is the node's directory. Further disks are mounted in its subdirectories disk2, disk3 and so on.
 type volume struct {
+	fs  vfs.FS
 	dir string
 
 	mu    sync.Mutex
@@ -86,15 +87,15 @@ type volumeState struct {
 
 // openVolume opens a node's directory. It takes the lock that a running node holds, so the caller must release the
 // lock before it starts the node.
-func openVolume(dir string) (_ *volume, lock io.Closer, err error) {
-	v := &volume{}
+func openVolume(fsys vfs.FS, dir string) (_ *volume, lock io.Closer, err error) {
+	v := &volume{fs: fsys}
 	if v.dir, err = filepath.Abs(dir); err == nil {
 		err = os.MkdirAll(v.dir, 0o700)
 	}
 	if err != nil {
 		return nil, nil, notWritable(dir, err)
 	}
-	if lock, err = vfs.OS().Lock(v.path("LOCK")); err != nil {
+	if lock, err = v.fs.Lock(v.path("LOCK")); err != nil {
 		if files.OS().CheckReplaceable(v.path(stateFile)) != nil || errors.Is(err, fs.ErrPermission) {
 			return nil, nil, notWritable(dir, err)
 		}
@@ -181,11 +182,11 @@ func (v *volume) holdsData() (bool, error) {
 
 // layout returns the node's stored layout, or nil.
 func (v *volume) layout() (*layout.Layout, error) {
-	return identity.LoadLayout(vfs.OS(), v.dir, identity.LayoutFile)
+	return identity.LoadLayout(v.fs, v.dir, identity.LayoutFile)
 }
 
 func (v *volume) saveLayout(l *layout.Layout) error {
-	if err := identity.SaveLayout(vfs.OS(), v.dir, identity.LayoutFile, l); err != nil {
+	if err := identity.SaveLayout(v.fs, v.dir, identity.LayoutFile, l); err != nil {
 		return notWritable(v.path(identity.LayoutFile), err)
 	}
 	return nil

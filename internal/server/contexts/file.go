@@ -17,6 +17,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/server/credential"
+	"github.com/foci-store/foci/internal/server/hostenv"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
@@ -34,8 +35,8 @@ const lockSuffix = ".lock"
 // directory.
 //
 // Load returns an Invalid error if the file is damaged or other users can access it.
-func Load() (*All, error) {
-	dir, err := os.UserConfigDir()
+func Load(h hostenv.Host) (*All, error) {
+	dir, err := h.ConfigDir()
 	if err != nil {
 		return &All{}, nil
 	}
@@ -46,8 +47,8 @@ func Load() (*All, error) {
 
 // Change applies change to the user's contexts and replaces the file atomically. A damaged file
 // is treated as empty.
-func Change(change func(*All) error) error {
-	dir, err := os.UserConfigDir()
+func Change(h hostenv.Host, change func(*All) error) error {
+	dir, err := h.ConfigDir()
 	if err != nil {
 		return err
 	}

@@ -6,12 +6,13 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/server/hostenv"
 	"github.com/foci-store/foci/internal/transport/beacon"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// Config returns the configuration of the node that the settings describe.
-func (c *Node) Config(log *slog.Logger) (node.Config, error) {
+// Config returns the configuration of the node that the settings describe, on the given host.
+func (c *Node) Config(h hostenv.Host, log *slog.Logger) (node.Config, error) {
 	binds, err := c.binds()
 	if err != nil {
 		return node.Config{}, err
@@ -25,7 +26,8 @@ func (c *Node) Config(log *slog.Logger) (node.Config, error) {
 		return node.Config{}, err
 	}
 	n := node.Config{
-		Cluster: c.Cluster, Dir: c.Dir, Name: c.Name, Place: c.Place(), Role: foci.RoleData, KeepersNow: true,
+		Cluster: c.Cluster, Dir: c.Dir, Name: c.Name, Place: c.Place(h), Role: foci.RoleData, KeepersNow: true,
+		Network: h.Network, FS: h.FS, Now: h.Now,
 		Auth: creds, Insecure: c.Insecure, Addresses: binds, Seeds: c.Seeds, Channels: c.Connections.perClass(), Logger: log,
 		Eager: c.Mesh.Eager, Return: time.Duration(c.Mesh.Return), Classes: classes,
 		Limits: mesh.Limits{PrincipalConns: c.Mesh.ConnectionsPerCredential},

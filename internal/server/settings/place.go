@@ -4,12 +4,11 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
-	"os"
 	"strings"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/server/hostenv"
 )
 
 // maxPlace is the maximum length of the name of a machine or a zone. Kubernetes has the same limit for its nodes.
@@ -27,13 +26,12 @@ func CheckPlace(setting, name string) error {
 }
 
 // Place returns the node's machine and zone.
-func (c *Node) Place() layout.Place {
+func (c *Node) Place(h hostenv.Host) layout.Place {
 	if c.Machine != "" {
 		return layout.Place{Machine: c.Machine, Zone: c.Zone}
 	}
-	hostname, _ := os.Hostname()                                                         // Without a host name, the boot ID identifies the machine.
-	bootID, _ := files.ReadFile(files.OS(), "/proc/sys/kernel/random/boot_id", maxPlace) // Only Linux has a boot ID.
-	return layout.Place{Machine: defaultMachine(hostname, bootID, inContainer()), Zone: c.Zone}
+	bootID, isContainer := h.Kernel()
+	return layout.Place{Machine: defaultMachine(h.Hostname(), bootID, isContainer), Zone: c.Zone}
 }
 
 // defaultMachine returns the name of a machine without the setting machine. The kernel's boot ID separates cloned machines
@@ -49,14 +47,4 @@ func defaultMachine(hostname string, bootID []byte, isContainer bool) string {
 	}
 	sum := sha256.Sum256(bootID)
 	return hostname + "-" + hex.EncodeToString(sum[:suffixBytes])
-}
-
-// inContainer reports whether the process seems to run in a container.
-func inContainer() bool {
-	for _, marker := range []string{"/.dockerenv", "/run/.containerenv"} {
-		if _, err := files.OS().Stat(marker); err == nil {
-			return true
-		}
-	}
-	return os.Getpid() == 1 || os.Getenv("KUBERNETES_SERVICE_HOST") != ""
 }

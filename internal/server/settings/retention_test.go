@@ -4,6 +4,8 @@ import (
 	"log/slog"
 	"testing"
 	"time"
+
+	"github.com/foci-store/foci/internal/server/hostenv"
 )
 
 // TestRetentionIsSetOrNot checks that the node can tell a configured retention from the default.
@@ -26,7 +28,7 @@ func TestRetentionIsSetOrNot(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := c.Config(slog.New(slog.DiscardHandler))
+		got, err := c.Config(hostenv.Host{}, slog.New(slog.DiscardHandler))
 		if err != nil || got.HistoryVersions != want.versions || got.HistoryAge != want.age {
 			t.Errorf("%q: %d versions and age %v (%v), want %+v", text, got.HistoryVersions, got.HistoryAge, err, want)
 		}

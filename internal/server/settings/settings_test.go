@@ -12,6 +12,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/server/hostenv"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
@@ -180,7 +181,7 @@ func TestConnectionsPerCredentialReachTheNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := c.Config(slog.New(slog.DiscardHandler))
+	got, err := c.Config(hostenv.Host{}, slog.New(slog.DiscardHandler))
 	if err != nil || got.Limits.PrincipalConns != 8192 {
 		t.Errorf("got %+v, %v; want 8192 connections for one principal", got.Limits, err)
 	}

@@ -68,8 +68,8 @@ func Setenv(t *testing.T, name, value string) {
 	})
 }
 
-// Env returns a copy of the test's environment, for a test that builds its own [command.App]. The
-// variables of the process are not included.
+// Env returns a copy of the test's environment, for a test that builds its own [command.App]. Of the
+// variables of the process, it includes only [ConfigDirVariables].
 func Env(t *testing.T) map[string]string {
 	t.Helper()
 	mu.Lock()
@@ -83,5 +83,9 @@ func Env(t *testing.T) map[string]string {
 			return maps.Clone(env)
 		}
 	}
-	return map[string]string{}
+	env := map[string]string{}
+	for _, name := range ConfigDirVariables {
+		env[name] = os.Getenv(name)
+	}
+	return env
 }

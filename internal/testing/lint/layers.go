@@ -140,6 +140,7 @@ var layers = []layer{
 	{"internal/console", 23},
 
 	{"internal/server/credential", 14},
+	{"internal/server/hostenv", 14},
 	{"internal/server/contexts", 16},
 	{"internal/server/kubeapi", 20},
 	{"internal/server/settings", 20},
@@ -204,6 +205,7 @@ var sideways = map[string]string{
 	"internal/operate/doctor -> internal/s3/accesslog":           "an access log that has ended is a finding",
 	"internal/cli -> internal/cli/*":                             "the root command lists the commands of each section",
 	"internal/testing/testcluster -> internal/testing/testports": "test nodes listen on reserved ports",
+	"internal/testing/testserver -> internal/testing/*":          "test servers run in a bubble, on the disks of a test cluster",
 	"internal/testing/clitest -> internal/testing/*":             "command tests run in parallel, and wait for a test cluster",
 	"internal/testing/sim -> internal/testing/*":                 "the simulator uses its parts and the checkers",
 	"internal/testing/sim/simmesh -> internal/testing/*":         "the simulated mesh runs on the simulation engine",
