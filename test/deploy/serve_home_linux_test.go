@@ -68,7 +68,8 @@ func TestClusterKeyCommands(t *testing.T) {
 	}
 	h := newHost(t, "home", newDrive(t, 200))
 	h.start(nil)
-	s, old := newShelf(h), h.saveKey()[1]
+	s := newShelf(h)
+	var old string // A client with this file signs with the old key. It trusts the new key, so only the node can refuse.
 	key := func(h *host, step string) { h.foci("cluster-key " + step + " --key " + h.path("state/cluster.key")) }
 	const secret = "the-secret-of-alice"
 	write(t, h.path("secret"), secret)
@@ -77,14 +78,17 @@ func TestClusterKeyCommands(t *testing.T) {
 	h.foci("backups create " + backup)
 	for _, step := range [][2]string{{"add", "retire"}, {"promote", "promote"}, {"retire", "retire"}} {
 		key(h, step[0])
+		if step[0] == "add" {
+			old = h.saveKey()[1]
+		}
+		if _, err := h.try("bucket ls --credential " + old); (err != nil) != (step[0] == "retire") {
+			t.Errorf("the old key after %s: %v", step[0], err)
+		}
 		if _, err := h.try("cluster-key " + step[1] + " --key " + h.path("state/cluster.key")); err == nil {
 			t.Fatalf("%s has succeeded directly after %s", step[1], step[0])
 		}
 	}
 	h.awaitStatus(healthy)
-	if _, err := h.try("status --credential " + old); err == nil {
-		t.Error("the old key still works")
-	}
 	h.foci("invite --dir " + h.path("state"))
 	h.stop(t)
 	h.start(nil)

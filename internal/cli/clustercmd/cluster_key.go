@@ -103,6 +103,10 @@ func changeKeys(a *command.App, c *cobra.Command, change func(context.Context, *
 		if err := replaceKeyFile(f.Path, auth.KeysText(f.keys...)); err != nil {
 			return err
 		}
+		if len(f.keys) == 1 {
+			// Success must mean that the removed key is refused, and a node uses its cached keys for this long.
+			time.Sleep(auth.ReloadInterval)
+		}
 		return a.Print(f, func() error { return a.Line("%s", message) })
 	}
 	return c

@@ -184,7 +184,7 @@ func TestReload(t *testing.T) {
 	c.now = func() time.Time { return now }
 	first := c.current()
 	next := func() *certSet {
-		now = now.Add(reloadEvery)
+		now = now.Add(ReloadInterval)
 		return c.current()
 	}
 	if next() != first {
@@ -240,7 +240,7 @@ func TestNewAuthority(t *testing.T) {
 	} {
 		for i, p := range places {
 			step(p, []foci.NodeID{nodeA, {9}}[i])
-			now = now.Add(reloadEvery)
+			now = now.Add(ReloadInterval)
 			if dialled, accepted := meet(t, certs[0], certs[1]); dialled != nil || accepted != nil {
 				t.Fatalf("%v; %v", dialled, accepted)
 			}

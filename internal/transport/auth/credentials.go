@@ -52,7 +52,7 @@ func (c *Credentials) For(cluster string, node foci.NodeID, role foci.Role) (*Cr
 	if err != nil {
 		return nil, foci.Errorf(foci.Internal, "generating a private key: %w", err)
 	}
-	certs, err := newCertificates(c.keys.log, time.Now, &keySource{c.keys, identity, leaf, c.lifetime})
+	certs, err := newCertificates(c.keys.log, time.Now, &keySource{keys: c.keys, identity: identity, leaf: leaf, lifetime: c.lifetime})
 	if err != nil {
 		return nil, err
 	}

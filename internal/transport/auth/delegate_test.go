@@ -25,7 +25,7 @@ func TestDelegatedCredentialsFollowTheirIssuer(t *testing.T) {
 	for _, key := range []Key{old, fresh} {
 		issuer.put(key)
 		other.put(key)
-		now = now.Add(2 * reloadEvery)
+		now = now.Add(2 * ReloadInterval)
 		if dialled, accepted := meet(t, creds.Certificates(), other.c); dialled != nil || accepted != nil {
 			t.Fatalf("key %d: %v; %v", key[0], dialled, accepted)
 		}
@@ -33,7 +33,7 @@ func TestDelegatedCredentialsFollowTheirIssuer(t *testing.T) {
 	if err := os.WriteFile(deny, []byte("name "+string(other.c.Name().Principal())), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	now = now.Add(reloadEvery)
+	now = now.Add(ReloadInterval)
 	if dialled, _ := meet(t, creds.Certificates(), other.c); foci.KindOf(dialled) != foci.Denied {
 		t.Errorf("dialing a denied node: %v, want Denied", dialled)
 	}

@@ -58,7 +58,7 @@ func TestMissingDenyFileIsReportedIfConfigured(t *testing.T) {
 	if err := os.WriteFile(path, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c.now = func() time.Time { return time.Now().Add(reloadEvery) }
+	c.now = func() time.Time { return time.Now().Add(ReloadInterval) }
 	c.current()
 	if got := c.DenyError(); got != "" {
 		t.Errorf("with an empty file: %q", got)

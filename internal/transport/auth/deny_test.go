@@ -75,7 +75,7 @@ func TestDenyListIsReadAgain(t *testing.T) {
 		if err := os.WriteFile(path, []byte(step.text+strings.Repeat("\n", i)), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		now = now.Add(reloadEvery)
+		now = now.Add(ReloadInterval)
 		if err := a.Validate(shown); (err == nil) != step.ok || err != nil && foci.KindOf(err) != foci.Denied {
 			t.Errorf("%q: judged again: %v", step.text, err)
 		}

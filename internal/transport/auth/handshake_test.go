@@ -29,7 +29,7 @@ func TestSlowHandshake(t *testing.T) {
 	defer ours.Close()
 	in := h.c.Accept(ours)
 	h.put(fresh)
-	now = now.Add(2 * reloadEvery)
+	now = now.Add(2 * ReloadInterval)
 	go func() {
 		out := thief.c.Dial(theirs)
 		_ = out.Handshake()
@@ -74,7 +74,7 @@ func TestVanishedDenyList(t *testing.T) {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		now = now.Add(2 * reloadEvery)
+		now = now.Add(2 * ReloadInterval)
 	}
 	var log bytes.Buffer
 	creds := WithKeys(&Keys{list: []Key{testKey(1)}, log: slog.New(slog.NewTextHandler(&log, nil))})
@@ -93,7 +93,7 @@ func TestVanishedDenyList(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 3 {
-		now = now.Add(reloadEvery)
+		now = now.Add(ReloadInterval)
 		c.current()
 		if err := c.DeniedName("client/web"); foci.KindOf(err) != foci.Denied || err == nil {
 			t.Fatalf("the list is gone, and with it the denial: %v", err)
@@ -132,7 +132,7 @@ func TestUnreadableFilesAreTriedAgain(t *testing.T) {
 		t.Fatal("a file that cannot be read was read")
 	}
 	fsys.locked = false
-	if got := keys.All(now.Add(reloadEvery)); got[0] != testKey(2) {
+	if got := keys.All(now.Add(ReloadInterval)); got[0] != testKey(2) {
 		t.Error("the file was not tried again")
 	}
 }

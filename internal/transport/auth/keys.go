@@ -61,7 +61,7 @@ func (k *Keys) Derive(label string, now time.Time) (out [][KeySize]byte) {
 func (k *Keys) All(now time.Time) []Key {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.read == nil || now.Sub(k.checkedAt) < reloadEvery {
+	if k.read == nil || now.Sub(k.checkedAt) < ReloadInterval {
 		return k.list
 	}
 	k.checkedAt = now

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,8 +15,9 @@ import (
 	"github.com/foci-store/foci/internal/base/files"
 )
 
-// reloadEvery is the minimum interval between checks of the files for changes.
-const reloadEvery = time.Second
+// ReloadInterval is the minimum interval between checks of the files for changes. A process therefore uses the
+// old content of a changed file for at most this long.
+const ReloadInterval = time.Second
 
 // Certificates holds this process's TLS certificate and the trusted
 // authorities. They are reloaded when their source changes. If the new certificates are invalid,
@@ -88,13 +90,20 @@ func (c *Certificates) adopt(l *certSet) {
 func (c *Certificates) current() *certSet {
 	if c.mu.TryLock() { // one goroutine reloads, so the others need not wait for the disk
 		defer c.mu.Unlock()
-		if now := c.now(); now.Sub(c.checkedAt) >= reloadEvery {
+		if now := c.now(); now.Sub(c.checkedAt) >= ReloadInterval || c.hasNewKeys(now) {
 			c.checkedAt = now
 			c.reload(now)
 			c.reloadDenied()
 		}
 	}
 	return c.cur.Load()
+}
+
+// hasNewKeys reports whether the cluster keys have changed since the last reload; c.mu is held. The keys limit the
+// checks of their file themselves. A second delay here would let a node report keys that its handshakes do not use yet.
+func (c *Certificates) hasNewKeys(now time.Time) bool {
+	s, ok := c.source.(*keySource)
+	return ok && !slices.Equal(s.keys.All(now), s.stamped)
 }
 
 // reload reads the source when it has changed; c.mu is held.

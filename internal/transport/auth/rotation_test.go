@@ -56,7 +56,7 @@ func TestRotation(t *testing.T) {
 	for _, keys := range [][]Key{{old, fresh}, {fresh, old}, {fresh}} {
 		for _, h := range nodes {
 			h.put(keys...)
-			now = now.Add(reloadEvery)
+			now = now.Add(ReloadInterval)
 			for _, from := range nodes {
 				for _, to := range nodes {
 					if dialled, accepted := meet(t, from.c, to.c); dialled != nil || accepted != nil {
@@ -69,6 +69,23 @@ func TestRotation(t *testing.T) {
 	stale.c.cur.Load().dial.VerifyConnection = nil // it would end the handshake itself
 	if _, accepted := meet(t, stale.c, nodes[0].c); foci.KindOf(accepted) != foci.Denied {
 		t.Errorf("the key that was removed is believed: %v", accepted)
+	}
+}
+
+// A node reports its keys, and foci cluster-key relies on that report, so the certificates must not lag behind the keys.
+func TestCertificatesFollowTheKeysAtOnce(t *testing.T) {
+	now := time.Now()
+	old, fresh := testKey(1), testKey(2)
+	h := newHolder(t, nodeA, &now, fresh, old)
+	keys := h.c.source.(*keySource).keys
+	now = now.Add(time.Minute)
+	keys.All(now)
+	h.put(fresh)
+	now = now.Add(ReloadInterval / 2)
+	h.c.current() // This check still gets the cached keys.
+	now = now.Add(ReloadInterval / 2)
+	if got := len(h.c.current().authorities); got != 1 {
+		t.Errorf("%v after the removal of the second key, the node trusts %d keys", ReloadInterval, got)
 	}
 }
 

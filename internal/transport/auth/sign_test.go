@@ -79,7 +79,7 @@ func TestSignedByAMember(t *testing.T) {
 			t.Errorf("%s: %v, %v", name, id, err)
 		}
 		foreign := member(t, nodeA, testKey(3))
-		client := must(newCertificates(nil, time.Now, &keySource{FixedKeys(testKey(1)), Name{Cluster: "home", Client: "web"}, draw(), 0}))
+		client := must(newCertificates(nil, time.Now, &keySource{keys: FixedKeys(testKey(1)), identity: Name{Cluster: "home", Client: "web"}, leaf: draw()}))
 		clientCert, clientSig, err := client.Sign([]byte("msg"))
 		if err != nil {
 			t.Fatal(err)

@@ -147,6 +147,7 @@ type keySource struct {
 	identity Name
 	leaf     ed25519.PrivateKey // generated at startup; never stored
 	lifetime time.Duration      // lifetime applies to every certificate that the process signs.
+	stamped  []Key              // stamped holds the keys that the last call of stamp has seen.
 }
 
 func (s *keySource) read(now time.Time) (*certSet, error) {
@@ -184,7 +185,8 @@ var stampSeed = maphash.MakeSeed()
 
 func (s *keySource) stamp(now time.Time) string {
 	var b []byte
-	for _, k := range s.keys.All(now) {
+	s.stamped = s.keys.All(now)
+	for _, k := range s.stamped {
 		b = fmt.Appendf(b, "%x ", maphash.Bytes(stampSeed, k[:]))
 	}
 	return string(b)
