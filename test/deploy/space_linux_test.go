@@ -16,6 +16,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/foci-store/foci/internal/operate/checkup"
+	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 // reserveMiB is the space that a node keeps free on each disk.
@@ -63,14 +64,28 @@ func (h *host) room() int64 {
 	return s.Capacity.Room.Free
 }
 
-// fill stores objects until the cluster refuses one, and returns their size.
+// fill stores objects until the cluster is full, and returns their size.
 func (h *host) fill(user s3User) (stored int64) {
-	data := make([]byte, 1<<20)
+	// Objects land on random disks, so a disk with n objects fills up early or late by about 1/√n. The objects are
+	// therefore only a little larger than the smallest that a code applies to.
+	data := make([]byte, record.MinCoded*5/4)
 	_, _ = rand.Read(data)
-	for ; ; stored += int64(len(data)) {
-		_, err := user.PutObject(h.t.Context(), "docs", fmt.Sprint(stored), bytes.NewReader(data), int64(len(data)), minio.PutObjectOptions{DisableContentSha256: true})
+	put := func() bool {
+		options := minio.PutObjectOptions{DisableContentSha256: true}
+		_, err := user.PutObject(h.t.Context(), "docs", fmt.Sprint(stored), bytes.NewReader(data), int64(len(data)), options)
 		if err != nil {
 			check(h.t, contains(err.Error(), "full"))
+		}
+		return err == nil
+	}
+	for ; ; stored += int64(len(data)) {
+		if put() {
+			continue
+		}
+		// A nearly full disk compacts a segment, and refuses writes while it holds both the segment and the copy. That
+		// is a tiny part of a real disk, but more than half of these disks.
+		h.foci("compact --wait")
+		if !put() {
 			return stored
 		}
 	}
