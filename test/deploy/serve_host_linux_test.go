@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"golang.org/x/sys/unix"
 
+	"github.com/foci-store/foci/internal/operate/checkup"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/test/process"
@@ -158,6 +160,24 @@ func (h *host) awaitStatus(texts ...string) (out string) {
 	})
 	isShown = true
 	return out
+}
+
+// awaitSpareMachine waits until the cluster is healthy and would keep serving without any one machine, and until
+// foci status shows the texts. No text can stand for that tolerance, because the row "keeps data" has the same words.
+func (h *host) awaitSpareMachine(texts ...string) {
+	h.t.Helper()
+	until(h.t, "the cluster tolerates the failure of a machine", func() error {
+		out, _ := h.try("status --json") // A warning makes the command fail.
+		var s checkup.Summary
+		if err := json.NewDecoder(strings.NewReader(out)).Decode(&s); err != nil {
+			return err
+		}
+		if machines := s.Tolerates.Machines; machines == nil || *machines == 0 {
+			return errors.New(out)
+		}
+		return nil
+	})
+	h.awaitStatus(append(texts, healthy)...)
 }
 
 // invitation returns the flags with which the named machine joins h.

@@ -94,7 +94,7 @@ func growToThreeHosts(t *testing.T, a *host, data *shelf) {
 	hosts[1].foci("redundancy 3 --yes")
 	a.foci("layout placement --wait")
 	for i, h := range hosts[:testmain.Size(1, 3)] { // Machine "a" has the most disks, so stopping it is the hardest case.
-		h.awaitStatus(healthy, "or 1 machine", "3 of 3 keepers up")
+		h.awaitSpareMachine("3 of 3 keepers up")
 		h.stop(t)
 		data.compare(hosts[(i+1)%len(hosts)])
 		h.start(joins[i]) // The command keeps its used secret.
@@ -103,7 +103,7 @@ func growToThreeHosts(t *testing.T, a *host, data *shelf) {
 
 	t.Log("A machine of the three loses its system disk, and takes the others' layout.")
 	old := hosts[1]
-	old.awaitStatus(healthy, "or 1 machine", "3 of 3 keepers up")
+	old.awaitSpareMachine("3 of 3 keepers up")
 	old.kill()
 	a.foci("bucket create later")
 	check(t, os.RemoveAll(old.path("state")))
@@ -167,7 +167,7 @@ func TestJoinSecrets(t *testing.T) {
 	t.Log("A container joins too, and the replicas rise by themselves.")
 	box, flags := newBox(t), a.invitation("", "")
 	box.start("FOCI_JOIN="+flags[1], "FOCI_JOIN_SECRET="+flags[3], "FOCI_DISKS="+c.disks[0], "FOCI_NODE_NAME=c", "FOCI_MACHINE=c")
-	a.awaitStatus(healthy, "3 replicas", "or 1 machine")
+	a.awaitSpareMachine("3 replicas")
 	a.stop(t)
 	data.compare(b)
 

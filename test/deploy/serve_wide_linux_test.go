@@ -144,7 +144,7 @@ func TestWideCodeOnFiveMachines(t *testing.T) {
 	a.foci("layout placement --wait")
 	for i, h := range hosts {
 		other := hosts[(i+1)%len(hosts)]
-		other.awaitStatus(healthy, "or 1 machine", "repairs none running")
+		other.awaitSpareMachine("repairs none running")
 		h.kill()
 		data.addSizes(other, 100<<10, 5<<20)
 		data.compare(other)
