@@ -78,6 +78,7 @@ export function browserTest(name, body, skip = false) {
     try {
       await body(async (link = cluster.link) => {
         const context = await browser.newContext({ reducedMotion: "reduce" });
+        context.setDefaultTimeout(120_000); // Only a hang can reach this limit.
         const recorded = recordErrors(context, new URL(link).origin);
         errors.push(recorded);
         const page = await context.newPage();

@@ -88,7 +88,7 @@ func serves(t *testing.T, binary, config string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Stop(20 * time.Second); err != nil {
+	if err := s.Stop(patience); err != nil {
 		t.Error(err)
 	}
 }

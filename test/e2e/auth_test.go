@@ -77,12 +77,12 @@ func TestInitIsReady(t *testing.T) {
 			}
 			expect(0, "", "", further...)
 			expect(0, "hello", "", "get", "docs/a", "--credential", filepath.Join(made, "backup"))
-			expect(1, tc.wants, "", "get", "docs/a", "--timeout", "3s")
+			expect(1, tc.wants, "", "get", "docs/a")
 			strange := filepath.Join(other, name)
 			must(t, os.Mkdir(strange, 0o700))
 			plan := "cluster = \"home\"\n[[node]]\nname = \"x\"\naddr = [\"127.0.0.1:1:2-0\"]\n[[node.backend]]\ngroup = 1\n"
 			expect(0, "", plan, append([]string{"init", "--nodes", "-", "--out", filepath.Join(strange, "layout.json")}, tc.init...)...)
-			expect(1, "refused", "", "get", "docs/a", "--timeout", "3s", "--credential", filepath.Join(strange, "client.credential"))
+			expect(1, "refused", "", "get", "docs/a", "--credential", filepath.Join(strange, "client.credential"))
 			joins(t, c, made, name == "tls")
 			must(t, c.kill("n2"))
 			expect(0, "", "again", "put", "docs/b", "--credential", admin)

@@ -78,7 +78,7 @@ func TestLockOfTheDead(t *testing.T) {
 		}
 		if sig == syscall.SIGSTOP { // it finds that it has lost the lock, and ends
 			must(t, first.cmd.Process.Signal(syscall.SIGCONT))
-			testwait.Return(t, 20*time.Second, "the stopped holder ends", first.cmd.Wait)
+			testwait.Return(t, patience, "the stopped holder ends", first.cmd.Wait)
 		}
 	}
 }

@@ -62,7 +62,7 @@ func TestKeyRotation(t *testing.T) {
 	}
 	stale := filepath.Join(made, "stale.credential")
 	must(t, os.WriteFile(stale, before, 0o600))
-	if out, errs, status := c.run(nil, "get", "docs/a", "--timeout", "10s", "--credential", stale); status == 0 || !strings.Contains(errs, "not issued by a trusted authority") {
+	if out, errs, status := c.run(nil, "get", "docs/a", "--credential", stale); status == 0 || !strings.Contains(errs, "not issued by a trusted authority") {
 		t.Errorf("the removed key still opens: status %d, %s%s", status, out, errs)
 	}
 	// A member comes back with the new key alone.

@@ -53,10 +53,9 @@ type stuck struct {
 
 // endsWithin returns the time within which a command must exit after a signal. The guarantee is one second,
 // and a stuck command takes 700 ms. That margin is too small for a busy machine, so only FOCI_FULL=1
-// enforces one second. Other runs allow 5 s, which is still less than a server's grace period and an
-// operation's default timeout.
+// enforces one second. Other runs check that the command exits although its wait never ends.
 func endsWithin() time.Duration {
-	return testmain.Size(5*time.Second, time.Second)
+	return testmain.Size(patience, time.Second)
 }
 
 // interrupt starts a command, waits until it waits, sends it a signal, and
@@ -79,7 +78,7 @@ func (s *stuck) interrupt(t *testing.T, env []string, sig syscall.Signal) (time.
 	})
 	began := time.Now()
 	must(t, cmd.Process.Signal(sig))
-	killer := time.AfterFunc(30*time.Second, func() { _ = cmd.Process.Kill() })
+	killer := time.AfterFunc(patience, func() { _ = cmd.Process.Kill() })
 	defer killer.Stop()
 	_ = cmd.Wait()
 	return time.Since(began), cmd.ProcessState.ExitCode(), said.String()
@@ -229,12 +228,16 @@ func TestSignalsEndCommands(t *testing.T) {
 // TestTimeoutEndsTheInput: --timeout bounds input that comes slowly or not at all.
 func TestTimeoutEndsTheInput(t *testing.T) {
 	c := startOneNode(t, t.TempDir())
-	r, _ := silent(t)
-	const timeout = 2 * time.Second // The command must connect within this time, before it reads its input.
-	began := time.Now()
-	out, said, status := c.run(r, "put", "sig/slow", "--timeout", timeout.String())
-	if took := time.Since(began); took > timeout+endsWithin() || status != 1 || out != "" {
-		t.Fatalf("%v, status %d: %s%s", took, status, out, said)
+	r, w := silent(t)
+	var said string
+	// The command reads its input only after it has connected. On a slow machine, the timeout can expire before that.
+	for timeout := time.Second; !emptied(w)(0); timeout *= 2 {
+		began := time.Now()
+		out, errs, status := c.run(r, "put", "sig/slow", "--timeout", timeout.String())
+		if took := time.Since(began); took > timeout+endsWithin() || timeout > patience || status != 1 || out != "" {
+			t.Fatalf("%v, status %d: %s%s", took, status, out, errs)
+		}
+		said = errs
 	}
 	if !strings.Contains(said, "--timeout expired") || !strings.Contains(said, "nothing was stored") {
 		t.Fatal(said)

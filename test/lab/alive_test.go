@@ -5,11 +5,10 @@ import (
 	"time"
 )
 
-// These measure times, so they do not run beside others.
-
 // TestKilledPeer: a process that dies is suspected within 100 ms, puts go on
 // with the other two nodes, and it is linked again soon after it is back.
 func TestKilledPeer(t *testing.T) {
+	parallelUnlessFull(t)
 	l := New(t)
 	c := l.Cluster("a", "b", "c")
 	cl := c.Dial(c.Host("b"), c.Host("c"))
@@ -35,6 +34,7 @@ func TestKilledPeer(t *testing.T) {
 // Puts take the other way at once: the slowest takes a stall, not a deadline.
 // A node that is cut off from both others notices the partition too.
 func TestFrozenPeer(t *testing.T) {
+	parallelUnlessFull(t)
 	l := New(t)
 	c := l.Cluster("a", "b", "c")
 	cl := c.Dial(c.Host("b"), c.Host("c"))

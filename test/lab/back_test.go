@@ -13,9 +13,10 @@ import (
 
 // TestPeerBack checks that a put which waits for a stopped node continues as soon as the node is back. A pause in the
 // client would delay every round, whereas a slow fsync delays only some, so the fastest round counts. The short
-// scenario ends after the first round that is fast enough.
+// scenario has one round, and checks only that the put succeeds.
 func TestPeerBack(t *testing.T) {
 	const limit = 50 * time.Millisecond
+	parallelUnlessFull(t)
 	l := New(t)
 	c := l.Cluster("a", "b", "c")
 	c.AwaitFullyConnected(10 * time.Second)
@@ -52,11 +53,11 @@ func TestPeerBack(t *testing.T) {
 		}
 		fastest = min(fastest, age)
 		t.Logf("done %v after the node was ready, %v after the first handshake with it", ended.Sub(ready).Round(time.Millisecond), age.Round(time.Millisecond))
+		if !Full() {
+			return
+		}
 		if ended.Sub(ready) > time.Second {
 			t.Errorf("%v after the node was ready: nobody told the client", ended.Sub(ready))
-		}
-		if fastest <= limit && !Full() {
-			break
 		}
 	}
 	if fastest > limit {

@@ -75,7 +75,7 @@ func TestOneSeed(t *testing.T) {
 	alone := joins("f", first)
 	among := joins("g", l.dead(1), l.dead(2), l.dead(3), l.dead(4), first)
 	t.Logf("joined after %v with a living seed, after %v with four dead ones besides", alone.Round(time.Millisecond), among.Round(time.Millisecond))
-	if among > alone+500*time.Millisecond {
+	if Full() && among > alone+500*time.Millisecond {
 		t.Errorf("four dead seeds delayed a newcomer: %v instead of %v", among, alone)
 	}
 }

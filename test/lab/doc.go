@@ -19,4 +19,6 @@
 //	off      skip all scenarios
 //	ci       run short scenarios, and fail if the lab is unavailable
 //	full     run full-length scenarios, and fail if the lab is unavailable
+//
+// Only the mode full checks times and rates. It needs an idle machine.
 package lab

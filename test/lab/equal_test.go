@@ -7,8 +7,9 @@ import (
 )
 
 // TestEqualTablesTogether sends and fetches a file by two equally good route tables, each
-// limited to the same rate: together they carry at least 1.7 times what one does.
-// The test compares rates, so it does not run in parallel with other tests.
+// limited to the same rate: each table carries a large part, and together they carry at least 1.7 times what one does.
+// Only the full scenario compares the rates. The test does not run in parallel, because the networks must limit the
+// throughput, not the CPU.
 func TestEqualTablesTogether(t *testing.T) {
 	const (
 		size = 96 << 20
@@ -32,8 +33,19 @@ func TestEqualTablesTogether(t *testing.T) {
 		}
 		return size / time.Since(began).Seconds()
 	}
+	carried := func(table int) int64 { return viewer.Received(table) + server.Received(table) }
 	for _, args := range [][]string{{"put", "films/one", film}, {"get", "films/one", "-o", film + ".back"}} {
-		what, one, both := args[0], by("0", args...), by("0+1", args...)
+		what, before := args[0], [2]int64{carried(0), carried(1)}
+		both := by("0+1", args...)
+		for table, start := range before {
+			if n := carried(table) - start; n < size/4 {
+				t.Errorf("%s: table %d has carried only %d of %d bytes", what, table, n, size)
+			}
+		}
+		if !Full() {
+			continue
+		}
+		one := by("0", args...)
 		t.Logf("%s: %.1f MB/s by one table, %.1f MB/s by both, which carry %.1f MB/s each", what, one/1e6, both/1e6, rate/1e6)
 		if both < 1.7*one {
 			t.Errorf("%s: by two tables %.2f times as fast as by one, want 1.7", what, both/one)

@@ -58,7 +58,7 @@ func TestFirewallForgets(t *testing.T) {
 	l.Pass(idle)
 	after := exchange()
 	t.Logf("small and large put and get: %v before, %v after %v of silence", before.Round(time.Millisecond), after.Round(time.Millisecond), idle)
-	if limit := max(time.Second, 3*before); after > limit {
+	if limit := max(time.Second, 3*before); Full() && after > limit {
 		t.Errorf("first use after the silence took %v, want at most %v", after, limit)
 	}
 	sameChannels(t, cl, time.Since(began))

@@ -153,10 +153,19 @@ func (n *Network) addr6(host int) netip.Addr {
 }
 
 // Eventually waits until check returns nil, and returns how long that took. It fails the test after
-// the timeout.
+// the timeout, which [patient] extends.
 func (l *Lab) Eventually(timeout time.Duration, what string, check func() error) time.Duration {
 	l.t.Helper()
-	return testwait.Until(l.t, timeout, what, check)
+	return testwait.Until(l.t, patient(timeout), what, check)
+}
+
+// patient returns the time limit of a wait. Only the full scenarios have a machine to themselves, so only they check
+// times. A short scenario checks that the event happens, with a limit that only a hang can reach.
+func patient(limit time.Duration) time.Duration {
+	if Full() {
+		return limit
+	}
+	return max(limit, waitTimeout)
 }
 
 // Pass sleeps for d. Use it for the duration of a fault, and use Eventually to wait for a

@@ -36,7 +36,7 @@ func TestDirectoriesAreLost(t *testing.T) {
 			}
 			return nil
 		})
-		l.Pass(2 * time.Second) // the others are told within a second of the first record
+		l.Pass(5 * time.Second) // The node reports its position within a second of the first record, but no status shows that.
 		c.Node("a").Kill()
 		if err := errors.Join(os.RemoveAll(dir), os.Rename(old, dir)); err != nil {
 			t.Fatal(err)

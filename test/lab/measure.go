@@ -3,6 +3,7 @@ package lab
 import (
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"strconv"
 	"strings"
@@ -23,8 +24,12 @@ func (m Metrics) sum(name string) (total int64) {
 	return total
 }
 
-// scraper disables keep-alives, so that it never reuses a connection that a fault broke.
-var scraper = &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+// scraper disables keep-alives, so that it never reuses a connection that a fault broke. The kernel accepts
+// a connection even for a slow node, so only the dial has a short timeout.
+var scraper = &http.Client{
+	Timeout:   patient(2 * time.Second),
+	Transport: &http.Transport{DisableKeepAlives: true, DialContext: (&net.Dialer{Timeout: 2 * time.Second}).DialContext},
+}
 
 // Metrics scrapes the current metrics of the host's node.
 func (h *Host) Metrics() (Metrics, error) {

@@ -115,6 +115,7 @@ func (p *Process) Stop() {
 
 // Wait waits for the process to end by itself.
 func (p *Process) Wait(within time.Duration) error {
+	within = patient(within)
 	select {
 	case <-p.ended:
 	case <-time.After(within):

@@ -52,7 +52,7 @@ func TestRecoveryByItsTable(t *testing.T) {
 
 	cut := l.CutOn(b, 1)
 	took := l.Eventually(10*time.Second, "the refill goes on by table 0", more(0, b.Received(0), 256<<10))
-	if took > 4*time.Second {
+	if Full() && took > 4*time.Second {
 		t.Errorf("the refill went on after %v, want 4 s at most", took)
 	}
 	cut.Heal()

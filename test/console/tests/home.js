@@ -13,9 +13,6 @@ import { browserTest, cluster } from "../fixture.js";
 
 /** @typedef {import("playwright-core").Page} Page */
 
-/** The time in milliseconds after which a page that shows no change counts as hung. */
-const patience = 120_000;
-
 const cannotMount = spawnSync("unshare", ["--mount", "true"]).status !== 0 && "mounting the disks needs root";
 
 /**
@@ -144,7 +141,6 @@ browserTest(
 
       const visit = await open(origin);
       const { page } = visit;
-      page.setDefaultTimeout(patience);
       const keys = (await readFile(join(home.dir, "state", "s3.keys"), "utf8")).split(/\s+/);
       await page.getByLabel("Access key").fill(String(keys[1]));
       await page.getByLabel("Secret key").fill(String(keys[3]));

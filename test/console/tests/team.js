@@ -43,7 +43,6 @@ browserTest(
     for (const [name, team] of Object.entries(teams)) {
       const visit = await open(`${origin}/filesystems`);
       const { page } = visit;
-      page.setDefaultTimeout(120_000); // The provider's pages are large, and it hashes passwords slowly.
       const updates = await recordUpdates(page);
       await page.getByRole("heading", { name: "Log in to Foci" }).waitFor();
       await page.getByRole("link", { name: "Log in with corp" }).click();
