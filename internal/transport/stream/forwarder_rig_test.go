@@ -145,20 +145,16 @@ func trio(t *testing.T, memory int64) (f, a, b *replicaNode, client by) {
 	return f, a, b, f.connect(t, "")
 }
 
-// pending is a request whose outcome can be awaited once.
-type pending struct {
-	*Request
-	outcome chan callResult
-}
+// pending is a request whose outcome can be awaited.
+type pending struct{ *Request }
 
 func begin(t *testing.T, to Sender, q *Request, ticket uint64, arg int) pending {
 	t.Helper()
-	p := pending{q, make(chan callResult, 1)}
-	q.Class, q.Head, q.result = foci.Bulk, append(binary.LittleEndian.AppendUint64(nil, ticket), byte(arg)), p.outcome
+	q.Class, q.Head, q.ended = foci.Bulk, append(binary.LittleEndian.AppendUint64(nil, ticket), byte(arg)), make(chan struct{})
 	if err := to.Send(q); err != nil {
 		t.Fatal(err)
 	}
-	return p
+	return pending{q}
 }
 
 func sendUpload(t *testing.T, to Sender, ticket uint64, copies int, body []byte) pending {
@@ -173,7 +169,8 @@ func sendCopy(t *testing.T, to Sender, ticket uint64, target int) pending {
 
 func (p pending) wait(t *testing.T) callResult {
 	t.Helper()
-	return testwait.Receive(t, patience, "the response", p.outcome)
+	testwait.Receive(t, patience, "the response", p.ended)
+	return p.result
 }
 
 // wantReceipt fails unless the given node has acknowledged the given body.

@@ -62,9 +62,10 @@ type Request struct {
 	Receiver Receiver
 
 	size      int64
-	moves     int                    // moves to another channel; owned by the link that sends it
-	since     time.Duration          // when the request began to wait for a channel; owned by the link that sends it
-	result    chan callResult        // used by Call instead of Done
+	moves     int           // moves to another channel; owned by the link that sends it
+	since     time.Duration // when the request began to wait for a channel; owned by the link that sends it
+	ended     chan struct{} // Call uses ended instead of Done. The channel is closed when result is set.
+	result    callResult
 	copied    bool                   // short enough to be copied into the write queue
 	finished  atomic.Bool            // the goroutine that sets it calls Done
 	canceled  atomic.Bool            // the request was canceled
@@ -227,8 +228,9 @@ func (q *Request) refused(err error) error {
 func (q *Request) done(r *Reply, err error) {
 	q.releaseQuota()
 	closeSource(q.Source)
-	if q.result != nil {
-		q.result <- callResult{r, err}
+	if q.ended != nil {
+		q.result = callResult{r, err}
+		close(q.ended)
 		return
 	}
 	if q.Receiver != nil {
@@ -266,7 +268,7 @@ func (q *Request) Begin(u *Quota, compressed bool) (ok bool, err error) {
 		size += q.Source.Size()
 	}
 	switch body := size - int64(len(q.Head)); {
-	case q.Class >= foci.NumClasses || q.Done == nil && q.Receiver == nil && q.result == nil || q.Source != nil && len(q.Body) > 0:
+	case q.Class >= foci.NumClasses || q.Done == nil && q.Receiver == nil && q.ended == nil || q.Source != nil && len(q.Body) > 0:
 		return false, foci.Errorf(foci.Invalid, "invalid request: the class is invalid, Done is missing, or both Body and Source are set")
 	case len(q.Head) > wire.MaxHead || body > wire.MaxBody || body < 0:
 		return false, foci.Errorf(foci.TooLarge, "the request has %d bytes of head and %d of body, the limits are %d and %d", len(q.Head), body, wire.MaxHead, wire.MaxBody)
@@ -323,18 +325,19 @@ type callResult struct {
 // Call sends a request and waits for the complete reply, including the body. If ctx ends first, Call
 // returns the context's cause as an error of kind Canceled.
 func Call(ctx context.Context, to Sender, class foci.Class, method wire.Method, head, body []byte) (*Reply, error) {
-	got := make(chan callResult, 1)
-	q := &Request{Class: class, Method: method, Head: head, Body: body, result: got}
+	// A channel that carried the result would cost a second allocation.
+	q := &Request{Class: class, Method: method, Head: head, Body: body, ended: make(chan struct{})}
 	if err := to.Send(q); err != nil {
 		return nil, err
 	}
 	select {
-	case a := <-got:
-		return a.reply, a.err
+	case <-q.ended:
+		return q.result.reply, q.result.err
 	case <-ctx.Done():
 	}
 	q.Cancel()
-	a := <-got
+	<-q.ended
+	a := q.result
 	if a.err != nil && foci.KindOf(a.err) == foci.Canceled {
 		a.err = foci.Errorf(foci.Canceled, "%v request to node %s: %w", class, to.Node().Short(), context.Cause(ctx))
 	}
