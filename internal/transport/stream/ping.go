@@ -61,9 +61,10 @@ func (c *Client) onPong(contents []byte) {
 		return
 	}
 	rtt := time.Since(c.openedAt) - time.Duration(binary.LittleEndian.Uint64(echoed))
-	if rtt <= 0 {
+	if rtt < 0 {
 		return
 	}
+	rtt = max(rtt, time.Microsecond) // A coarse or simulated clock can measure 0, which would mean "unknown".
 	c.pingStats.trips.add(rtt)
 	if c.cfg.Trips != nil {
 		c.cfg.Trips.Observe(Path{c.Peer.Node, c.Peer.Table}, rtt)
