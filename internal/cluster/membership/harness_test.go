@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/renewal"
 	"github.com/foci-store/foci/internal/cluster/serve"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/mesh"
@@ -52,7 +53,7 @@ func starting(t testing.TB, n byte, creds *auth.Credentials, change ...func(*Con
 	var handlers *serve.Handlers
 	mc := mesh.Config{
 		Cluster: "c", Node: foci.NodeID{n}, Incarnation: 1, Role: foci.RoleData,
-		Listen: []mesh.Listener{{Addr: addr}}, Timing: mesh.Timing{Grace: time.Second},
+		Listen: []mesh.Listener{{Addr: addr}}, Timing: mesh.Timing{Grace: time.Second}, Network: bubble.Net(t),
 		Handler: mesh.HandlerFunc(func(in *mesh.Incoming) { <-begun; handlers.Serve(in) }),
 		Observer: mesh.PeerFunc(func(e mesh.PeerEvent) {
 			if e.Up {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"net"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -21,6 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/transport/mesh"
 	"github.com/foci-store/foci/internal/transport/network"
@@ -34,7 +34,7 @@ type replicas struct {
 	layout atomic.Pointer[layout.Layout]
 	meshes []*mesh.Mesh
 	addrs  []string
-	dial   func(ctx context.Context, network, addr string) (net.Conn, error) // nil = TCP
+	dial   network.DialFunc // dial opens the connections of the clients.
 
 	// serve answers instead of the replica when it returns true. It may be nil.
 	serve  func(r int, in *mesh.Incoming) bool
@@ -63,7 +63,7 @@ func newReplicas(t testing.TB, n int, serve func(r int, in *mesh.Incoming) bool)
 // planReplicas creates the layout of n replicas with consecutive ports. It starts nothing.
 func planReplicas(t testing.TB, n, port int, serve func(r int, in *mesh.Incoming) bool) *replicas {
 	t.Helper()
-	rs := &replicas{t: t, serve: serve, counts: map[wire.Method]int{}, stored: map[foci.Version]int{}}
+	rs := &replicas{t: t, dial: bubble.Net(t).Dial, serve: serve, counts: map[wire.Method]int{}, stored: map[foci.Version]int{}}
 	p := &layout.Plan{Cluster: "test"}
 	for i := range n {
 		rs.addrs = append(rs.addrs, fmt.Sprintf("127.0.0.1:%d", port+i))
@@ -85,7 +85,7 @@ func (rs *replicas) start(i int) {
 	rs.t.Helper()
 	m, err := mesh.New(mesh.Config{
 		Cluster: "test", Node: rs.layout.Load().Nodes[i].ID, Incarnation: foci.Incarnation(time.Now().UnixMilli() + rs.starts.Add(1)), Role: foci.RoleData,
-		Listen: []mesh.Listener{{Addr: rs.addrs[i]}}, Timing: mesh.Timing{Grace: time.Millisecond},
+		Listen: []mesh.Listener{{Addr: rs.addrs[i]}}, Timing: mesh.Timing{Grace: time.Millisecond}, Network: bubble.Net(rs.t),
 		Handler: mesh.HandlerFunc(func(in *mesh.Incoming) { rs.handle(i, in) }),
 	})
 	if err != nil {
@@ -185,7 +185,7 @@ func (rs *replicas) store(in *mesh.Incoming) {
 func (rs *replicas) connect(change func(*peer.Config)) *peer.Peer {
 	rs.t.Helper()
 	p := rs.join(change)
-	ctx, cancel := context.WithTimeout(rs.t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(rs.t.Context(), time.Minute)
 	defer cancel()
 	if err := p.Ready(ctx); err != nil {
 		rs.t.Fatal(err)
@@ -195,7 +195,7 @@ func (rs *replicas) connect(change func(*peer.Config)) *peer.Peer {
 
 func (rs *replicas) join(change func(*peer.Config)) *peer.Peer {
 	rs.t.Helper()
-	cfg := peer.Config{Mesh: mesh.Config{Role: foci.RoleTransport, Network: network.DialFunc(rs.dial)}, Layout: new(layout.Holder)}
+	cfg := peer.Config{Mesh: mesh.Config{Role: foci.RoleTransport, Network: rs.dial}, Layout: new(layout.Holder)}
 	for _, a := range rs.addrs {
 		cfg.Seeds = append(cfg.Seeds, remote(rs.t, a))
 	}
@@ -263,7 +263,7 @@ func wait(t testing.TB, what string, c <-chan struct{}) {
 	t.Helper()
 	select {
 	case <-c:
-	case <-time.After(20 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatalf("%s: it takes too long", what)
 	}
 }

@@ -13,40 +13,43 @@ import (
 	"github.com/foci-store/foci/internal/core/txn"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
 // TestQueuedLegOutlivesTheReader: a slow replica gets a record whose turn comes after the caller
 // was answered, and has taken its content back.
 func TestQueuedLegOutlivesTheReader(t *testing.T) {
-	const window = txn.DefaultWindow / foci.MaxPayload
-	held := make(chan *mesh.Incoming, window+1)
-	rs := newReplicas(t, 3, func(r int, in *mesh.Incoming) bool {
-		if r != 2 || in.Method != wire.MethodStore {
-			return false
-		}
-		in.Collect(func(error) { held <- in })
-		return true
-	})
-	p := rs.connect(func(c *peer.Config) { c.Stall, c.Linger = time.Minute, time.Minute })
-	content := bytes.Repeat([]byte{7}, foci.MaxPayload)
-	for i := range window {
-		if err := write(t, p, strconv.Itoa(i), content, time.Hour, nil).result(t); err != nil {
-			t.Fatal(err)
-		}
-	}
-	writeAndTakeBack(t, p, bytes.Clone(content))
-	for i := range window + 1 {
-		select {
-		case in := <-held:
-			if !bytes.Equal(in.Body, content) {
-				t.Errorf("record %d has other content", i)
+	bubble.Test(t, func(t *testing.T) {
+		const window = txn.DefaultWindow / foci.MaxPayload
+		held := make(chan *mesh.Incoming, window+1)
+		rs := newReplicas(t, 3, func(r int, in *mesh.Incoming) bool {
+			if r != 2 || in.Method != wire.MethodStore {
+				return false
 			}
-			in.Reply((&wire.StoreReply{Epoch: 1}).Append(nil), nil)
-		case <-time.After(20 * time.Second):
-			t.Fatalf("the slow replica got %d of %d records", i, window+1)
+			in.Collect(func(error) { held <- in })
+			return true
+		})
+		p := rs.connect(func(c *peer.Config) { c.Stall, c.Linger = time.Minute, time.Minute })
+		content := bytes.Repeat([]byte{7}, foci.MaxPayload)
+		for i := range window {
+			if err := write(t, p, strconv.Itoa(i), content, time.Hour, nil).result(t); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
+		writeAndTakeBack(t, p, bytes.Clone(content))
+		for i := range window + 1 {
+			select {
+			case in := <-held:
+				if !bytes.Equal(in.Body, content) {
+					t.Errorf("record %d has other content", i)
+				}
+				in.Reply((&wire.StoreReply{Epoch: 1}).Append(nil), nil)
+			case <-time.After(20 * time.Second):
+				t.Fatalf("the slow replica got %d of %d records", i, window+1)
+			}
+		}
+	})
 }
 
 // writeAndTakeBack puts content that each attempt reads, and overwrites it once a quorum has it.

@@ -20,6 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -113,7 +114,7 @@ func TestOwnerGoesAway(t *testing.T) {
 	for name, relayed := range map[string]bool{"lost": false, "relayed": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ownerGoesAway(t, relayed)
+			bubble.Test(t, func(t *testing.T) { ownerGoesAway(t, relayed) })
 		})
 	}
 }

@@ -46,13 +46,13 @@ func sumsHold(t testing.TB, b *Backend) *digest.Tree {
 
 // sumsKept is sumsHold for a crash point.
 func sumsKept(b *Backend) error {
-	for range 10_000 {
+	for began := time.Now(); time.Since(began) < storetest.Patience; {
 		if tree, _ := b.Sums(0).Tree(); tree != nil {
 			return sumsDiffer(b, tree)
 		}
 		time.Sleep(time.Millisecond)
 	}
-	return errors.New("the sums are not complete after 10 s")
+	return errors.New("the sums never become complete")
 }
 
 // sumsDiffer returns an error if a tree is not that of the rows.

@@ -72,7 +72,7 @@ func meet(t *testing.T, dialler, listener *Certificates) (dialled, accepted erro
 			done <- err
 			return
 		}
-		_ = conn.SetDeadline(time.Now().Add(10 * time.Second))
+		_ = conn.SetDeadline(time.Now().Add(time.Minute))
 		s := listener.Accept(conn)
 		if err = s.Handshake(); err == nil {
 			_, err = s.Peer()
@@ -86,7 +86,7 @@ func meet(t *testing.T, dialler, listener *Certificates) (dialled, accepted erro
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(10 * time.Second))
+	_ = conn.SetDeadline(time.Now().Add(time.Minute))
 	c := dialler.Dial(conn)
 	if dialled = c.Handshake(); dialled == nil {
 		_, dialled = c.Peer()

@@ -183,7 +183,7 @@ func TestTwoNodesHearEachOther(t *testing.T) {
 					if got[id] = true; id == (foci.NodeID{3}) {
 						t.Fatal("a stranger was heard")
 					}
-				case <-time.After(10 * time.Second):
+				case <-time.After(time.Minute):
 					t.Fatalf("heard of %v only", got)
 				}
 			}

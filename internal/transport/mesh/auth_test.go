@@ -3,7 +3,6 @@ package mesh
 import (
 	"context"
 	"errors"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,10 +13,12 @@ import (
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/frame"
 	"github.com/foci-store/foci/internal/transport/handshake"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // clusterKey are credentials with the cluster key that begins with n.
@@ -177,7 +178,7 @@ func loose(c *Config, creds *auth.Credentials) *auth.Credentials {
 // pretend listens with the certificate of one node and says that it is another.
 func pretend(t *testing.T, id foci.NodeID, creds *auth.Credentials) string {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	ln, err := network.Listen(bubble.Net(t), "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -208,43 +209,47 @@ func pretend(t *testing.T, id foci.NodeID, creds *auth.Credentials) string {
 // TestForeignRoles: a client's credential does not make a member, neither in a
 // mesh that is asked for it nor in the hands of one who says so on the wire.
 func TestForeignRoles(t *testing.T) {
-	home := newPKI(t, "test")
-	for name, creds := range map[string]*auth.Credentials{"key": clientKey(t, 1, "web"), "tls": home.client("web")} {
-		for _, role := range []foci.Role{foci.RoleData, foci.RoleClient} {
-			_, err := New(Config{Cluster: "test", Node: nodeID(2), Role: role, Auth: creds})
-			if foci.KindOf(err) != foci.Denied || !strings.Contains(err.Error(), "cannot be used by a cluster member") {
-				t.Errorf("%s, %v: %v", name, role, err)
+	bubble.Test(t, func(t *testing.T) {
+		home := newPKI(t, "test")
+		for name, creds := range map[string]*auth.Credentials{"key": clientKey(t, 1, "web"), "tls": home.client("web")} {
+			for _, role := range []foci.Role{foci.RoleData, foci.RoleClient} {
+				_, err := New(Config{Cluster: "test", Node: nodeID(2), Role: role, Auth: creds})
+				if foci.KindOf(err) != foci.Denied || !strings.Contains(err.Error(), "cannot be used by a cluster member") {
+					t.Errorf("%s, %v: %v", name, role, err)
+				}
 			}
 		}
-	}
-	if _, err := New(Config{Cluster: "test", Node: nodeID(2), Role: foci.RoleData, Auth: home.node(nodeID(3), time.Now())}); foci.KindOf(err) != foci.Denied {
-		t.Errorf("another node's certificate: %v", err)
-	}
-	if _, err := New(Config{Cluster: "work", Node: nodeID(3), Role: foci.RoleData, Auth: home.node(nodeID(3), time.Now())}); foci.KindOf(err) != foci.Denied {
-		t.Errorf("another cluster's certificate: %v", err)
-	}
-	asMember := func(h *handshake.Hello) { h.Node, h.Role = nodeID(2), foci.RoleData }
-	for _, tc := range []struct{ node, client *auth.Credentials }{
-		{clusterKey(1), clientKey(t, 1, "web")}, {home.node(nodeID(1), time.Now()), home.client("web")},
-	} {
-		conn, err := net.Dial("tcp", startNode(t, 1, with(tc.node)).addr)
-		if err != nil {
-			t.Fatal(err)
+		if _, err := New(Config{Cluster: "test", Node: nodeID(2), Role: foci.RoleData, Auth: home.node(nodeID(3), time.Now())}); foci.KindOf(err) != foci.Denied {
+			t.Errorf("another node's certificate: %v", err)
 		}
-		r := rawConn(t, tc.client.Certificates().Dial(conn).Conn)
-		r.refused("cannot be used by a cluster member", asMember, func(h *handshake.Hello) { h.Auth = auth.StepTLS })
-	}
+		if _, err := New(Config{Cluster: "work", Node: nodeID(3), Role: foci.RoleData, Auth: home.node(nodeID(3), time.Now())}); foci.KindOf(err) != foci.Denied {
+			t.Errorf("another cluster's certificate: %v", err)
+		}
+		asMember := func(h *handshake.Hello) { h.Node, h.Role = nodeID(2), foci.RoleData }
+		for _, tc := range []struct{ node, client *auth.Credentials }{
+			{clusterKey(1), clientKey(t, 1, "web")}, {home.node(nodeID(1), time.Now()), home.client("web")},
+		} {
+			conn, err := bubble.Net(t).Dial(t.Context(), "tcp", startNode(t, 1, with(tc.node)).addr)
+			if err != nil {
+				t.Fatal(err)
+			}
+			r := rawConn(t, tc.client.Certificates().Dial(conn).Conn)
+			r.refused("cannot be used by a cluster member", asMember, func(h *handshake.Hello) { h.Auth = auth.StepTLS })
+		}
+	})
 }
 
 // TestPlainHello: a node with a key takes no hello without TLS, whatever step of
 // authentication it offers, and says so in plain.
 func TestPlainHello(t *testing.T) {
-	nd := startNode(t, 1, with(clusterKey(1)))
-	for step, want := range map[uint8]string{
-		auth.StepNone: "requires TLS", auth.StepTLS: "requires TLS",
-	} {
-		rawDial(t, nd.addr).refused(want, func(h *handshake.Hello) { h.Auth, h.Proof = step, make([]byte, handshake.NonceSize) })
-	}
+	bubble.Test(t, func(t *testing.T) {
+		nd := startNode(t, 1, with(clusterKey(1)))
+		for step, want := range map[uint8]string{
+			auth.StepNone: "requires TLS", auth.StepTLS: "requires TLS",
+		} {
+			rawDial(t, nd.addr).refused(want, func(h *handshake.Hello) { h.Auth, h.Proof = step, make([]byte, handshake.NonceSize) })
+		}
+	})
 }
 
 // refused says hello and wants to be refused with a text.
@@ -266,38 +271,42 @@ func (r *raw) refused(want string, change ...func(*handshake.Hello)) {
 
 // TestSelf: a node that dials its own address knows it, whatever is proved.
 func TestSelf(t *testing.T) {
-	home := newPKI(t, "test")
-	for name, creds := range map[string]*auth.Credentials{"nothing": nil, "key": clusterKey(1), "tls": home.node(nodeID(1), time.Now())} {
-		nd := startNode(t, 1, with(creds))
-		if _, err := nd.Dial(testContext(t), addrOf(nd.addr), false); !errors.Is(err, ErrSelf) || foci.KindOf(err) != foci.Denied {
-			t.Errorf("%s: %v", name, err)
+	bubble.Test(t, func(t *testing.T) {
+		home := newPKI(t, "test")
+		for name, creds := range map[string]*auth.Credentials{"nothing": nil, "key": clusterKey(1), "tls": home.node(nodeID(1), time.Now())} {
+			nd := startNode(t, 1, with(creds))
+			if _, err := nd.Dial(testContext(t), addrOf(nd.addr), false); !errors.Is(err, ErrSelf) || foci.KindOf(err) != foci.Denied {
+				t.Errorf("%s: %v", name, err)
+			}
+			twin := startNode(t, 1, with(creds)) // of a copied directory
+			if _, err := twin.Dial(testContext(t), addrOf(nd.addr), false); errors.Is(err, ErrSelf) || foci.KindOf(err) != foci.Denied {
+				t.Errorf("%s: another process with our id: %v", name, err)
+			}
 		}
-		twin := startNode(t, 1, with(creds)) // of a copied directory
-		if _, err := twin.Dial(testContext(t), addrOf(nd.addr), false); errors.Is(err, ErrSelf) || foci.KindOf(err) != foci.Denied {
-			t.Errorf("%s: another process with our id: %v", name, err)
-		}
-	}
+	})
 }
 
 // TestOlderIncarnation: a process that should have ended is not let in once the
 // node's new start was met, and what it had open is closed.
 func TestOlderIncarnation(t *testing.T) {
-	nd := startNode(t, 1)
-	start := func(i foci.Incarnation) *node {
-		return startNode(t, 2, func(c *Config) { c.Incarnation = i })
-	}
-	old := start(5)
-	l := connect(t, old, nd, true)
-	waitEvent(t, old, true)
-	connect(t, start(6), nd, false)
-	waitEvent(t, old, false)
-	waitFor(t, "a refusal", func() bool {
-		_, err := l.Call(context.Background(), foci.Reg, methodNull, nil, nil)
-		return foci.KindOf(err) == foci.Unreachable && strings.Contains(err.Error(), "old process")
+	bubble.Test(t, func(t *testing.T) {
+		nd := startNode(t, 1)
+		start := func(i foci.Incarnation) *node {
+			return startNode(t, 2, func(c *Config) { c.Incarnation = i })
+		}
+		old := start(5)
+		l := connect(t, old, nd, true)
+		waitEvent(t, old, true)
+		connect(t, start(6), nd, false)
+		waitEvent(t, old, false)
+		waitFor(t, "a refusal", func() bool {
+			_, err := l.Call(context.Background(), foci.Reg, methodNull, nil, nil)
+			return foci.KindOf(err) == foci.Unreachable && strings.Contains(err.Error(), "old process")
+		})
+		if _, err := nd.Dial(testContext(t), addrOf(old.addr), false); foci.KindOf(err) != foci.Denied {
+			t.Errorf("it is believed when it is dialled: %v", err)
+		}
 	})
-	if _, err := nd.Dial(testContext(t), addrOf(old.addr), false); foci.KindOf(err) != foci.Denied {
-		t.Errorf("it is believed when it is dialled: %v", err)
-	}
 }
 
 // TestGuarded: nobody listens beyond loopback with nothing to prove, unless he
@@ -328,22 +337,24 @@ func TestGuarded(t *testing.T) {
 // TestRenewed: a node judges by new files without a restart.
 func TestRenewed(t *testing.T) {
 	t.Parallel()
-	home, fresh := newPKI(t, "test"), newPKI(t, "test")
-	nd := startNode(t, 1, with(home.node(nodeID(1), time.Now())))
-	connect(t, startClient(t, with(home.client("web"))), nd, false)
-	cert, key, err := fresh.ca.Node(nodeID(1), "n", time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	home.file("ca.pem", fresh.ca.Cert())
-	home.file("key.pem", key)
-	home.file("cert.pem", cert)
-	creds := fresh.client("web")
-	waitFor(t, "the new files to be used", func() bool {
-		_, err := startClient(t, with(creds)).Dial(testContext(t), addrOf(nd.addr), false)
-		return err == nil
+	bubble.Test(t, func(t *testing.T) {
+		home, fresh := newPKI(t, "test"), newPKI(t, "test")
+		nd := startNode(t, 1, with(home.node(nodeID(1), time.Now())))
+		connect(t, startClient(t, with(home.client("web"))), nd, false)
+		cert, key, err := fresh.ca.Node(nodeID(1), "n", time.Now())
+		if err != nil {
+			t.Fatal(err)
+		}
+		home.file("ca.pem", fresh.ca.Cert())
+		home.file("key.pem", key)
+		home.file("cert.pem", cert)
+		creds := fresh.client("web")
+		waitFor(t, "the new files to be used", func() bool {
+			_, err := startClient(t, with(creds)).Dial(testContext(t), addrOf(nd.addr), false)
+			return err == nil
+		})
+		if _, err := startClient(t, with(home.client("db"))).Dial(testContext(t), addrOf(nd.addr), false); foci.KindOf(err) != foci.Denied {
+			t.Errorf("the old authority is still believed: %v", err)
+		}
 	})
-	if _, err := startClient(t, with(home.client("db"))).Dial(testContext(t), addrOf(nd.addr), false); foci.KindOf(err) != foci.Denied {
-		t.Errorf("the old authority is still believed: %v", err)
-	}
 }

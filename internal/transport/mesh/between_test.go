@@ -3,21 +3,22 @@ package mesh
 import (
 	"crypto/tls"
 	"io"
-	"net"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/frame"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // proxy accepts one connection, ends its TLS with credentials of its own and
 // passes everything on to a node under TLS of its own.
 func proxy(t *testing.T, to string, creds *auth.Credentials) (addr string) {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	ln, err := network.Listen(bubble.Net(t), "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +35,7 @@ func proxy(t *testing.T, to string, creds *auth.Credentials) (addr string) {
 			return
 		}
 		defer near.Close()
-		far, err := net.Dial("tcp", to)
+		far, err := bubble.Net(t).Dial(t.Context(), "tcp", to)
 		if err != nil {
 			return
 		}
@@ -61,29 +62,31 @@ func proxy(t *testing.T, to string, creds *auth.Credentials) (addr string) {
 // is refused by both: the dialling side ends the handshake, and the node does not
 // believe the proxy's certificate.
 func TestManInTheMiddle(t *testing.T) {
-	nd := startNode(t, 1, with(clusterKey(1)))
-	other, err := clusterKey(2).For("test", nodeID(1), foci.RoleData)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name, creds := range map[string]*auth.Credentials{"client": clientKey(t, 1, "web"), "member": clusterKey(1)} {
-		from := startClient(t, with(creds))
-		if _, err := from.Dial(testContext(t), addrOf(proxy(t, nd.addr, other)), false); foci.KindOf(err) != foci.Denied {
-			t.Errorf("a %s comes through: %v", name, err)
+	bubble.Test(t, func(t *testing.T) {
+		nd := startNode(t, 1, with(clusterKey(1)))
+		other, err := clusterKey(2).For("test", nodeID(1), foci.RoleData)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	conn, err := net.Dial("tcp", nd.addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	// A proxy that believes the node all the same is refused by it.
-	r := rawConn(t, tls.Client(conn, &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{pair(t, 2)}}))
-	h, b := r.next()
-	if err := frame.DecodeError(foci.NodeID{}, b); h.Type != frame.Refuse || !strings.Contains(err.Error(), "not issued by a trusted authority") {
-		t.Errorf("the node to the proxy: type %d, %v", h.Type, err)
-	}
-	r.ended()
-	connect(t, startClient(t, with(clientKey(t, 1, "web"))), nd, false)
+		for name, creds := range map[string]*auth.Credentials{"client": clientKey(t, 1, "web"), "member": clusterKey(1)} {
+			from := startClient(t, with(creds))
+			if _, err := from.Dial(testContext(t), addrOf(proxy(t, nd.addr, other)), false); foci.KindOf(err) != foci.Denied {
+				t.Errorf("a %s comes through: %v", name, err)
+			}
+		}
+		conn, err := bubble.Net(t).Dial(t.Context(), "tcp", nd.addr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		// A proxy that believes the node all the same is refused by it.
+		r := rawConn(t, tls.Client(conn, &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{pair(t, 2)}}))
+		h, b := r.next()
+		if err := frame.DecodeError(foci.NodeID{}, b); h.Type != frame.Refuse || !strings.Contains(err.Error(), "not issued by a trusted authority") {
+			t.Errorf("the node to the proxy: type %d, %v", h.Type, err)
+		}
+		r.ended()
+		connect(t, startClient(t, with(clientKey(t, 1, "web"))), nd, false)
+	})
 }
 
 // pair is the certificate of node 2, signed with the key that begins with n.

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/transport/handshake"
 )
 
@@ -73,7 +74,7 @@ func TestVital(t *testing.T) {
 		"bytes":   func(c *Config) { c.Limits.LinkBytes = 2048 },
 		"queue":   func(c *Config) { c.Classes[foci.Bulk].QueueBytes = 2048 },
 	} {
-		t.Run(name, func(t *testing.T) {
+		bubble.Run(t, name, func(t *testing.T) {
 			server, client := startNode(t, 1), startClient(t, limit)
 			l := connect(t, client, server, false)
 			var held []<-chan outcome

@@ -9,6 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/frame"
 	"github.com/foci-store/foci/internal/transport/network"
@@ -142,23 +143,25 @@ func FuzzAsking(f *testing.F) {
 // TestRandomFrames is a little of both under fixed seeds.
 func TestRandomFrames(t *testing.T) {
 	testmain.Slow(t)
-	nd := startNode(t, 1, func(c *Config) { c.Limits.ChannelRequests = 4 })
-	for range 1 << 14 {
-		nd.slow <- struct{}{}
-	}
-	for seed := range testmain.Size[uint64](24, 150) {
-		rng := rand.New(rand.NewPCG(seed, 1))
-		b := make([]byte, 6*(1+rng.IntN(40)))
-		for i := range b {
-			b[i] = byte(rng.Uint32())
-			if i%6 == 0 && rng.IntN(2) == 0 { // mostly what belongs to messages
-				b[i] = byte(3 + rng.IntN(3))
+	bubble.Test(t, func(t *testing.T) {
+		nd := startNode(t, 1, func(c *Config) { c.Limits.ChannelRequests = 4 })
+		for range 1 << 14 {
+			nd.slow <- struct{}{}
+		}
+		for seed := range testmain.Size[uint64](24, 150) {
+			rng := rand.New(rand.NewPCG(seed, 1))
+			b := make([]byte, 6*(1+rng.IntN(40)))
+			for i := range b {
+				b[i] = byte(rng.Uint32())
+				if i%6 == 0 && rng.IntN(2) == 0 { // mostly what belongs to messages
+					b[i] = byte(3 + rng.IntN(3))
+				}
+			}
+			playServer(t, nd, script(b))
+			if seed%4 == 0 {
+				playClient(t, script(b))
 			}
 		}
-		playServer(t, nd, script(b))
-		if seed%4 == 0 {
-			playClient(t, script(b))
-		}
-	}
-	alive(t, nd)
+		alive(t, nd)
+	})
 }

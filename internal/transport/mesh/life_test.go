@@ -252,114 +252,124 @@ func TestBlackHole(t *testing.T) {
 
 // TestCloseAnswers: whoever closes answers what it serves first.
 func TestCloseAnswers(t *testing.T) {
-	server, client := startNode(t, 1, func(c *Config) { c.Timing.Grace = time.Minute }), startClient(t)
-	l := connect(t, client, server, false)
-	got := ask(t, l, &Request{Class: foci.Reg, Method: methodHold})
-	in := <-server.held
-	closed := make(chan struct{})
-	go func() {
-		defer close(closed)
+	bubble.Test(t, func(t *testing.T) {
+		server, client := startNode(t, 1, func(c *Config) { c.Timing.Grace = time.Minute }), startClient(t)
+		l := connect(t, client, server, false)
+		got := ask(t, l, &Request{Class: foci.Reg, Method: methodHold})
+		in := <-server.held
+		closed := make(chan struct{})
+		go func() {
+			defer close(closed)
+			_ = server.Close()
+		}()
+		waitFor(t, "goaway", func() bool { // new requests are not sent there any more
+			list := l.open[foci.Reg].Load()
+			return len(*list) == 0
+		})
+		in.Reply([]byte("just in time"), nil)
+		if o := get(t, got); o.err != nil || string(o.reply.Head) != "just in time" {
+			t.Fatalf("%v", o.err)
+		}
+		<-closed
 		_ = server.Close()
-	}()
-	waitFor(t, "goaway", func() bool { // new requests are not sent there any more
-		list := l.open[foci.Reg].Load()
-		return len(*list) == 0
 	})
-	in.Reply([]byte("just in time"), nil)
-	if o := get(t, got); o.err != nil || string(o.reply.Head) != "just in time" {
-		t.Fatalf("%v", o.err)
-	}
-	<-closed
-	_ = server.Close()
 }
 
 // TestWiden: little load uses one channel of a class, much uses all.
 func TestWiden(t *testing.T) {
-	server, client := startNode(t, 1), startClient(t)
-	l := connect(t, client, server, false)
-	open := func() (n int) {
-		for _, c := range l.Stats().Channels {
-			if c.Class == foci.Reg && c.State == "open" {
-				n++
+	bubble.Test(t, func(t *testing.T) {
+		server, client := startNode(t, 1), startClient(t)
+		l := connect(t, client, server, false)
+		open := func() (n int) {
+			for _, c := range l.Stats().Channels {
+				if c.Class == foci.Reg && c.State == "open" {
+					n++
+				}
+			}
+			return n
+		}
+		for range 100 {
+			if _, err := l.Call(testContext(t), foci.Reg, methodNull, nil, nil); err != nil {
+				t.Fatal(err)
 			}
 		}
-		return n
-	}
-	for range 100 {
-		if _, err := l.Call(testContext(t), foci.Reg, methodNull, nil, nil); err != nil {
-			t.Fatal(err)
+		if n := open(); n != 1 {
+			t.Errorf("%d channels for one request at a time", n)
 		}
-	}
-	if n := open(); n != 1 {
-		t.Errorf("%d channels for one request at a time", n)
-	}
-	var all []<-chan outcome
-	waitFor(t, "six channels", func() bool {
-		for range busyRequests {
-			if len(all) < 3000 {
-				all = append(all, ask(t, l, &Request{Class: foci.Reg, Method: methodHold}))
+		var all []<-chan outcome
+		waitFor(t, "six channels", func() bool {
+			for range busyRequests {
+				if len(all) < 3000 {
+					all = append(all, ask(t, l, &Request{Class: foci.Reg, Method: methodHold}))
+				}
+			}
+			return open() == DefaultChannels[foci.Reg]
+		})
+		for range all {
+			(<-server.held).Reply(nil, nil)
+		}
+		for _, got := range all {
+			if o := get(t, got); o.err != nil {
+				t.Fatal(o.err)
 			}
 		}
-		return open() == DefaultChannels[foci.Reg]
 	})
-	for range all {
-		(<-server.held).Reply(nil, nil)
-	}
-	for _, got := range all {
-		if o := get(t, got); o.err != nil {
-			t.Fatal(o.err)
-		}
-	}
 }
 
 // TestRemovePeer: requests of a removed link end, and no more are taken.
 func TestRemovePeer(t *testing.T) {
-	server, client := startNode(t, 1), startNode(t, 2)
-	l, err := client.AddPeer(Peer{Node: server.id, Addrs: at(server.addr)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	got := ask(t, l, &Request{Class: foci.Bulk, Method: methodHold}) // dialled for this
-	<-server.held
-	client.RemovePeer(server.id)
-	if o := get(t, got); foci.KindOf(o.err) != foci.Unreachable {
-		t.Fatalf("%v", o.err)
-	}
-	if err := l.Send(&Request{Done: func(*Reply, error) {}}); foci.KindOf(err) != foci.Closed {
-		t.Fatalf("%v", err)
-	}
-	if client.Peer(server.id) != nil {
-		t.Error("it is still there")
-	}
+	bubble.Test(t, func(t *testing.T) {
+		server, client := startNode(t, 1), startNode(t, 2)
+		l, err := client.AddPeer(Peer{Node: server.id, Addrs: at(server.addr)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := ask(t, l, &Request{Class: foci.Bulk, Method: methodHold}) // dialled for this
+		<-server.held
+		client.RemovePeer(server.id)
+		if o := get(t, got); foci.KindOf(o.err) != foci.Unreachable {
+			t.Fatalf("%v", o.err)
+		}
+		if err := l.Send(&Request{Done: func(*Reply, error) {}}); foci.KindOf(err) != foci.Closed {
+			t.Fatalf("%v", err)
+		}
+		if client.Peer(server.id) != nil {
+			t.Error("it is still there")
+		}
+	})
 }
 
 // TestWrongNode: at a recycled address somebody else is not spoken to; the
 // next address is tried.
 func TestWrongNode(t *testing.T) {
-	one, two, client := startNode(t, 1), startNode(t, 2), startNode(t, 3)
-	l, err := client.AddPeer(Peer{Node: two.id, Addrs: at(one.addr, two.addr), Eager: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if e := waitEvent(t, client, true); e.Peer.Node != two.id {
-		t.Fatalf("%+v", e)
-	}
-	if s := l.Stats(); s.LastClose == "" {
-		t.Error("no trace of the refusal")
-	}
+	bubble.Test(t, func(t *testing.T) {
+		one, two, client := startNode(t, 1), startNode(t, 2), startNode(t, 3)
+		l, err := client.AddPeer(Peer{Node: two.id, Addrs: at(one.addr, two.addr), Eager: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if e := waitEvent(t, client, true); e.Peer.Node != two.id {
+			t.Fatalf("%+v", e)
+		}
+		if s := l.Stats(); s.LastClose == "" {
+			t.Error("no trace of the refusal")
+		}
+	})
 }
 
 // TestPortInUse: a listener that cannot be bound is a clear error.
 func TestPortInUse(t *testing.T) {
-	nd := startNode(t, 1)
-	_, err := New(Config{
-		Node: nodeID(2), Role: foci.RoleData, Handler: nd, Cluster: "test",
-		Listen: []Listener{{Addr: "127.0.0.1:0"}, {Addr: nd.addr}},
+	bubble.Test(t, func(t *testing.T) {
+		nd := startNode(t, 1)
+		_, err := New(Config{
+			Node: nodeID(2), Role: foci.RoleData, Handler: nd, Cluster: "test", Network: bubble.Net(t),
+			Listen: []Listener{{Addr: "127.0.0.1:0"}, {Addr: nd.addr}},
+		})
+		if foci.KindOf(err) != foci.Invalid {
+			t.Fatalf("%v", err)
+		}
+		t.Log(err)
 	})
-	if foci.KindOf(err) != foci.Invalid {
-		t.Fatalf("%v", err)
-	}
-	t.Log(err)
 }
 
 // TestInboundRevives: a hello from a peer ends the waiting for it.

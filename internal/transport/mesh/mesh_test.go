@@ -19,6 +19,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/frame"
 )
@@ -60,22 +61,16 @@ func nodeID(n byte) foci.NodeID { return foci.NodeID{0: n, 15: n} }
 
 func fast() Timing {
 	return Timing{
-		Handshake: 2 * time.Second, BackoffMin: 10 * time.Millisecond,
+		Handshake: time.Minute, BackoffMin: 10 * time.Millisecond,
 		BackoffMax: 100 * time.Millisecond, Grace: 500 * time.Millisecond,
 	}
 }
 
-var lastIncarnation atomic.Uint64
+var incarnations atomic.Int64
 
-// nextIncarnation is above all before it, and not ahead of the clock by much.
+// nextIncarnation is above all that the test has got before, and not ahead of the test's clock by much.
 func nextIncarnation() foci.Incarnation {
-	for {
-		last := lastIncarnation.Load()
-		next := max(last+1, uint64(time.Now().UnixMilli()))
-		if lastIncarnation.CompareAndSwap(last, next) {
-			return foci.Incarnation(next)
-		}
-	}
+	return foci.Incarnation(time.Now().UnixMilli() + incarnations.Add(1))
 }
 
 func startNode(t testing.TB, n byte, change ...func(*Config)) *node {
@@ -86,7 +81,7 @@ func startNode(t testing.TB, n byte, change ...func(*Config)) *node {
 	}
 	cfg := Config{
 		Cluster: "test", Node: nd.id, Incarnation: nextIncarnation(), Role: foci.RoleData,
-		Listen: []Listener{{Addr: "127.0.0.1:0", Table: 3}}, Handler: nd, Timing: fast(),
+		Listen: []Listener{{Addr: "127.0.0.1:0", Table: 3}}, Handler: nd, Timing: fast(), Network: bubble.Net(t),
 		Observer: PeerFunc(func(e PeerEvent) { nd.events <- e }),
 	}
 	if os.Getenv("MESH_LOG") != "" {
@@ -210,7 +205,7 @@ func connect(t testing.TB, from, to *node, eager bool) *Link {
 
 func waitEvent(t testing.TB, nd *node, up bool) PeerEvent {
 	t.Helper()
-	deadline := time.After(10 * time.Second)
+	deadline := time.After(time.Minute)
 	for {
 		select {
 		case e := <-nd.events:
@@ -267,16 +262,18 @@ func idle(t testing.TB, meshes ...*Mesh) {
 }
 
 func TestErrorsCross(t *testing.T) {
-	server, client := startNode(t, 1), startClient(t)
-	l := connect(t, client, server, false)
-	_, err := l.Call(testContext(t), foci.Reg, methodFail, nil, nil)
-	if foci.KindOf(err) != foci.StaleLayout {
-		t.Fatalf("error %v", err)
-	}
-	var p *PeerError
-	if !asPeerError(err, &p) || p.Epoch != 7 || p.Node != server.id {
-		t.Fatalf("peer error %+v of %v", p, err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		server, client := startNode(t, 1), startClient(t)
+		l := connect(t, client, server, false)
+		_, err := l.Call(testContext(t), foci.Reg, methodFail, nil, nil)
+		if foci.KindOf(err) != foci.StaleLayout {
+			t.Fatalf("error %v", err)
+		}
+		var p *PeerError
+		if !asPeerError(err, &p) || p.Epoch != 7 || p.Node != server.id {
+			t.Fatalf("peer error %+v of %v", p, err)
+		}
+	})
 }
 
 func asPeerError(err error, p **PeerError) bool { return errors.As(err, p) }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/frame"
 )
@@ -62,24 +63,26 @@ func TestPacking(t *testing.T) {
 
 // TestPackingPays: how much travels.
 func TestPackingPays(t *testing.T) {
-	for how := range numCompressions {
-		server, client := startNode(t, 1, oneChannel), startClient(t, oneChannel, func(c *Config) { c.Classes[foci.Bulk].Compress = how })
-		l := connect(t, client, server, false)
-		const size = 1 << 20
-		sent := func(body []byte) int64 {
-			before := bytesOut(l, foci.Bulk)
-			if _, err := l.Call(t.Context(), foci.Bulk, methodSink, nil, body); err != nil {
-				t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		for how := range numCompressions {
+			server, client := startNode(t, 1, oneChannel), startClient(t, oneChannel, func(c *Config) { c.Classes[foci.Bulk].Compress = how })
+			l := connect(t, client, server, false)
+			const size = 1 << 20
+			sent := func(body []byte) int64 {
+				before := bytesOut(l, foci.Bulk)
+				if _, err := l.Call(t.Context(), foci.Bulk, methodSink, nil, body); err != nil {
+					t.Fatal(err)
+				}
+				return bytesOut(l, foci.Bulk) - before
 			}
-			return bytesOut(l, foci.Bulk) - before
+			if n := sent(text(size)); how != NotCompressed && n > size/20 || how == NotCompressed && n < size {
+				t.Errorf("%v: %d bytes of text travel as %d", how, size, n)
+			}
+			if n := sent(noise(size)); n < size || n > size+size/100 {
+				t.Errorf("%v: %d bytes of noise travel as %d", how, size, n)
+			}
 		}
-		if n := sent(text(size)); how != NotCompressed && n > size/20 || how == NotCompressed && n < size {
-			t.Errorf("%v: %d bytes of text travel as %d", how, size, n)
-		}
-		if n := sent(noise(size)); n < size || n > size+size/100 {
-			t.Errorf("%v: %d bytes of noise travel as %d", how, size, n)
-		}
-	}
+	})
 }
 
 func bytesOut(l *Link, class foci.Class) (n int64) {

@@ -6,25 +6,28 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 // TestResumed: the second channel to a node costs no new exchange of
 // certificates.
 func TestResumed(t *testing.T) {
-	home := newPKI(t, "test")
-	nd := startNode(t, 1, with(home.node(nodeID(1), time.Now())))
-	client := startClient(t, with(home.client("web")))
-	for i := range 2 {
-		ch, err := client.open(testContext(t), addrOf(nd.addr), foci.NodeID{}, foci.Ping, 0)
-		if err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		home := newPKI(t, "test")
+		nd := startNode(t, 1, with(home.node(nodeID(1), time.Now())))
+		client := startClient(t, with(home.client("web")))
+		for i := range 2 {
+			ch, err := client.open(testContext(t), addrOf(nd.addr), foci.NodeID{}, foci.Ping, 0)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := ch.Conn.(*tls.Conn).ConnectionState().DidResume; got != (i > 0) {
+				t.Errorf("channel %d: resumed %v", i, got)
+			}
+			_ = ch.Conn.Close()
 		}
-		if got := ch.Conn.(*tls.Conn).ConnectionState().DidResume; got != (i > 0) {
-			t.Errorf("channel %d: resumed %v", i, got)
-		}
-		_ = ch.Conn.Close()
-	}
+	})
 }
 
 // BenchmarkOpen is a channel opened and closed, both ends.

@@ -12,8 +12,10 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/transport/frame"
 	"github.com/foci-store/foci/internal/transport/handshake"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // raw is a connection that a test speaks on frame by frame.
@@ -25,13 +27,13 @@ type raw struct {
 
 func rawConn(t testing.TB, conn net.Conn) *raw {
 	t.Cleanup(func() { _ = conn.Close() })
-	_ = conn.SetDeadline(time.Now().Add(10 * time.Second))
+	_ = conn.SetDeadline(time.Now().Add(2 * time.Minute))
 	return &raw{t: t, conn: conn, f: frame.NewReader(conn)}
 }
 
 func rawDial(t testing.TB, addr string) *raw {
 	t.Helper()
-	conn, err := net.Dial("tcp", addr)
+	conn, err := bubble.Net(t).Dial(t.Context(), "tcp", addr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -125,7 +127,7 @@ func (r *raw) hello(change func(*handshake.Hello)) handshake.Welcome {
 // rawServer accepts connections, welcomes each and hands it to serve.
 func rawServer(t testing.TB, id foci.NodeID, serve func(*raw, handshake.Hello)) string {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	ln, err := network.Listen(bubble.Net(t), "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -137,26 +137,28 @@ func busiest(l *Link) *stream.Client {
 // TestLinkedLosesAll: with linked channels the loss of one closes all, fails
 // what was on them, and the link comes back with the same ones.
 func TestLinkedLosesAll(t *testing.T) {
-	server := startNode(t, 1)
-	client := startNode(t, 2, func(cfg *Config) { cfg.Links, cfg.Eager = Linked, true })
-	l := connect(t, client, server, true)
-	all := func() bool {
-		return l.Up() && openOf(l, foci.Reg) == 6 && openOf(l, foci.Bulk) == 3 && openOf(l, foci.Recovery) == 2
-	}
-	waitFor(t, "all channels", all)
-	before := ids(l)
-	held := ask(t, l, &Request{Class: foci.Bulk, Method: methodHold})
-	<-server.held
-	_ = busiest(l).Conn.Close()
-	if o := get(t, held); foci.KindOf(o.err) != foci.Unreachable {
-		t.Fatalf("%v", o.err)
-	}
-	waitFor(t, "all channels again", all)
-	for _, id := range ids(l) {
-		if slices.Contains(before, id) {
-			t.Errorf("channel %d outlived the others", id)
+	bubble.Test(t, func(t *testing.T) {
+		server := startNode(t, 1)
+		client := startNode(t, 2, func(cfg *Config) { cfg.Links, cfg.Eager = Linked, true })
+		l := connect(t, client, server, true)
+		all := func() bool {
+			return l.Up() && openOf(l, foci.Reg) == 6 && openOf(l, foci.Bulk) == 3 && openOf(l, foci.Recovery) == 2
 		}
-	}
+		waitFor(t, "all channels", all)
+		before := ids(l)
+		held := ask(t, l, &Request{Class: foci.Bulk, Method: methodHold})
+		<-server.held
+		_ = busiest(l).Conn.Close()
+		if o := get(t, held); foci.KindOf(o.err) != foci.Unreachable {
+			t.Fatalf("%v", o.err)
+		}
+		waitFor(t, "all channels again", all)
+		for _, id := range ids(l) {
+			if slices.Contains(before, id) {
+				t.Errorf("channel %d outlived the others", id)
+			}
+		}
+	})
 }
 
 // TestStates: a peer that is killed is suspected within 100 ms, and then down.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -27,54 +28,60 @@ func lose(t *testing.T, l *Link, server *node) (first, second *Incoming) {
 // TestRefusedTheSecondTime: a request whose channel was lost is sent again, and
 // the peer refuses that copy. It need not have refused the first one.
 func TestRefusedTheSecondTime(t *testing.T) {
-	server, client := startNode(t, 1), startClient(t, oneChannel)
-	l := connect(t, client, server, false)
-	for _, twice := range []bool{false, true} {
-		got := ask(t, l, &Request{Class: foci.Reg, Method: methodHold})
-		var last *Incoming
-		if twice {
-			_, last = lose(t, l, server)
-		} else {
-			last = <-server.held
+	bubble.Test(t, func(t *testing.T) {
+		server, client := startNode(t, 1), startClient(t, oneChannel)
+		l := connect(t, client, server, false)
+		for _, twice := range []bool{false, true} {
+			got := ask(t, l, &Request{Class: foci.Reg, Method: methodHold})
+			var last *Incoming
+			if twice {
+				_, last = lose(t, l, server)
+			} else {
+				last = <-server.held
+			}
+			last.Fail(foci.Errorf(foci.Busy, "full"))
+			o := get(t, got)
+			var said *PeerError
+			if !errors.As(o.err, &said) || foci.KindOf(o.err) != foci.Busy || said.Moved != twice {
+				t.Errorf("sent twice: %v; answered %v", twice, o.err)
+			}
 		}
-		last.Fail(foci.Errorf(foci.Busy, "full"))
-		o := get(t, got)
-		var said *PeerError
-		if !errors.As(o.err, &said) || foci.KindOf(o.err) != foci.Busy || said.Moved != twice {
-			t.Errorf("sent twice: %v; answered %v", twice, o.err)
-		}
-	}
+	})
 }
 
 // TestRelayRefusedTheSecondTime: the same behind a forwarder. The asker cannot
 // know of it, so it is told that it is not known what was done.
 func TestRelayRefusedTheSecondTime(t *testing.T) {
-	c := startChain(t, oneChannel)
-	f := wire.Forward{Node: c.server.id, Method: methodHold, Class: foci.Reg}
-	got := ask(t, c.toVia, &Request{Class: foci.Reg, Method: wire.MethodForward, Head: f.Append(nil)})
-	_, last := lose(t, c.toServer, c.server)
-	last.Fail(foci.Errorf(foci.Busy, "full"))
-	if o := get(t, got); foci.KindOf(o.err) != foci.Unreachable {
-		t.Errorf("answered %v", o.err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		c := startChain(t, oneChannel)
+		f := wire.Forward{Node: c.server.id, Method: methodHold, Class: foci.Reg}
+		got := ask(t, c.toVia, &Request{Class: foci.Reg, Method: wire.MethodForward, Head: f.Append(nil)})
+		_, last := lose(t, c.toServer, c.server)
+		last.Fail(foci.Errorf(foci.Busy, "full"))
+		if o := get(t, got); foci.KindOf(o.err) != foci.Unreachable {
+			t.Errorf("answered %v", o.err)
+		}
+	})
 }
 
 // TestPatienceBeginsAnew: how long a request waited for its first channel does
 // not count when that is lost later and it waits for another.
 func TestPatienceBeginsAnew(t *testing.T) {
-	server, client := startNode(t, 1), startClient(t, oneChannel)
-	l := connect(t, client, server, false)
-	if _, err := l.Call(testContext(t), foci.Reg, methodEcho, nil, nil); err != nil { // now there is a channel
-		t.Fatal(err)
-	}
-	q := &Request{Class: foci.Reg, Method: methodHold}
-	q.Wait(-time.Hour)
-	got := ask(t, l, q)
-	_, last := lose(t, l, server)
-	last.Reply(nil, nil)
-	if o := get(t, got); o.err != nil {
-		t.Error(o.err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		server, client := startNode(t, 1), startClient(t, oneChannel)
+		l := connect(t, client, server, false)
+		if _, err := l.Call(testContext(t), foci.Reg, methodEcho, nil, nil); err != nil { // now there is a channel
+			t.Fatal(err)
+		}
+		q := &Request{Class: foci.Reg, Method: methodHold}
+		q.Wait(-time.Hour)
+		got := ask(t, l, q)
+		_, last := lose(t, l, server)
+		last.Reply(nil, nil)
+		if o := get(t, got); o.err != nil {
+			t.Error(o.err)
+		}
+	})
 }
 
 // TestMovedWhileMoving: progress may be asked for at any time.

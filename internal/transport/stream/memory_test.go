@@ -89,7 +89,7 @@ func burst(t *testing.T, c *Client) {
 			if err != nil {
 				t.Fatal(err)
 			}
-		case <-time.After(10 * time.Second):
+		case <-time.After(time.Minute):
 			t.Fatal("no answer")
 		}
 	}

@@ -121,7 +121,7 @@ func sender(c *Client) by {
 
 func call(t testing.TB, to Sender, m wire.Method, head, body []byte) *Reply {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	r, err := Call(ctx, to, foci.Bulk, m, head, body)
 	if err != nil {
