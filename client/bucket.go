@@ -317,7 +317,7 @@ func (c *Client) requireNoVersions(ctx context.Context, name string) error {
 func (c *Client) changeBucket(ctx context.Context, q *status.BucketRequest, o *BucketOptions) error {
 	var done *status.Change
 	err := c.peer.AnyNode(func(n foci.NodeID) (err error) {
-		done, err = c.peer.ChangeLayout(ctx, n, &status.ChangeRequest{Bucket: q, Why: cmp.Or(o.Why, "a client in Go")}, o.DryRun)
+		done, err = c.watch().ChangeLayout(ctx, c.peer, n, &status.ChangeRequest{Bucket: q, Why: cmp.Or(o.Why, "a client in Go")}, o.DryRun)
 		return err
 	})
 	if err != nil || o.DryRun {
@@ -331,7 +331,7 @@ func (c *Client) changeSetting(ctx context.Context, q *status.ChangeRequest) err
 	q.Why = cmp.Or(q.Why, "a client in Go")
 	var done *status.Change
 	err := c.peer.AnyNode(func(n foci.NodeID) (err error) {
-		done, err = c.peer.ChangeLayout(ctx, n, q, false)
+		done, err = c.watch().ChangeLayout(ctx, c.peer, n, q, false)
 		return err
 	})
 	if err != nil {

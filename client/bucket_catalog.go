@@ -75,7 +75,7 @@ func (s *Session) StatBucket(ctx context.Context, name string) (Bucket, error) {
 //
 // The result is the version of the record that marks the bucket as existing.
 func (s *Session) RegisterBucket(ctx context.Context, name string) (foci.Version, error) {
-	ctx = peer.Ordinary(ctx)
+	s = peer.With(s, peer.Options{Ordinary: true})
 	if err := validateUserBucket(name); err != nil {
 		return foci.Version{}, err
 	}

@@ -50,7 +50,7 @@ func (c *Client) SetBucketHistory(ctx context.Context, name string, h HistoryCha
 		return nil, err
 	}
 	q := status.RetentionRequest{Bucket: name, Versions: h.Versions, Age: h.Age, AcceptDeletion: h.AcceptDeletion}
-	p, err := c.peer.SetRetention(ctx, &q, cmp.Or(h.Why, "a client in Go"), h.DryRun)
+	p, err := c.peer.SetRetention(ctx, &q, cmp.Or(h.Why, "a client in Go"), h.DryRun, c.watch())
 	if err != nil {
 		return nil, err
 	}

@@ -73,7 +73,7 @@ func (c *Client) SetBucket(ctx context.Context, name string, s BucketSettings) e
 		}
 		change.Legacy = records.hasLegacyVersioning()
 	}
-	return c.peer.SetBucket(ctx, change, cmp.Or(s.Why, "a client in Go"))
+	return c.peer.SetBucket(ctx, change, cmp.Or(s.Why, "a client in Go"), c.watch())
 }
 
 // change validates the settings and converts them to a layout change.

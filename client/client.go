@@ -75,14 +75,20 @@ const defaultTimeout = 30 * time.Second
 // client. A Client is safe for concurrent use.
 type Client struct {
 	peerRef // peerRef makes the client a Host, and gives peer.Of access to its peer.
+	clientScope
+	*clientState
 
 	peer         *peer.Peer
 	borrowed     bool // borrowed reports whether the peer field belongs to a Host, which then closes the peer.
 	layout       *layout.Holder
 	defaults     SessionOptions // defaults are the default session options; no field is zero.
 	fixedTimeout bool           // fixedTimeout reports whether Config.Timeout was set.
-	casCache     casCache
+	readAhead    int            // readAhead is the number of parts that a download fetches at a time.
+}
 
+// clientState is the state that a client shares with its views; see [peer.With].
+type clientState struct {
+	casCache   casCache
 	snapshots  snapshots
 	chunkQueue chunkQueue
 	listHints  listHints
@@ -90,7 +96,6 @@ type Client struct {
 
 	callbacks callbacks
 	readers   callbacks     // readers runs the reads of GetAsync whose content did not arrive inline.
-	readAhead int           // readAhead is the number of parts that a download fetches at a time.
 	uploads   chan struct{} // uploads is a semaphore for PutAsync calls that read large content.
 
 	seenKeys seenKeys
@@ -143,9 +148,12 @@ func connect(ctx context.Context, cfg Config, pc peer.Config) (*Client, error) {
 // newClient returns a client that has no peer and no layout yet.
 func newClient(cfg *Config) *Client {
 	return &Client{
-		defaults: cfg.defaults(), fixedTimeout: cfg.Timeout != 0,
-		abandoned: abandoned{running: make(chan struct{}, abandonWindow)},
-		uploads:   make(chan struct{}, maxUploads), readAhead: readAheadWindow * cfg.Tables.Widest(),
+		clientScope: peer.NewScope(peer.Options{}, clientView),
+		clientState: &clientState{
+			abandoned: abandoned{running: make(chan struct{}, abandonWindow)},
+			uploads:   make(chan struct{}, maxUploads),
+		},
+		defaults: cfg.defaults(), fixedTimeout: cfg.Timeout != 0, readAhead: readAheadWindow * cfg.Tables.Widest(),
 	}
 }
 

@@ -80,7 +80,7 @@ func (c *Client) SetDefaultErasure(ctx context.Context, code string, groups []fo
 	q := &status.DefaultErasureRequest{Code: code, Groups: groups, AcceptLower: o.AcceptLowerRedundancy, AcceptMore: o.AcceptMoreReplicas}
 	var done *status.Change
 	err := c.peer.AnyNode(func(n foci.NodeID) (err error) {
-		done, err = c.peer.ChangeLayout(ctx, n, &status.ChangeRequest{DefaultErasure: q, Why: cmp.Or(o.Why, "a client in Go")}, o.DryRun)
+		done, err = c.watch().ChangeLayout(ctx, c.peer, n, &status.ChangeRequest{DefaultErasure: q, Why: cmp.Or(o.Why, "a client in Go")}, o.DryRun)
 		return err
 	})
 	if err != nil || o.DryRun {

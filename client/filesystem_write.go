@@ -12,14 +12,14 @@ import (
 // little compared with the transfer, which a failed guess would repeat.
 const maxGuessedSize = 1 << 20
 
-// writeForFileSystem writes one record for a file system, in the order that [peer.WithOrder] has set.
+// writeForFileSystem writes one record for a file system, in the order of [peer.Options.Order].
 func (s *Session) writeForFileSystem(ctx context.Context, rec *record.Record, condition paxos.Condition, from source) (Result, error) {
 	run := func(m *mutation) (Result, error) {
 		m.s, m.rec, m.source, m.verb, m.trace = s, *rec, from, rec.Op.String(), traceOf(ctx)
 		m.begin(ctx, int64(len(rec.Payload)))
 		return m.await(ctx)
 	}
-	order := peer.OrderOf(ctx)
+	order := peer.OptionsOf(s).Order
 	if order.Guess != 0 && from.memory == nil && s.mayGuess(rec) { // A mutation frees from.memory when it ends.
 		if result, err := run(&mutation{guess: order.Guess}); err == nil || ctx.Err() != nil {
 			return result, err

@@ -85,7 +85,7 @@ func (s *Session) Get(ctx context.Context, n foci.Name, o GetOptions) (*Reader, 
 	}
 	r := new(Reader)
 	err := s.get(ctx, r, n, o, nil)
-	peer.WatchOf(ctx).Saw(n, r.Version, err)
+	s.client.watch().Saw(n, r.Version, err)
 	if err != nil {
 		return nil, annotate("get", n, err)
 	}
@@ -176,7 +176,7 @@ func (s *Session) Stat(ctx context.Context, n foci.Name) (Info, error) {
 		return Info{}, err
 	}
 	info, err := s.stat(ctx, n, selection{})
-	peer.WatchOf(ctx).Saw(n, info.Version, err)
+	s.client.watch().Saw(n, info.Version, err)
 	return info, annotate("stat", n, err)
 }
 
@@ -258,7 +258,7 @@ func (s *Session) resolve(ctx context.Context, n foci.Name, sel *selection, newQ
 // find runs a version query for an object. The inline argument, if not nil, holds any content that
 // arrives with the responses.
 func (s *Session) find(ctx context.Context, n foci.Name, newQuery finder, inline *peer.Bodies) (quorum.Found, error) {
-	if s.mayAskWitness(ctx, n) {
+	if s.mayAskWitness(n) {
 		return s.findWithWitness(ctx, n, newQuery)
 	}
 	return s.query(ctx, n, newQuery, inline)

@@ -115,7 +115,7 @@ func (c *Client) requestGroups(ctx context.Context, q *status.GroupsRequest, o G
 	q.BestTolerance = o.BestTolerance
 	var done *status.Change
 	err := c.peer.AnyNode(func(n foci.NodeID) (err error) {
-		done, err = c.peer.ChangeLayout(ctx, n, &status.ChangeRequest{Groups: q, Why: cmp.Or(o.Why, "a client in Go")}, o.DryRun)
+		done, err = c.watch().ChangeLayout(ctx, c.peer, n, &status.ChangeRequest{Groups: q, Why: cmp.Or(o.Why, "a client in Go")}, o.DryRun)
 		return err
 	})
 	if err != nil {

@@ -304,7 +304,7 @@ func (c *Client) changeLayout(ctx context.Context, ch *LayoutChange, plan bool) 
 	}
 	var done *status.Change
 	ask := func(n foci.NodeID) (err error) {
-		done, err = c.peer.ChangeLayout(ctx, n, q, plan)
+		done, err = c.watch().ChangeLayout(ctx, c.peer, n, q, plan)
 		return err
 	}
 	if n := c.requiredNode(ch); n.IsZero() {

@@ -31,13 +31,13 @@ func TestKeyRemovedDuringAListingShowsItsTombstone(t *testing.T) {
 		t.Fatal(err)
 	}
 	var removal foci.Version
-	ctx := testcluster.AfterFirstStat(t.Context(), func() {
+	lister := testcluster.AfterFirstStat(s, func() {
 		var err error
 		if removal, err = s.Remove(t.Context(), name(keys-1)); err != nil {
 			t.Error(err)
 		}
 	})
-	page, err := s.ListPage(ctx, bucket, client.ListOptions{Meta: true, Removed: true})
+	page, err := lister.ListPage(t.Context(), bucket, client.ListOptions{Meta: true, Removed: true})
 	if err != nil || len(page.Items) != keys {
 		t.Fatalf("the listing has %d items and the error %v, want %d items", len(page.Items), err, keys)
 	}

@@ -35,7 +35,7 @@ func TestListByOneLayout(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	between := &Client{peer: c.peer, layout: new(layout.Holder), defaults: c.defaults} // its peer has the older layout
+	between := &Client{clientState: new(clientState), peer: c.peer, layout: new(layout.Holder), defaults: c.defaults} // its peer has the older layout
 	between.layout.Adopt(snap)
 	p, err := between.Session(SessionOptions{Timeout: 100 * time.Millisecond}).ListPage(t.Context(), n.Bucket, ListOptions{})
 	if foci.KindOf(err) != foci.StaleLayout {

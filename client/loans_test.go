@@ -18,13 +18,19 @@ import (
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
-// TestSingleServerLendsChunks transfers an object on a disk that is as slow as a hard disk. A transfer must borrow chunks, must
+// TestSlowLocalDisksBorrowChunks transfers an object on disks that are as slow as a hard disk. A transfer must borrow chunks, must
 // not end before they have finished, and must return them.
-func TestSingleServerLendsChunks(t *testing.T) {
+func TestSlowLocalDisksBorrowChunks(t *testing.T) {
+	t.Parallel()
+	t.Run("one machine", func(t *testing.T) { testLoans(t, 1) })
+	t.Run("two machines", func(t *testing.T) { testLoans(t, 2) })
+}
+
+func testLoans(t *testing.T, machines int) {
 	t.Parallel()
 	var watched atomic.Pointer[peer.Loans]
 	var hasLent atomic.Bool
-	c := newClusterWith(t, 1, 1, func(_ int, cfg *node.Config) {
+	c := newClusterWith(t, machines, machines, func(_ int, cfg *node.Config) {
 		cfg.FS = vfs.WithErrors(vfs.NewCrashable(), func(op vfs.Op) error {
 			l := watched.Load()
 			if l == nil || !strings.Contains(op.Path, ".seg") {

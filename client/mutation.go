@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/core/paxos"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -270,7 +271,7 @@ type writeMachine interface {
 
 // access returns the priority of the mutation on a full disk, given the session's priority.
 func (m *mutation) access(usual wire.Access) wire.Access {
-	if peer.IsRevocation(m.ctx, m.rec.Name) {
+	if reserved.MayRevoke(m.rec.Name) && !peer.OptionsOf(m.s).Ordinary {
 		return wire.AccessRevocation
 	}
 	return usual

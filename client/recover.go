@@ -41,7 +41,7 @@ func (c *Client) RecoverLayout(ctx context.Context, source foci.NodeID, dryRun b
 	q := &status.ChangeRequest{Recover: &status.Recover{Chosen: !source.IsZero()}, Why: reason}
 	var done *status.Change
 	ask := func(n foci.NodeID) (err error) {
-		done, err = c.peer.ChangeLayout(ctx, n, q, true)
+		done, err = c.watch().ChangeLayout(ctx, c.peer, n, q, true)
 		return err
 	}
 	var err error
@@ -53,7 +53,7 @@ func (c *Client) RecoverLayout(ctx context.Context, source foci.NodeID, dryRun b
 	if err == nil && !dryRun && done.Recovery != nil {
 		// Do not fail over: if this node's response is lost, another node would start a second,
 		// conflicting recovery.
-		done, err = c.peer.ChangeLayout(ctx, done.Recovery.From, q, false)
+		done, err = c.watch().ChangeLayout(ctx, c.peer, done.Recovery.From, q, false)
 		if err != nil && !peer.Answered(err) && !foci.KindOf(err).NotApplied() {
 			err = &foci.Error{
 				Kind: foci.OutcomeUnknown, Op: "recover", Where: "the keepers", Msg: "the node that runs the recovery did not respond", Err: err,

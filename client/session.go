@@ -78,6 +78,8 @@ type SessionOptions struct {
 // [Session.Update] or a condition should share a session, so that they queue instead of
 // conflicting. A Session is safe for concurrent use and need not be closed.
 type Session struct {
+	sessionScope
+
 	client *Client
 	opts   SessionOptions
 	queues *writeQueues
@@ -97,7 +99,9 @@ type Session struct {
 
 // Session starts a session.
 func (c *Client) Session(o SessionOptions) *Session {
-	return (&Session{client: c, opts: c.defaults, queues: newWriteQueues(), fixedTimeout: c.fixedTimeout}).With(o)
+	s := Session{client: c, opts: c.defaults, queues: newWriteQueues(), fixedTimeout: c.fixedTimeout}
+	s.sessionScope = peer.NewScope(peer.OptionsOf(c), sessionView)
+	return s.With(o)
 }
 
 // With returns a view of the session with different options, for example for a single call. Zero

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/paxos"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
@@ -74,7 +73,7 @@ type update struct {
 
 func (u *update) run(ctx context.Context, change func([]byte, *Info) ([]byte, error)) (Result, error) {
 	last := &u.s.client.snapshots
-	watch := peer.WatchOf(ctx)
+	watch := u.s.client.watch()
 	var err error
 	for old := last.take(u.name, u.s.client.peer.Now()); ; old = nil {
 		if old == nil {

@@ -156,7 +156,7 @@ func (s *Session) current(ctx context.Context, n foci.Name) (versioning.Current,
 
 // currentState is like [Session.current], but returns only the state of unversioned content.
 func (s *Session) currentState(ctx context.Context, n foci.Name) (versioning.Current, error) {
-	if s.mayAskWitness(ctx, n) { // A record with a witness is never versioned.
+	if s.mayAskWitness(n) { // A record with a witness is never versioned.
 		found, err := s.findWithWitness(ctx, n, readNoContent)
 		if hasState(err) {
 			err = nil

@@ -4,14 +4,13 @@ import (
 	"context"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/paxos"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// write makes a change. If the context's [peer.Watch] has seen the object, the change may replace only that version.
+// write makes a change. If the session's [peer.Watch] has seen the object, the change may replace only that version.
 func (s *Session) write(ctx context.Context, c *change) (Result, error) {
-	w := peer.WatchOf(ctx)
+	w := s.client.watch()
 	seen, isWatched := w.Expected(c.name)
 	if !isWatched {
 		return s.writeContent(ctx, c)

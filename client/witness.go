@@ -16,9 +16,9 @@ import (
 const witnessDelay = 250 * time.Millisecond
 
 // mayAskWitness reports whether a read may use the witness of an object; see package witness.
-func (s *Session) mayAskWitness(ctx context.Context, n foci.Name) bool {
+func (s *Session) mayAskWitness(n foci.Name) bool {
 	_, ok := witness.Of(n)
-	return ok && peer.AllowsWitnesses(ctx) && s.client.peer.TrustsWitnesses()
+	return ok && peer.OptionsOf(s).Witnesses && s.client.peer.TrustsWitnesses()
 }
 
 // findWithWitness is like [Session.query], but also succeeds if the witness confirms the state of one replica.

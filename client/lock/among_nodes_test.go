@@ -41,14 +41,15 @@ func newNodeSessions(t *testing.T, nodes int) *nodeSessions {
 	}
 	t.Cleanup(func() { _ = c.Close() })
 	n := &nodeSessions{t, client.Hosted(c.Nodes[0].Peer()).Session(client.SessionOptions{}), map[string]time.Time{}}
-	n.start(peer.AmongNodes(t.Context()), "among-nodes")
-	n.start(t.Context(), "ordinary")
+	n.start(peer.With(n.store, peer.Options{AmongNodes: true}), "among-nodes")
+	n.start(n.store, "ordinary")
 	return n
 }
 
-func (n *nodeSessions) start(ctx context.Context, bucket string) {
+func (n *nodeSessions) start(store *client.Session, bucket string) {
+	ctx := n.t.Context()
 	testwait.Until(n.t, time.Minute, "the session starts", func() error {
-		s, err := lock.NewSession(ctx, n.store, bucket, 40*time.Second)
+		s, err := lock.NewSession(ctx, store, bucket, 40*time.Second)
 		if err == nil {
 			n.t.Cleanup(func() { _ = s.Close(context.WithoutCancel(ctx)) })
 		}

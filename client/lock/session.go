@@ -25,8 +25,6 @@ type Session struct {
 	ended  context.Context
 	end    context.CancelCauseFunc
 	idle   chan struct{} // idle is closed when the renewal goroutine has exited.
-	// isAmongNodes reports that only the cluster's nodes compete for the session's locks.
-	isAmongNodes bool
 
 	mu    sync.Mutex // guards the fields below
 	lease lockstate.Lease
@@ -57,7 +55,7 @@ func NewSession(ctx context.Context, store *client.Session, bucket string, ttl t
 	if err := s.renew(ctx); err != nil {
 		return nil, err
 	}
-	s.lease, s.isAmongNodes = lockstate.Begin(ttl, sent), peer.IsAmongNodes(ctx)
+	s.lease = lockstate.Begin(ttl, sent)
 	s.ended, s.end = context.WithCancelCause(context.Background())
 	go s.run()
 	return s, nil
@@ -118,7 +116,7 @@ func (s *Session) renew(ctx context.Context) error {
 // hasRivals reports whether another process may be watching the session. Without rivals, a renewal needs no write: a
 // node that joins later must first watch the session for a full TTL.
 func (s *Session) hasRivals() bool {
-	return !s.isAmongNodes || peer.Of(s.store.Client()).HasRivals()
+	return !peer.OptionsOf(s.store).AmongNodes || peer.Of(s.store.Client()).HasRivals()
 }
 
 // run renews the session until it ends.

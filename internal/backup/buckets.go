@@ -193,7 +193,7 @@ func (r *restoring) applySettings(ctx context.Context) error {
 		if *change == (layout.BucketChange{Name: name}) {
 			continue
 		}
-		if err := r.peer.SetBucket(ctx, change, restoreReason); err != nil {
+		if err := r.peer.SetBucket(ctx, change, restoreReason, nil); err != nil {
 			return err
 		}
 	}

@@ -17,5 +17,5 @@ func (r *restoring) restoreCompression(ctx context.Context, from, name string) e
 	if !saved.IsOn() || l.Buckets[name].Compression.IsOn() {
 		return nil
 	}
-	return r.peer.SetBucket(ctx, &layout.BucketChange{Name: name, Compression: saved}, restoreReason)
+	return r.peer.SetBucket(ctx, &layout.BucketChange{Name: name, Compression: saved}, restoreReason, nil)
 }

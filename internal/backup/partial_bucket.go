@@ -224,7 +224,7 @@ func (p *partial) restoreQuota(ctx context.Context) error {
 	if !p.adopted || s.QuotaBytes == 0 && s.QuotaObjects == 0 || p.client.Bucket(p.ToBucket).Quota != nil {
 		return nil
 	}
-	return p.peer.SetBucket(ctx, &layout.BucketChange{Name: p.ToBucket, QuotaBytes: &s.QuotaBytes, QuotaObjects: &s.QuotaObjects}, restoreReason)
+	return p.peer.SetBucket(ctx, &layout.BucketChange{Name: p.ToBucket, QuotaBytes: &s.QuotaBytes, QuotaObjects: &s.QuotaObjects}, restoreReason, nil)
 }
 
 // restoreLocks gives each restored version the retention and the legal hold that it lacks.

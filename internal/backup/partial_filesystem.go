@@ -111,7 +111,7 @@ func (p *partial) verifyFileSystem(ctx context.Context) error {
 // loadFileSystemAs applies the file system's settings to the target, and stores all objects except the superblock.
 func (p *partial) loadFileSystemAs(ctx context.Context) error {
 	if key := p.m.Settings[p.Bucket].Encryption; key != "" && p.peer.Layout().EncryptionOf(p.ToBucket) == "" {
-		if err := p.peer.SetBucket(ctx, &layout.BucketChange{Name: p.ToBucket, Encryption: &key}, restoreReason); err != nil {
+		if err := p.peer.SetBucket(ctx, &layout.BucketChange{Name: p.ToBucket, Encryption: &key}, restoreReason, nil); err != nil {
 			return err
 		}
 	}

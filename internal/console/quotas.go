@@ -140,21 +140,21 @@ func (h *quotaHandlers) save(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return h.render(w, r, &quotaPage{Form: f, Err: err})
 	}
-	ctx := r.Context()
+	cl := h.client
 	switch overlap := layout.Overlap(f.Prefix, l.PrefixQuotas); {
 	case f.Version != "" && f.Version != l.SettingsSum(f.Prefix+"*"):
 		return errChanged("the quota", remedyReopen)
 	case f.Version != "":
 		watch := new(peer.Watch)
 		watch.SawBucket(l, f.Prefix+"*")
-		ctx = watch.Context(ctx)
+		cl = peer.With(cl, peer.Options{Watch: watch})
 	case overlap != "" && !l.PrefixQuotas.Has(f.Prefix):
 		c := confirmation{Title: "Add an overlapping quota?", Text: "Note that " + overlap + ".", Button: "Add quota", Cancel: quotasPath}
 		if o.AcceptOverlap, err = h.ui.confirmed(w, r, c); !o.AcceptOverlap {
 			return err
 		}
 	}
-	if err := h.client.SetPrefixQuota(ctx, f.Prefix, o); err != nil {
+	if err := cl.SetPrefixQuota(r.Context(), f.Prefix, o); err != nil {
 		return h.render(w, r, &quotaPage{Form: f, Err: err})
 	}
 	return h.ui.redirect(w, r, quotasPath, "Saved the quota of the prefix "+f.Prefix+".")

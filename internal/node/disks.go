@@ -24,10 +24,10 @@ func (e *env) newDisk(dir string, onError func(file string)) *diskwatch.Disk {
 	return diskwatch.New(diskwatch.Config{FS: e.cfg.FS, Dir: dir, HungAfter: e.cfg.HungAfter, Log: event.Of(e.log, event.Disk), OnError: onError, Sleep: &e.sleep})
 }
 
-// maySleep reports whether the node is a single server with automatic placement. In a cluster, the probes let other
-// nodes avoid a hung disk before a request waits for it.
+// maySleep reports whether the node lets its idle disks spin down.
 func (e *env) maySleep() bool {
-	return e.isAlone() && e.layout.Load().IsAutomatic()
+	p := e.peer.Load()
+	return p != nil && p.MaySleep()
 }
 
 // MaySleep reports whether the node lets its disks sleep, so that its jobs keep their idle state in memory.
@@ -42,15 +42,13 @@ func (n *Node) IsAsleep() bool {
 	return isAsleep
 }
 
-func (e *env) isAlone() bool {
-	p := e.peer.Load()
-	return p != nil && p.IsAlone()
-}
-
 // newSharedDisk returns the resources that the backends of one disk share.
 func (e *env) newSharedDisk() *store.Disk {
 	d := store.NewDisk()
-	d.SetIsAlone(e.isAlone)
+	d.SetHasDeepQueue(func() bool {
+		p := e.peer.Load()
+		return p != nil && p.UploadLoans().IsDeep()
+	})
 	return d
 }
 

@@ -94,7 +94,7 @@ func (lc *layoutCopies) store(previous, next *layout.Snapshot) error {
 		stored[r.disk] = r.isStored
 	}
 	for _, l := range both {
-		if len(l.Nodes) == 1 && lacksMajority(l) {
+		if l.HasOneNode() && lacksMajority(l) {
 			return &foci.Error{
 				Kind: foci.ReadOnly, Msg: fmt.Sprintf("at least half of the %d data disks are missing, failed or full", len(lc.countedDisks(l))),
 				Fix: "bring the disks back; if they are gone for good, see foci help survive", Err: foci.Cause(errTooFewCopies),

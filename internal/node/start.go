@@ -67,7 +67,7 @@ func (n *Node) start() error {
 // them. The refusal comes before the disks are marked as lost, so the newer copies can still return.
 func (n *Node) refuseOlderCopies() error {
 	l := n.layout.Load()
-	if l == nil || len(l.Nodes) > 1 {
+	if l == nil || !l.HasOneNode() {
 		return nil
 	}
 	disks, older := n.layouts.copies.countedDisks(l), 0

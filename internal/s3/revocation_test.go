@@ -1,7 +1,6 @@
 package s3
 
 import (
-	"context"
 	"errors"
 	"testing"
 	"time"
@@ -24,7 +23,7 @@ func TestRevocationsOnFullDisks(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
 	o, ctx := newOutage(t), t.Context()
-	s := o.s.s
+	s := o.s.cfg.Session // An administrator acts with this session. The gateway makes its own view of it ordinary.
 	users, settings := account.Users{Session: s}, catalog.New(s, time.Now)
 	o.bucket("full")
 	o.store("/full/k", "content")
@@ -54,20 +53,20 @@ func TestRevocationsOnFullDisks(t *testing.T) {
 func TestWatchStopsOnlyWritesOverChanges(t *testing.T) {
 	t.Parallel()
 	d, w := newDoor(t), new(peer.Watch)
-	s, watched := d.s.s, w.Context(t.Context())
+	s, watched := d.s.s, peer.With(d.s.s, peer.Options{Watch: w})
 	d.bucket("watched")
 	seen, unseen := foci.Name{Bucket: "watched", Key: "seen"}, foci.Name{Bucket: "watched", Key: "unseen"}
-	update := func(ctx context.Context, n foci.Name) error {
-		_, err := s.Update(ctx, n, client.UpdateOptions{}, func(old []byte, _ *client.Info) ([]byte, error) { return append(old, 'x'), nil })
+	update := func(s *client.Session, n foci.Name) error {
+		_, err := s.Update(t.Context(), n, client.UpdateOptions{}, func(old []byte, _ *client.Info) ([]byte, error) { return append(old, 'x'), nil })
 		return err
 	}
-	_, _ = s.Stat(watched, seen)
+	_, _ = watched.Stat(t.Context(), seen)
 	w.Seal()
-	err := errors.Join(update(watched, seen), update(watched, seen), update(t.Context(), unseen), update(watched, unseen), update(t.Context(), seen))
+	err := errors.Join(update(watched, seen), update(watched, seen), update(s, unseen), update(watched, unseen), update(s, seen))
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, errRemove := s.Remove(watched, seen)
+	_, errRemove := watched.Remove(t.Context(), seen)
 	for _, err := range []error{errRemove, update(watched, seen)} {
 		if !errors.Is(err, peer.ErrChanged) {
 			t.Errorf("a write over another client's change returns %v", err)

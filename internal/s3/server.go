@@ -141,8 +141,9 @@ func New(cfg Config) *Server {
 	s := &Server{cfg: cfg, names: cfg.configuredNames(), s: cfg.Session, budget: cmp.Or(cfg.budget, limit.NewBudget())}
 	if s.s != nil {
 		s.s = s.s.With(client.SessionOptions{CustomerSealed: true}) // The gateway decrypts SSE-C content itself.
+		s.s = peer.With(s.s, peer.Options{Ordinary: true})
 	}
-	s.running, s.stop = context.WithCancel(peer.Ordinary(context.Background()))
+	s.running, s.stop = context.WithCancel(context.Background())
 	s.catalog, s.uploads = catalog.New(s.s, cfg.Now), upload.Store{Session: s.s}
 	if s.s != nil {
 		s.exports = fsexport.NewPool(s.s.Client(), cfg.Log)

@@ -234,7 +234,8 @@ func TestWitnessRejectsAnOutdatedReplica(t *testing.T) {
 		early: policyOf(early, denyAllGets), added: policyOf(added, denyAllGets), replaced: policyOf(replaced, denyAllGets), removed: "",
 	} {
 		// The read succeeds only if a background read has repaired the replica.
-		if got, err := catalog.New(impatient, time.Now).Read(peer.AllowWitnesses(ctx), bucket, catalog.Policy); err == nil && string(got) != want {
+		reader := catalog.New(peer.With(impatient, peer.Options{Witnesses: true}), time.Now)
+		if got, err := reader.Read(ctx, bucket, catalog.Policy); err == nil && string(got) != want {
 			t.Errorf("bucket %s has the outdated policy %q", bucket, got)
 		}
 	}

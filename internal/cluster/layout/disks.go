@@ -41,6 +41,9 @@ type DiskFields struct {
 // IsAutomatic reports whether the cluster places its data automatically. Some groups may still be manual.
 func (l *Layout) IsAutomatic() bool { return l.Automatic != nil }
 
+// HasOneNode reports whether the cluster is a single server. No other node then has the layout, or competes for a job.
+func (l *Layout) HasOneNode() bool { return len(l.Nodes) == 1 }
+
 // IsPlanned reports whether the planner chooses a backend's token ranges.
 func (l *Layout) IsPlanned(b *Backend) bool { return l.IsAutomatic() && !b.Disk.IsZero() }
 

@@ -76,14 +76,6 @@ func (p *Peer) ask(ctx context.Context, node foci.NodeID, m wire.Method, q codec
 // ChangeLayout asks a node to change the layout. If the dryRun argument is true, the node only
 // reports which data the change would move.
 func (p *Peer) ChangeLayout(ctx context.Context, node foci.NodeID, q *status.ChangeRequest, dryRun bool) (*status.Change, error) {
-	send := func(q *status.ChangeRequest) (*status.Change, error) { return p.sendChange(ctx, node, q, dryRun) }
-	if w := WatchOf(ctx); w != nil && !dryRun {
-		return w.changeLayout(*q, send)
-	}
-	return send(q)
-}
-
-func (p *Peer) sendChange(ctx context.Context, node foci.NodeID, q *status.ChangeRequest, dryRun bool) (*status.Change, error) {
 	sent := *q
 	sent.SeenEpoch = p.cfg.Layout.Epoch()
 	text, err := json.Marshal(&sent)

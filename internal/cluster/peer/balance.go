@@ -1,6 +1,8 @@
 package peer
 
 import (
+	"cmp"
+	"math"
 	"slices"
 	"sync"
 
@@ -9,8 +11,9 @@ import (
 	"github.com/foci-store/foci/internal/core/quorum"
 )
 
-// The data shards of a code lie on only some of a server's disks. While downloads wait for those disks, a read of a complete chunk
-// uses the parity shards of less busy disks instead. This costs a decoding, but no additional bytes.
+// The data shards of a code lie on only some of the disks. While downloads wait for those disks, a read of a complete chunk
+// uses the parity shards on less busy local disks instead. This costs a decoding, but no additional bytes. A parity shard
+// on another node is never preferred, because this process knows too little about the load of that node's disks.
 
 const (
 	// parityPenalty is added to the reads of a parity shard's disk, so that equally busy disks cause no decoding.
@@ -33,20 +36,21 @@ func mayBalance(w *coded.Want, plan *quorum.Plan) bool {
 func (p *Peer) balanceShards(bucket string, id foci.ID) (last []foci.Group, end func()) {
 	l := p.Layout()
 	s := l.SchemeOf(bucket)
-	if !s.IsSteady() || !p.IsAlone() {
+	if !s.IsSteady() || p.downloadLoans.Limit() == 0 {
 		return nil, func() {}
 	}
-	disks := make([]foci.BackendID, len(s.Groups))
+	needed := int(s.Code.Data)
+	isWaiting := p.downloadLoans.Lent() > 0
+	disks, mayPrefer := make([]foci.BackendID, len(s.Groups)), make([]bool, len(s.Groups))
 	for i, g := range s.Groups {
 		owner, _, _ := l.Owner(g, id)
 		b := l.Backend(owner)
 		if b == nil {
 			return nil, func() {}
 		}
-		disks[i] = b.DiskID()
+		disks[i], mayPrefer[i] = b.DiskID(), isWaiting && b.Node == p.cfg.Mesh.Node
 	}
-	needed := int(s.Code.Data)
-	positions := p.shardReads.begin(disks, needed, p.downloadLoans.Lent() > 0)
+	positions := p.shardReads.begin(disks, needed, mayPrefer)
 	if slices.Max(positions[:needed]) >= needed {
 		for _, i := range positions[needed:] {
 			last = append(last, s.Groups[i])
@@ -55,8 +59,9 @@ func (p *Peer) balanceShards(bucket string, id foci.ID) (last []foci.Group, end 
 	return last, func() { p.shardReads.end(disks, positions[:needed]) }
 }
 
-// begin orders the positions of a code by preference, and counts a read for the first needed ones.
-func (r *shardReads) begin(disks []foci.BackendID, needed int, mayUseParity bool) (positions []int) {
+// begin orders the positions of a code by preference, and counts a read for the first needed ones. A parity shard
+// can precede a data shard only if mayPrefer is true at its position.
+func (r *shardReads) begin(disks []foci.BackendID, needed int, mayPrefer []bool) (positions []int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.byDisk == nil {
@@ -65,13 +70,15 @@ func (r *shardReads) begin(disks []foci.BackendID, needed int, mayUseParity bool
 	costs := make([]int, len(disks))
 	for i, disk := range disks {
 		positions, costs[i] = append(positions, i), r.byDisk[disk]
-		if i >= needed {
+		switch {
+		case i < needed:
+		case mayPrefer[i]:
 			costs[i] += parityPenalty
+		default:
+			costs[i] = math.MaxInt
 		}
 	}
-	if mayUseParity {
-		slices.SortStableFunc(positions, func(a, b int) int { return costs[a] - costs[b] })
-	}
+	slices.SortStableFunc(positions, func(a, b int) int { return cmp.Compare(costs[a], costs[b]) })
 	for _, i := range positions[:needed] {
 		r.byDisk[disks[i]]++
 	}

@@ -53,13 +53,14 @@ func (p *Peer) AnyNode(call func(foci.NodeID) error) error {
 // SetBucket changes the settings of a bucket in the layout.
 // It retries while the keepers are busy with other changes. It returns when this process has
 // the new layout and no majority of any object's owners accepts a write under an older layout.
-func (p *Peer) SetBucket(ctx context.Context, c *layout.BucketChange, why string) error {
+// The Watch may be nil.
+func (p *Peer) SetBucket(ctx context.Context, c *layout.BucketChange, why string, w *Watch) error {
 	ctx, cancel := context.WithTimeout(ctx, setBucketTimeout)
 	defer cancel()
 	if err := p.CheckBucketChange(ctx, p.Layout(), c); err != nil {
 		return err
 	}
-	epoch, err := p.changeIdempotently(ctx, p.senderOf(&status.ChangeRequest{SetBucket: c, Why: why}))
+	epoch, err := p.changeIdempotently(ctx, p.senderOf(&status.ChangeRequest{SetBucket: c, Why: why}, w))
 	if err != nil {
 		return err
 	}
@@ -80,10 +81,10 @@ func (p *Peer) SetBucket(ctx context.Context, c *layout.BucketChange, why string
 // changeSender asks one node for a layout change, and returns the epoch of a layout that has the change.
 type changeSender func(context.Context, foci.NodeID) (foci.Epoch, error)
 
-// senderOf returns the changeSender for an administrator's request.
-func (p *Peer) senderOf(q *status.ChangeRequest) changeSender {
+// senderOf returns the changeSender for an administrator's request. The Watch may be nil.
+func (p *Peer) senderOf(q *status.ChangeRequest, w *Watch) changeSender {
 	return func(ctx context.Context, n foci.NodeID) (foci.Epoch, error) {
-		done, err := p.ChangeLayout(ctx, n, q, false)
+		done, err := w.ChangeLayout(ctx, p, n, q, false)
 		if err != nil {
 			return 0, err
 		}

@@ -5,16 +5,20 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/memory"
+	"github.com/foci-store/foci/internal/core/txn"
 )
 
-// A hard disk needs a deep queue, which makes batches larger at the same cost in seeks and flushes. A single-node
-// cluster therefore allows extra chunks in flight for transfers that wait for its disks. In a cluster, the send
-// windows of the other nodes would only make those chunks wait.
+// A hard disk needs a deep queue, which makes batches larger at the same cost in seeks and flushes. A node therefore
+// allows extra chunks in flight for transfers that wait for its own disks.
+// See docs/adr/0173-a-node-keeps-its-disks-busy.md.
 
 const (
 	// chunksPerDisk gives a disk two full batches of shards: one that is being written, and the next.
 	chunksPerDisk = 7
 	maxLoans      = 28
+	// remoteLoans limits the data of borrowed chunks that crosses the network, in chunks. It is the size of one send
+	// window. Further chunks would only wait in that window.
+	remoteLoans = txn.DefaultWindow / foci.MaxPayload
 	// chunkMemory is the memory of one chunk and its shards.
 	chunkMemory = 3 * foci.MaxPayload
 )
@@ -37,25 +41,36 @@ func (p *Peer) UploadLoans() *Loans { return &p.uploadLoans }
 // DownloadLoans returns the loans of all downloads of this process.
 func (p *Peer) DownloadLoans() *Loans { return &p.downloadLoans }
 
-// IsAlone reports whether this process is the cluster's only node.
-func (p *Peer) IsAlone() bool {
-	l := p.Layout()
-	return l != nil && len(l.Nodes) == 1 && l.Nodes[0].ID == p.cfg.Mesh.Node
-}
-
-// Limit returns how many chunks may be lent at a time. It is zero unless this process is the cluster's only node.
+// Limit returns how many chunks may be lent at a time. It grows with the disks of this process, and shrinks with the
+// share of the disks that only the network reaches. It is zero for a process without disks.
 func (s *Loans) Limit() int {
-	if !s.peer.IsAlone() {
+	l := s.peer.Layout()
+	if l == nil || s.peer.cfg.Mesh.Role != foci.RoleData {
 		return 0
 	}
-	disks, l := int64(0), s.peer.Layout()
+	var local, remote int64
 	for i := range l.Backends {
-		if !l.Backends[i].IsExtra() {
-			disks++
+		switch b := &l.Backends[i]; {
+		case b.IsExtra():
+		case b.Node == s.peer.cfg.Mesh.Node:
+			local++
+		default:
+			remote++
 		}
 	}
-	return int(min(disks*chunksPerDisk, loanLimit()))
+	return int(min(loansFor(local, remote), loanLimit()))
 }
+
+// loansFor returns the loans of a node with the given numbers of disks on itself and on other nodes.
+func loansFor(local, remote int64) int64 {
+	if remote == 0 {
+		return local * chunksPerDisk
+	}
+	return min(local*chunksPerDisk, remoteLoans*local/remote)
+}
+
+// IsDeep reports whether the loans can give a disk two full batches.
+func (s *Loans) IsDeep() bool { return s.Limit() >= chunksPerDisk }
 
 // extraWindow returns the size of the shards of all chunks that uploads may borrow.
 func (p *Peer) extraWindow() int64 {

@@ -16,7 +16,7 @@ const leaderPatience = 3 * time.Second
 func (p *Peer) ChangeSetting(ctx context.Context, q *status.ChangeRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, setBucketTimeout)
 	defer cancel()
-	epoch, err := p.changeIdempotently(ctx, p.senderOf(q))
+	epoch, err := p.changeIdempotently(ctx, p.senderOf(q, nil))
 	if err != nil {
 		return err
 	}

@@ -41,7 +41,7 @@ func (p *Peer) RotateKey(ctx context.Context, name, why string) (foci.Epoch, err
 	if err := keyring.CheckName(name); err != nil { // An empty name would make the request another kind of change.
 		return 0, err
 	}
-	return p.changeKeys(ctx, p.senderOf(&status.ChangeRequest{RotateKey: name, Why: why}))
+	return p.changeKeys(ctx, p.senderOf(&status.ChangeRequest{RotateKey: name, Why: why}, nil))
 }
 
 // changeKeys sends an idempotent request to any node, and waits for the layout that the response names.

@@ -8,14 +8,17 @@ import (
 )
 
 // SetRetention changes the retention of a bucket, or only plans the change. It may be repeated after any error.
-func (p *Peer) SetRetention(ctx context.Context, q *status.RetentionRequest, why string, dryRun bool) (plan *status.RetentionPlan, err error) {
+// The Watch may be nil.
+func (p *Peer) SetRetention(
+	ctx context.Context, q *status.RetentionRequest, why string, dryRun bool, w *Watch,
+) (plan *status.RetentionPlan, err error) {
 	ctx, cancel := context.WithTimeout(ctx, setBucketTimeout)
 	defer cancel()
 	if err := p.Layout().CheckRetentionChange(q.Bucket); err != nil {
 		return nil, err
 	}
 	epoch, err := p.changeIdempotently(ctx, func(ctx context.Context, n foci.NodeID) (foci.Epoch, error) {
-		done, err := p.ChangeLayout(ctx, n, &status.ChangeRequest{Retention: q, Why: why}, dryRun)
+		done, err := w.ChangeLayout(ctx, p, n, &status.ChangeRequest{Retention: q, Why: why}, dryRun)
 		if err != nil {
 			return 0, err
 		}

@@ -12,14 +12,18 @@ import (
 // Watch turns the writes of an administrative change into compare-and-sets, without help from the code that makes them.
 // The caller does the following, in order:
 //
-//  1. Read the resource under [Watch.Context]. The client records the version of each record that it reads.
+//  1. Read the resource through a client that has the Watch in its [Options].
+//     The client records the version of each record that it reads.
 //  2. For a bucket, call [Watch.SawBucket], because the layout holds some of its settings.
 //  3. Call [Watch.Seal].
-//  4. Make the change under the same context. A write fails with [ErrChanged] if another client has changed the record,
+//  4. Make the change through the same client. A write fails with [ErrChanged] if another client has changed the record,
 //     or the bucket's settings in the layout, since step 1. Records that were not read are written as usual.
 //
 // The zero value is ready for use. All methods are safe for concurrent use. A nil Watch records and checks nothing.
 type Watch struct {
+	// AfterRead, if not nil, is called at the end of each read. Set it before the first use.
+	AfterRead func()
+
 	mu       sync.Mutex
 	versions map[foci.Name]foci.Version // versions has the zero version for a missing record.
 	bucket   *status.BucketCondition
@@ -32,22 +36,15 @@ type Watch struct {
 // repeat their write after that kind.
 var ErrChanged error = &foci.Error{Kind: foci.Conflict, Msg: "another client has changed the resource during the request"}
 
-type watchKey struct{}
-
-// Context returns a context whose reads and writes use w. A nil w ends the use of any Watch.
-func (w *Watch) Context(ctx context.Context) context.Context {
-	return context.WithValue(ctx, watchKey{}, w)
-}
-
-// WatchOf returns the Watch of a context, or nil.
-func WatchOf(ctx context.Context) *Watch {
-	w, _ := ctx.Value(watchKey{}).(*Watch)
-	return w
-}
-
 // Saw records the result of a read. Only the first read of a record counts.
 func (w *Watch) Saw(n foci.Name, v foci.Version, err error) {
-	if w == nil || err != nil && foci.KindOf(err) != foci.NotFound {
+	if w == nil {
+		return
+	}
+	if w.AfterRead != nil {
+		w.AfterRead()
+	}
+	if err != nil && foci.KindOf(err) != foci.NotFound {
 		return
 	}
 	w.mu.Lock()
@@ -123,12 +120,18 @@ func (w *Watch) MayRestart() bool {
 	return w.hasConflict && !w.hasWritten
 }
 
-// changeLayout calls send with a request that has the condition on the watched bucket.
-func (w *Watch) changeLayout(q status.ChangeRequest, send func(*status.ChangeRequest) (*status.Change, error)) (*status.Change, error) {
+// ChangeLayout is like [Peer.ChangeLayout], but adds the condition on the watched bucket to the request.
+func (w *Watch) ChangeLayout(
+	ctx context.Context, p *Peer, node foci.NodeID, request *status.ChangeRequest, dryRun bool,
+) (*status.Change, error) {
+	if w == nil || dryRun {
+		return p.ChangeLayout(ctx, node, request, dryRun)
+	}
+	q := *request
 	w.mu.Lock()
 	q.IfBucket = w.bucket
 	w.mu.Unlock()
-	done, err := send(&q)
+	done, err := p.ChangeLayout(ctx, node, &q, false)
 	switch {
 	case q.IfBucket == nil:
 	case err == nil:

@@ -56,18 +56,6 @@ func hasStayed(then, now *layout.Layout, b *layout.Backend) bool {
 	return is == nil || is.State == layout.Draining || was != nil && was.State == is.State && was.Failures == is.Failures
 }
 
-type witnessKey struct{}
-
-// AllowWitnesses returns a context in which a read without a quorum may return one replica's record, if the witness confirms
-// that record. Such a read misses no acknowledged write, but may see an unfinished write that a later read does not see. It
-// may therefore fill a cache, but must not decide that a change is unnecessary.
-func AllowWitnesses(ctx context.Context) context.Context {
-	return context.WithValue(ctx, witnessKey{}, true)
-}
-
-// AllowsWitnesses reports whether ctx comes from [AllowWitnesses].
-func AllowsWitnesses(ctx context.Context) bool { return ctx.Value(witnessKey{}) != nil }
-
 // StoreWitness stores a transaction of a witness on a quorum. The access says whether a full disk may use its reserve.
 func (p *Peer) StoreWitness(ctx context.Context, r record.Record, access wire.Access) error {
 	write := func(newWrite func(quorum.Config, record.Record) *quorum.Write) error {

@@ -231,7 +231,7 @@ func updateKey(ctx context.Context, c *call) (any, error) {
 			p.Risks = append(p.Risks, "the disabled key and its sessions work again")
 		}
 		return p
-	}, func(ctx context.Context) error { return c.users().SetKeyDisabled(ctx, c.name, c.key, disables) })
+	}, func(u account.Users) error { return u.SetKeyDisabled(ctx, c.name, c.key, disables) })
 	if err != nil || c.dryRun {
 		return p, err
 	}
@@ -242,15 +242,16 @@ func removeKey(ctx context.Context, c *call) (any, error) {
 	ctx, cancel := c.detach(ctx)
 	defer cancel()
 	plan := func(*key) *preview { return newPreview(declare.Remove) }
-	return c.changeKey(ctx, plan, func(ctx context.Context) error { return c.users().RemoveKey(ctx, c.name, c.key) })
+	return c.changeKey(ctx, plan, func(u account.Users) error { return u.RemoveKey(ctx, c.name, c.key) })
 }
 
 // changeKey checks the call's conditions and the risks of the planned change, and calls write unless the call is a dry run.
-func (c *call) changeKey(ctx context.Context, plan func(*key) *preview, write func(context.Context) error) (*preview, error) {
+func (c *call) changeKey(ctx context.Context, plan func(*key) *preview, write func(account.Users) error) (*preview, error) {
 	for restarts := 0; ; restarts++ {
 		watch := new(peer.Watch) // The key could be replaced after its version has been checked.
-		ctx := watch.Context(ctx)
-		present, err := c.findKey(ctx)
+		watched := *c
+		watched.Client = peer.With(c.Client, peer.Options{Watch: watch})
+		present, err := watched.findKey(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -262,7 +263,7 @@ func (c *call) changeKey(ctx context.Context, plan func(*key) *preview, write fu
 			return nil, err
 		}
 		watch.Seal()
-		err = write(ctx)
+		err = write(watched.users())
 		if err == nil || !watch.MayRestart() || restarts == account.MaxKeys {
 			return p, err
 		}

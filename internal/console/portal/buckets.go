@@ -33,7 +33,9 @@ func (v *visit) Buckets() console.Buckets {
 	if v.view.client.Rights.Allows(rights.Admin, "") {
 		return &personBuckets{visit: v, admin: true, native: console.NativeBuckets{Session: v.view.own}}
 	}
-	return &personBuckets{visit: v, native: console.NativeBuckets{Session: v.users.Session}}
+	// A person who is not an administrator must not use up the room for revocations.
+	ordinary := peer.With(v.users.Session, peer.Options{Ordinary: true})
+	return &personBuckets{visit: v, native: console.NativeBuckets{Session: ordinary}}
 }
 
 // Authorize implements [console.Buckets].
@@ -114,21 +116,13 @@ func (b *personBuckets) Create(ctx context.Context, name string, c *bucketadmin.
 	return err
 }
 
-// forWrites keeps a person who is not an administrator from using up the room for revocations.
-func (b *personBuckets) forWrites(ctx context.Context) context.Context {
-	if b.admin {
-		return ctx
-	}
-	return peer.Ordinary(ctx)
-}
-
 // Remove implements [console.Buckets].
 func (b *personBuckets) Remove(ctx context.Context, name string, o client.BucketOptions) error {
 	if err := b.Authorize(ctx, "DeleteBucket", name); err != nil {
 		return err
 	}
 	defer b.visit.catalog.ForgetBucket(name)
-	err := b.native.Remove(b.forWrites(ctx), name, client.BucketOptions{DryRun: o.DryRun, Why: o.Why})
+	err := b.native.Remove(ctx, name, client.BucketOptions{DryRun: o.DryRun, Why: o.Why})
 	if !b.admin && foci.KindOf(err) == foci.Invalid && !errors.Is(err, foci.ErrFileSystem) {
 		// The client's error names some of the bucket's keys, which the person may not be allowed to list.
 		return foci.Errorf(foci.Invalid, "bucket %s is not empty; delete its objects and their versions first", name)
@@ -217,7 +211,7 @@ func (b *personBuckets) SaveLifecycle(ctx context.Context, name string, l *bucke
 	if err := b.Authorize(ctx, operation, name); err != nil {
 		return err
 	}
-	return b.native.SaveLifecycle(b.forWrites(ctx), name, l)
+	return b.native.SaveLifecycle(ctx, name, l)
 }
 
 // Preview implements [console.Buckets]. A preview names the versions and uploads of the whole bucket.

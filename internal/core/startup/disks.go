@@ -56,7 +56,7 @@ func (d *decision) explainStranger(dir *Dir) error {
 		return invalid(dir.Path, "the directory holds data of another cluster or machine", "omit the directory")
 	case !d.plan.Layout.Follows(c.Layout.Source):
 		return invalid(dir.Path, "the disk belongs to a layout that this node does not have", "name all disks of the machine")
-	case c.Layout.disk(dir.Label.Disk).ID.IsZero() && len(c.Layout.Nodes) == 1 || mutant.On(mutant.RemovedDiskErased):
+	case c.Layout.disk(dir.Label.Disk).ID.IsZero() && c.Layout.HasOneNode() || mutant.On(mutant.RemovedDiskErased):
 		// The disk has stored the layout that removes it, so it was served until its data had moved. This does not hold with
 		// several machines, where a machine may receive the layout after an outage.
 		return &foci.Error{
@@ -161,7 +161,7 @@ func (d *decision) createDisks(own []Disk, fresh []*Dir) {
 func (d *decision) checkServable(found map[foci.BackendID]*Dir) error {
 	l := d.plan.Layout
 	isCreated := func(disk Disk) bool { return d.plan.Disks[disk.ID].Creates }
-	if len(l.Nodes) > 1 || !l.has(d.plan.Node) || len(found) > 0 || slices.ContainsFunc(l.Disks, isCreated) {
+	if !l.HasOneNode() || !l.has(d.plan.Node) || len(found) > 0 || slices.ContainsFunc(l.Disks, isCreated) {
 		return nil
 	}
 	switch {

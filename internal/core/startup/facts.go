@@ -181,6 +181,10 @@ type Layout struct {
 	HasObjectLock, HasCompliance bool
 }
 
+// HasOneNode reports whether the cluster is a single server. No other machine can then supply a layout or a key, or
+// reject a wrong one.
+func (l *Layout) HasOneNode() bool { return len(l.Nodes) == 1 }
+
 // Node is a member of a layout.
 type Node struct {
 	ID   foci.NodeID

@@ -45,12 +45,12 @@ func (d *decision) useInvitation() error {
 	if r.Kind == Container || r.Invitation != "" && !isNew {
 		d.plan.Cluster = cmp.Or(d.plan.Cluster, h.Cluster)
 	}
-	switch needsKeys := h.Layout == nil || r.Kind == NamedDisks && h.Keys == nil && len(h.Layout.Nodes) > 1; {
+	switch needsKeys := h.Layout == nil || r.Kind == NamedDisks && h.Keys == nil && !h.Layout.HasOneNode(); {
 	case needsKeys && isNew:
 		d.plan.Action = Redeem
 		return errPending
 	case needsKeys, r.Kind != NamedDisks:
-	case isNew, r.Joins && h.IsFounder && len(h.Layout.Nodes) == 1:
+	case isNew, r.Joins && h.IsFounder && h.Layout.HasOneNode():
 		return invalid(h.Path, "this machine already belongs to a cluster",
 			fmt.Sprintf("omit %s and %s; to join another cluster, move this directory away, and name empty disks", r.Terms.Join, r.Terms.Secret))
 	}
@@ -71,7 +71,7 @@ func (d *decision) checkKeysOfDisks() error {
 		return foci.Errorf(foci.Invalid, "%s needs %s: run foci invite on a machine of the cluster", r.Terms.Join, r.Terms.Secret)
 	case h.Layout == nil:
 	case newest != nil && newest.Keys.shares(d.keys): // The disks outrank a home that has come from a backup.
-	case newest != nil && len(h.Layout.Nodes) == 1, // No other machine would reject a wrong key.
+	case newest != nil && h.Layout.HasOneNode(), // No other machine would reject a wrong key.
 		newest != nil && newest.Layout.Epoch > h.Layout.Epoch: // The home has come from a backup, with a retired key.
 		return d.refuseKey()
 	case h.Keys != nil && !d.keys.shares(h.Keys):

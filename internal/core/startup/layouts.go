@@ -98,7 +98,7 @@ func (d *decision) restart() error {
 			return err
 		}
 		switch lacking := d.checkMajority(newest); {
-		case lacking == nil || len(newest.Nodes) > 1:
+		case lacking == nil || !newest.HasOneNode():
 			d.plan.Layout = newest
 		case newest.Epoch > stored.Epoch+1: // A copy that is one epoch ahead may be a layout that the node refused to use.
 			return lacking
@@ -131,7 +131,7 @@ func (d *decision) restore(copies []*Dir) error {
 	switch a := d.Response; {
 	case d.hasSeenNamesake():
 		return d.refuseNamesake()
-	case len(copied.Nodes) == 1 && !d.Request.Joins, d.Request.Survives:
+	case copied.HasOneNode() && !d.Request.Joins, d.Request.Survives:
 		return lacking
 	case a == nil: // Without a response, the node starts as after an outage. Its keeper votes only as a new Raft server.
 		return d.ask(copied, lacking == nil)
@@ -254,7 +254,7 @@ func (d *decision) adoptNames() error {
 	}
 	d.plan.Cluster = l.Cluster
 	// A container gets its identity when its node first runs, and may have been stopped before that.
-	isFounding := r.Kind == Container && d.plan.Node.IsZero() && !r.Joins && l.Epoch == 1 && len(l.Nodes) == 1
+	isFounding := r.Kind == Container && d.plan.Node.IsZero() && !r.Joins && l.Epoch == 1 && l.HasOneNode()
 	own, isListed := l.nodeWhere(func(n Node) bool { return n.ID == d.plan.Node || isFounding })
 	if !isListed {
 		return nil

@@ -31,7 +31,7 @@ func (d *decision) planProbation() {
 	if isFounded {
 		p.Writes = append(p.Writes, NoteNew)
 	}
-	p.IsNew = isFounded || d.Home.IsNew && d.Home.Layout != nil && len(p.Layout.Nodes) == 1
+	p.IsNew = isFounded || d.Home.IsNew && d.Home.Layout != nil && p.Layout.HasOneNode()
 	if p.IsNew && d.Request.MayHavePeers {
 		p.Hold = redialWait
 	}

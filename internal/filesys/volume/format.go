@@ -12,7 +12,7 @@ import (
 // Mark records in the layout that a file system has format 2, so that the nodes need not look for an upgrade. It
 // requires administrator rights, and may be repeated.
 func Mark(ctx context.Context, c *client.Client, bucket, why string) error {
-	return peer.Of(c).SetBucket(ctx, &layout.BucketChange{Name: bucket, FileSystemFormat: fsformat.Format2}, why)
+	return peer.Of(c).SetBucket(ctx, &layout.BucketChange{Name: bucket, FileSystemFormat: fsformat.Format2}, why, nil)
 }
 
 // IsMarked reports whether [Mark] has marked the bucket, according to the client's layout.

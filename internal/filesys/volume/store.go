@@ -74,7 +74,6 @@ func (s *store) name(key string) foci.Name { return foci.Name{Bucket: s.bucket, 
 func (s *store) perform(ctx context.Context, r *mount.Request, check sizeCheck) mount.Response {
 	var response mount.Response
 	var err error
-	ctx = peer.WithOrder(ctx, r.Order)
 	switch r.Kind {
 	case mount.Get:
 		response, err = s.get(ctx, r, check)
@@ -87,7 +86,8 @@ func (s *store) perform(ctx context.Context, r *mount.Request, check sizeCheck) 
 	case mount.Put, mount.Swap:
 		response.Version, err = s.put(ctx, r)
 	case mount.Remove:
-		response.Version, err = s.metadata.RemoveIf(ctx, s.name(r.Key), client.Condition{IfVersion: r.Version})
+		session := peer.With(s.metadata, peer.Options{Order: r.Order})
+		response.Version, err = session.RemoveIf(ctx, s.name(r.Key), client.Condition{IfVersion: r.Version})
 	case mount.List:
 		response, err = s.list(ctx, r)
 	case mount.Await:
@@ -168,6 +168,7 @@ func (s *store) put(ctx context.Context, r *mount.Request) (foci.Version, error)
 	if r.Kind == mount.Swap {
 		o.IfVersion, o.IfAbsent = r.Version, r.Version.IsZero()
 	}
+	session = peer.With(session, peer.Options{Order: r.Order})
 	result, err := session.Put(ctx, s.name(r.Key), bytes.NewReader(r.Data), int64(len(r.Data)), o)
 	return result.Version, err
 }

@@ -114,7 +114,8 @@ func (l *leases) current(ctx context.Context) (_ *lock.Session, err error) {
 	defer l.mu.Unlock()
 	if l.lease == nil || l.lease.Err() != nil {
 		l.close(ctx)
-		l.lease, err = lock.NewSession(peer.AmongNodes(ctx), l.session, job.Bucket, lockTTL)
+		amongNodes := peer.With(l.session, peer.Options{AmongNodes: true})
+		l.lease, err = lock.NewSession(ctx, amongNodes, job.Bucket, lockTTL)
 	}
 	return l.lease, err
 }

@@ -85,7 +85,7 @@ func (m Migrator) finish(ctx context.Context, bucket string) error {
 		return err
 	}
 	done := false
-	if err := m.peer().SetBucket(ctx, &layout.BucketChange{Name: bucket, Migrating: &done}, oldversions.Why); foci.KindOf(err) != foci.NotFound {
+	if err := m.peer().SetBucket(ctx, &layout.BucketChange{Name: bucket, Migrating: &done}, oldversions.Why, nil); foci.KindOf(err) != foci.NotFound {
 		return err
 	}
 	return nil // the bucket was removed

@@ -140,7 +140,7 @@ func (s Store) Load(ctx context.Context) (*Set, error) {
 
 // Add creates a token, and returns it with its secret. It fails with PreconditionFailed if the name is taken.
 func (s Store) Add(ctx context.Context, name string, readOnly bool, expires time.Time) (t Token, secret string, err error) {
-	ctx = peer.Ordinary(ctx)
+	s.Session = peer.With(s.Session, peer.Options{Ordinary: true})
 	if err := CheckName(name); err != nil {
 		return Token{}, "", err
 	}

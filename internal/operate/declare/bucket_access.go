@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"time"
 
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/s3xml"
@@ -82,11 +84,11 @@ func (b *bucketChange) planPolicy(context.Context) error {
 	if old != meet && !b.old.degradedPolicy {
 		meet = meetOfDocuments(old, next, "", meet)
 	}
-	changeAccess(b.p, b.entry, "bucket policy", old, meet, next, func(ctx context.Context, _, to document) error {
+	changeAccess(b.p, b.entry, "bucket policy", old, meet, next, func(ctx context.Context, s *client.Session, _, to document) error {
 		if to == "" {
-			return b.p.catalog().Remove(ctx, b.name, catalog.Policy)
+			return catalog.New(s, time.Now).Remove(ctx, b.name, catalog.Policy)
 		}
-		return b.p.catalog().Store(ctx, b.name, catalog.Policy, iam.TrimPolicy([]byte(to)))
+		return catalog.New(s, time.Now).Store(ctx, b.name, catalog.Policy, iam.TrimPolicy([]byte(to)))
 	})
 	return nil
 }
@@ -120,23 +122,23 @@ func (b *bucketChange) planACL(context.Context) error {
 	if block != y {
 		b.risk("a flag of the public access block is removed")
 	}
-	changeAccess(b.p, b.entry, "public access block", x, block, y, func(ctx context.Context, _, to publicBlock) error {
-		return b.p.catalog().StoreXML(ctx, b.name, catalog.PublicAccessBlock, &s3xml.PublicAccessBlock{PublicAccessBlock: iam.PublicAccessBlock(to)})
+	changeAccess(b.p, b.entry, "public access block", x, block, y, func(ctx context.Context, s *client.Session, _, to publicBlock) error {
+		return catalog.New(s, time.Now).StoreXML(ctx, b.name, catalog.PublicAccessBlock, &s3xml.PublicAccessBlock{PublicAccessBlock: iam.PublicAccessBlock(to)})
 	})
-	changeAccess(b.p, b.entry, "ACL", old.ACL, common(old.ACL, next.ACL), next.ACL, func(ctx context.Context, _, to []grant) error {
-		return b.p.catalog().StoreXML(ctx, b.name, catalog.ACL, catalog.ACLSetting(aclOf(to)))
+	changeAccess(b.p, b.entry, "ACL", old.ACL, common(old.ACL, next.ACL), next.ACL, func(ctx context.Context, s *client.Session, _, to []grant) error {
+		return catalog.New(s, time.Now).StoreXML(ctx, b.name, catalog.ACL, catalog.ACLSetting(aclOf(to)))
 	})
 	ownership := old.Ownership
 	if next.Ownership == s3xml.Enforced {
 		ownership = s3xml.Enforced
 	}
-	changeAccess(b.p, b.entry, "ownership", old.Ownership, ownership, next.Ownership, func(ctx context.Context, _, to string) error {
+	changeAccess(b.p, b.entry, "ownership", old.Ownership, ownership, next.Ownership, func(ctx context.Context, s *client.Session, _, to string) error {
 		if to == none {
-			return b.p.catalog().Store(ctx, b.name, catalog.Ownership, nil)
+			return catalog.New(s, time.Now).Store(ctx, b.name, catalog.Ownership, nil)
 		}
 		setting := new(s3xml.Ownership)
 		setting.Rule.ObjectOwnership = to
-		return b.p.catalog().StoreXML(ctx, b.name, catalog.Ownership, setting)
+		return catalog.New(s, time.Now).StoreXML(ctx, b.name, catalog.Ownership, setting)
 	})
 	return nil
 }

@@ -47,15 +47,15 @@ func (r *Request) Execute(ctx context.Context, cl *client.Client, why string, o 
 	var first *Plan
 	for restarts := 0; ; restarts++ {
 		watch := new(peer.Watch)
-		watched := watch.Context(ctx)
-		present, err := r.watch(watched, cl)
+		watched := peer.With(cl, peer.Options{Watch: watch})
+		present, err := r.watch(ctx, watched)
 		if err == nil {
 			err = s.CheckVersion(present.Version)
 		}
 		if err != nil {
 			return err
 		}
-		p, err := r.plan(watched, cl, why, o)
+		p, err := r.plan(ctx, watched, why, o)
 		if err != nil {
 			return err
 		}
@@ -65,16 +65,16 @@ func (r *Request) Execute(ctx context.Context, cl *client.Client, why string, o 
 		} else if r.overtakes(first, p) {
 			return peer.ErrChanged
 		}
-		err = s.Run(watched, p)
+		err = s.Run(ctx, p)
 		if err == nil || !watch.MayRestart() || restarts == maxRestarts {
 			return err
 		}
 	}
 }
 
-// watch reads the request's resource, and seals the context's watch.
+// watch reads the request's resource, and seals the client's watch.
 func (r *Request) watch(ctx context.Context, cl *client.Client) (*Resource, error) {
-	w := peer.WatchOf(ctx)
+	w := peer.OptionsOf(cl).Watch
 	defer w.Seal()
 	switch l := peer.Of(cl).Layout().Layout; r.in.Noun {
 	case aBucket:

@@ -6,7 +6,9 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/wait"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/s3/account"
 )
 
@@ -57,17 +59,26 @@ type mixedChange struct {
 	direct, narrow, widen action
 }
 
-// changeAccess plans the change of a record on which access decisions depend.
-func changeAccess[T any](p *Plan, e *entry, class string, old, meet, next T, set func(ctx context.Context, from, to T) error) {
-	write := func(from, to T) action { return func(ctx context.Context) error { return set(ctx, from, to) } }
+// changeAccess plans the change of a record on which access decisions depend. The function set must write through the
+// session that it receives.
+func changeAccess[T any](
+	p *Plan, e *entry, class string, old, meet, next T, set func(ctx context.Context, s *client.Session, from, to T) error,
+) {
+	write := func(s *client.Session, from, to T) action {
+		return func(ctx context.Context) error { return set(ctx, s, from, to) }
+	}
+	revoking, granting := p.session, peer.With(p.session, peer.Options{Ordinary: true})
 	switch {
 	case equal(old, next):
 	case equal(meet, next):
-		p.add(narrowing, e, write(old, next))
+		p.add(narrowing, e, write(revoking, old, next))
 	case equal(meet, old):
-		p.add(widening, e, write(old, next))
+		p.add(widening, e, write(granting, old, next))
 	default:
-		p.mixed = append(p.mixed, mixedChange{e, class, write(old, next), write(old, meet), write(meet, next)})
+		p.mixed = append(p.mixed, mixedChange{
+			entry: e, class: class,
+			direct: write(revoking, old, next), narrow: write(revoking, old, meet), widen: write(granting, meet, next),
+		})
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
@@ -258,10 +257,6 @@ func (p *Plan) Apply(ctx context.Context) error {
 		}
 	}
 	for _, s := range p.steps {
-		ctx := ctx
-		if s.phase == widening && !strings.HasPrefix(s.subject, aDestination) { // A destination's step can also replace its secret.
-			ctx = peer.Ordinary(ctx)
-		}
 		if err := s.run(ctx); err != nil {
 			return fmt.Errorf("%s: %w; earlier changes stay in effect, so remove the cause and %s again", s.subject, err, p.wording("apply the declaration", "try"))
 		}

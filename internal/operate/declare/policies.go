@@ -10,6 +10,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/iam"
@@ -115,8 +116,8 @@ func (policies) plan(_ context.Context, p *Plan, e *entry, old, next policy) err
 	if old.Document != "" && old.Document != denyEverything {
 		meet = meetOfDocuments(old.Document, next.Document, allowNothing, denyEverything)
 	}
-	changeAccess(p, e, e.id.String(), old.Document, meet, next.Document, func(ctx context.Context, _, to document) error {
-		_, err := store.Set(ctx, e.name, []byte(to))
+	changeAccess(p, e, e.id.String(), old.Document, meet, next.Document, func(ctx context.Context, s *client.Session, _, to document) error {
+		_, err := account.Policies{Session: s}.Set(ctx, e.name, []byte(to))
 		return err
 	})
 	return nil

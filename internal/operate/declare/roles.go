@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/throttle"
 )
@@ -106,11 +107,11 @@ func (k roles) plan(_ context.Context, p *Plan, e *entry, old, next role) error 
 			return store.Add(ctx, r)
 		})
 	}
-	changeAccess(p, e, e.id.String(), old, k.meet(p, old, next), next, func(ctx context.Context, from, to role) error {
+	changeAccess(p, e, e.id.String(), old, k.meet(p, old, next), next, func(ctx context.Context, s *client.Session, from, to role) error {
 		if err := p.prepareBarrier(ctx, to.Policies); err != nil {
 			return err
 		}
-		return store.Update(ctx, e.name, func(r *account.Role) error {
+		return account.Roles{Session: s}.Update(ctx, e.name, func(r *account.Role) error {
 			withChanges(roleOf(r), from, to).copyTo(r)
 			return nil
 		})

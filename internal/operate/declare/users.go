@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
@@ -181,11 +182,11 @@ func (k users) change(p *Plan, e *entry, old, next user, secret *string) {
 		Rights: meetOfRights(old.Rights, next.Rights), Policies: p.meetOfAttachments(old.Policies, next.Policies),
 		Disabled: old.Disabled || next.Disabled,
 	}
-	set := func(ctx context.Context, from, to user) error {
+	set := func(ctx context.Context, s *client.Session, from, to user) error {
 		if err := p.prepareBarrier(ctx, to.Policies); err != nil {
 			return err
 		}
-		return store.Change(ctx, e.name, func(a *account.Access) {
+		return account.Users{Session: s}.Change(ctx, e.name, func(a *account.Access) {
 			present := user{Rights: a.Rights.String(), Policies: a.Policies, Disabled: a.Disabled}
 			*a = withChanges(present, from, to).stored()
 		})
@@ -193,7 +194,7 @@ func (k users) change(p *Plan, e *entry, old, next user, secret *string) {
 	changeAccess(p, e, aUser, old.access(), meet, next.access(), set)
 	if p.partial && e.has("disabled") && next.Disabled && equal(old.access(), next.access()) {
 		// The write stops a running request that is about to enable the user.
-		p.add(narrowing, e, func(ctx context.Context) error { return set(ctx, user{}, user{Disabled: true}) })
+		p.add(narrowing, e, func(ctx context.Context) error { return set(ctx, p.session, user{}, user{Disabled: true}) })
 	}
 	if secret == nil {
 		return

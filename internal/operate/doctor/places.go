@@ -33,7 +33,7 @@ func Places(l *layout.Snapshot, places layout.Places) (found []Finding) {
 		}
 	}
 	if len(machines) < 2 {
-		if len(l.Nodes) > 1 && len(places) == len(l.Nodes) {
+		if !l.HasOneNode() && len(places) == len(l.Nodes) {
 			found = append(found, Finding{
 				Kind: CrowdedMachine, Thing: "cluster", Note: true,
 				Why:    "all storage nodes run on one machine, so the data does not survive the loss of that machine",

@@ -107,9 +107,10 @@ func (s *Store) Open(ctx context.Context, name string, kinds ...Kind) (*Opened, 
 
 // Add creates a destination. It fails with PreconditionFailed if the name is taken.
 func (s *Store) Add(ctx context.Context, d Destination, secret Secret) error {
-	ctx = peer.Ordinary(ctx)
+	ordinary := *s
+	ordinary.session = peer.With(s.session, peer.Options{Ordinary: true})
 	d.Created, d.Version = time.Now().UTC(), foci.Version{}
-	err := s.write(ctx, d, &secret)
+	err := ordinary.write(ctx, d, &secret)
 	if foci.KindOf(err) == foci.PreconditionFailed {
 		return d.fail(foci.PreconditionFailed, "the destination already exists", "change it with foci destination set "+d.Name)
 	}

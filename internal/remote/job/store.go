@@ -102,7 +102,7 @@ func (s Store) edit(ctx context.Context, change func(all []Job) ([]Job, error)) 
 //
 // Unless check is nil, it receives the other jobs, and can refuse the new job atomically.
 func (s Store) Create(ctx context.Context, j Job, check func(others []Job) error) (Job, error) {
-	ctx = peer.Ordinary(ctx)
+	s.Session = peer.With(s.Session, peer.Options{Ordinary: true})
 	if err := s.prepare(ctx, &j); err != nil {
 		return Job{}, err
 	}

@@ -76,7 +76,7 @@ func (s Store) All(ctx context.Context) ([]*Provider, error) {
 
 // Add registers a provider without contacting it. It fails with PreconditionFailed if the name is taken.
 func (s Store) Add(ctx context.Context, p Provider, secrets Secrets) error {
-	ctx = peer.Ordinary(ctx)
+	s.Session = peer.With(s.Session, peer.Options{Ordinary: true})
 	p.Created, p.Version, p.sealed, p.Rules = time.Now().UTC(), foci.Version{}, sealedSecrets{}, slices.Clone(p.Rules)
 	for i := range p.Rules {
 		p.Rules[i].ID = ""

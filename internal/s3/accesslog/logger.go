@@ -15,7 +15,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/wait"
-	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
@@ -50,8 +49,8 @@ var (
 type storage interface {
 	// enabled reports whether the process has a layout, without which it cannot read any setting. It does no I/O.
 	enabled() bool
-	// read returns a bucket's record, or nil if logging is off. Any error may be temporary.
-	read(ctx context.Context, bucket string) (*record, error)
+	// readForCache returns a bucket's record, or nil if logging is off. It may use a witness. Any error may be temporary.
+	readForCache(ctx context.Context, bucket string) (*record, error)
 	// deliver authorizes and stores a batch, and sets its name. It can be repeated unless it fails with a *refusal.
 	deliver(ctx context.Context, b *batch) error
 	// withdraw removes the delivered object n if the record's target has been removed, and the content of n still has the
@@ -264,7 +263,7 @@ func (l *Logger) lookUp(bucket string) (*record, error) {
 	began := time.Now()
 	for attempt := 0; ; attempt++ {
 		r, err := l.settings.Find(l.looking, bucket, time.Now(), func(context.Context) (*record, error) {
-			return l.storage.read(peer.AllowWitnesses(l.looking), bucket) // The context that Find passes is never canceled.
+			return l.storage.readForCache(l.looking, bucket) // The context that Find passes is never canceled.
 		})
 		if err == nil || l.stopping.Err() != nil || time.Since(began) >= maxRetryTime {
 			return r, err

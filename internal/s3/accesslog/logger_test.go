@@ -59,7 +59,7 @@ func (f *fakeStorage) call(ctx context.Context, name string, do func()) error {
 	return err
 }
 
-func (f *fakeStorage) read(ctx context.Context, bucket string) (r *record, err error) {
+func (f *fakeStorage) readForCache(ctx context.Context, bucket string) (r *record, err error) {
 	err = f.call(ctx, "read "+bucket, func() { r = f.records[bucket] })
 	return r, err
 }

@@ -208,3 +208,8 @@ func (c cluster) requireTarget(ctx context.Context, r *record) error {
 	}
 	return err
 }
+
+func (c cluster) readForCache(ctx context.Context, bucket string) (*record, error) {
+	c.session = peer.With(c.session, peer.Options{Witnesses: true})
+	return c.read(ctx, bucket)
+}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/openid"
 	"github.com/foci-store/foci/internal/s3/iam"
@@ -112,7 +111,7 @@ type cachedPolicy struct {
 // policy looks up a policy by name. It always uses the cache, because many clients share a policy.
 func (r resolver) policy(ctx context.Context, name string) (cachedPolicy, error) {
 	return r.records.policies.Find(ctx, name, r.now, func(ctx context.Context) (cachedPolicy, error) {
-		p, err := Policies{r.users.Session}.Get(peer.AllowWitnesses(ctx), name)
+		p, err := Policies{r.reader.Session}.Get(ctx, name)
 		switch kind := foci.KindOf(err); {
 		case err == nil:
 			return cachedPolicy{true, p.Compile()}, nil

@@ -25,7 +25,9 @@ type Directory struct {
 
 	keys  *auth.Keys
 	users Users
-	open  bool // open reports whether the cluster has no key.
+	// reader is like users, but may use witnesses. It must only fill the caches.
+	reader Users
+	open   bool // open reports whether the cluster has no key.
 
 	cache    *ttlcache.Map[outcome] // cache is indexed by the access key.
 	sessions *ttlcache.Map[outcome] // sessions is indexed by the token.
@@ -60,12 +62,18 @@ func NewDirectory(keys *auth.Keys, users Users) *Directory {
 		keys = auth.FixedKeys(Open)
 	}
 	return &Directory{
-		Log: slog.New(slog.DiscardHandler), keys: keys, users: users, open: open,
+		Log: slog.New(slog.DiscardHandler), keys: keys, users: users, reader: users.withWitnesses(), open: open,
 		cache: ttlcache.New[outcome](maxCached, CacheTTL), sessions: ttlcache.New[outcome](maxCached, CacheTTL), records: newRecordCaches(),
 		verifier: openid.NewVerifier(openid.Store{Session: users.Session}, keys, peer.Of(users.Session.Client()).Network()),
 		uses:     newUseRecorder(users.saveUses),
 		unstored: &observationQueue{users: users},
 	}
+}
+
+// withWitnesses returns the value for the field reader of a [Directory].
+func (u Users) withWitnesses() Users {
+	u.Session = peer.With(u.Session, peer.Options{Witnesses: true})
+	return u
 }
 
 // IsOpen reports whether the secrets are derived from the well-known key [Open].
@@ -97,7 +105,7 @@ func (b *Directory) find(ctx context.Context, access string, now time.Time) (*Cl
 		return nil, noKey(access)
 	}
 	found, err := b.cache.Find(ctx, access, now, func(ctx context.Context) (outcome, error) {
-		return outcomeOf(b.lookup(peer.AllowWitnesses(ctx), strings.Clone(access), now)) // A substring would keep all of the request's headers alive.
+		return outcomeOf(b.lookup(ctx, strings.Clone(access), now)) // A substring would keep all of the request's headers alive.
 	})
 	if err != nil {
 		return nil, err
@@ -114,7 +122,7 @@ func (b *Directory) lookup(ctx context.Context, access string, now time.Time) (*
 	if err != nil {
 		return nil, err
 	}
-	user, _, err := b.users.read(ctx, name)
+	user, _, err := b.reader.read(ctx, name)
 	switch {
 	case err != nil:
 		return nil, err

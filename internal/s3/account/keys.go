@@ -117,7 +117,7 @@ func (u Users) AddOwnKey(ctx context.Context, c *Client, k KeySpec, secret strin
 }
 
 func (u Users) addKey(ctx context.Context, creator Identity, spec KeySpec, secret string) (Pair, error) {
-	ctx = peer.Ordinary(ctx)
+	u.Session = peer.With(u.Session, peer.Options{Ordinary: true})
 	now, owner := time.Now().UTC(), creator.Owner()
 	if err := spec.Check(now); err != nil {
 		return Pair{}, err
@@ -168,7 +168,7 @@ func (u Users) RemoveKey(ctx context.Context, owner, name string) error {
 // SetKeyDisabled suspends a named key and its sessions, or ends that suspension. It fails with NotFound if there is no such key.
 func (u Users) SetKeyDisabled(ctx context.Context, owner, name string, isDisabled bool) error {
 	if !isDisabled {
-		ctx = peer.Ordinary(ctx)
+		u.Session = peer.With(u.Session, peer.Options{Ordinary: true})
 	}
 	return u.changeKeys(ctx, owner, func(ring *keyring, _ *User) error {
 		i := slices.IndexFunc(ring.Keys, func(k storedKey) bool { return k.Name == name })
@@ -261,7 +261,7 @@ func (u Users) Keys(ctx context.Context, owner string) ([]Key, error) {
 
 // lister returns a resolver for one listing. Its clock stands still, so it reads each role and provider only once.
 func (u Users) lister() resolver {
-	return resolver{Directory: &Directory{users: u, records: newRecordCaches()}, now: time.Now()}
+	return resolver{Directory: &Directory{users: u, reader: u.withWitnesses(), records: newRecordCaches()}, now: time.Now()}
 }
 
 func (r resolver) listKeys(ctx context.Context, owner string) (keys []Key, err error) {
@@ -333,7 +333,7 @@ func (b *Directory) lookupKey(ctx context.Context, access string, now time.Time)
 	if !ok {
 		return nil, noKey(access)
 	}
-	ring, err := b.users.readKeyring(ctx, owner)
+	ring, err := b.reader.readKeyring(ctx, owner)
 	if err != nil {
 		return nil, err
 	}

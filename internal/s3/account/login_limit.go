@@ -31,7 +31,7 @@ func (b *Directory) ResolveLogin(ctx context.Context, id Identity, ends, now tim
 
 // tracksRoles reports whether the person's history would record the loss of each role of an identity.
 func (r resolver) tracksRoles(ctx context.Context, id Identity) (bool, error) {
-	h, err := load(ctx, r, r.records.histories, id.Owner(), r.users.readHistory)
+	h, err := load(ctx, r, r.records.histories, id.Owner(), r.reader.readHistory)
 	if err != nil {
 		return false, err
 	}

@@ -156,7 +156,7 @@ func putIf(changed bool) table.Action {
 
 // lostRoles returns the roles of a person's identity that later claims have shown to be lost.
 func (r resolver) lostRoles(ctx context.Context, id Identity) (lost []string, err error) {
-	h, err := load(ctx, r, r.records.histories, id.Owner(), r.users.readHistory)
+	h, err := load(ctx, r, r.records.histories, id.Owner(), r.reader.readHistory)
 	if err != nil {
 		return nil, err
 	}

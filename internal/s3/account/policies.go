@@ -120,7 +120,7 @@ func (s Policies) All(ctx context.Context) (all []*Policy, err error) {
 // Add stores a new policy, and returns its warnings. It fails with PreconditionFailed if the name is taken.
 func (s Policies) Add(ctx context.Context, name string, text []byte) ([]iam.Problem, error) {
 	if !iam.LoadIdentityPolicy(text, nil).HasDeny() {
-		ctx = peer.Ordinary(ctx)
+		s.Session = peer.With(s.Session, peer.Options{Ordinary: true})
 	}
 	return s.store(ctx, name, text, false, nil)
 }

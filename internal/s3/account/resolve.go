@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/openid"
 	"github.com/foci-store/foci/internal/s3/ttlcache"
@@ -68,10 +67,10 @@ type resolver struct {
 	ring  *keyring // ring is the owner's keyring if the caller has read it.
 }
 
-// load returns a record, or the zero value if the record does not exist.
+// load returns a record, or the zero value if the record does not exist. The function get should use r.reader.
 func load[V any](ctx context.Context, r resolver, cache *ttlcache.Map[V], name string, get func(context.Context, string) (V, error)) (V, error) {
 	read := func(ctx context.Context) (V, error) {
-		v, err := get(peer.AllowWitnesses(ctx), name)
+		v, err := get(ctx, name)
 		if foci.KindOf(err) == foci.NotFound {
 			err = nil
 		}
@@ -91,7 +90,7 @@ func (r resolver) role(ctx context.Context, name string) (*Role, error) {
 	if CheckRoleName(name) != nil {
 		return nil, nil
 	}
-	return load(ctx, r, r.records.roles, name, Roles{r.users.Session}.Get)
+	return load(ctx, r, r.records.roles, name, Roles{r.reader.Session}.Get)
 }
 
 // resolve returns a client that may have expired.
@@ -130,14 +129,14 @@ func (r resolver) keyring(ctx context.Context, owner string) (*keyring, error) {
 	if r.ring != nil {
 		return r.ring, nil
 	}
-	return load(ctx, r, r.records.keyrings, owner, r.users.readKeyring)
+	return load(ctx, r, r.records.keyrings, owner, r.reader.readKeyring)
 }
 
 // resolveUser sets the rights of a user or of a derived pair. It returns the user's record, if there is one.
 func (r resolver) resolveUser(ctx context.Context, c *Client) (*User, error) {
 	id := &c.Identity
 	user, err := load(ctx, r, r.records.users, id.User, func(ctx context.Context, name string) (*User, error) {
-		user, _, err := r.users.read(ctx, name)
+		user, _, err := r.reader.read(ctx, name)
 		return user, err
 	})
 	switch {
@@ -171,7 +170,7 @@ func (r resolver) resolveUser(ctx context.Context, c *Client) (*User, error) {
 
 // resolvePerson sets the rights of a person from an OpenID provider.
 func (r resolver) resolvePerson(ctx context.Context, c *Client) error {
-	p, err := load(ctx, r, r.records.providers, c.Identity.Provider, openid.Store{Session: r.users.Session}.Get)
+	p, err := load(ctx, r, r.records.providers, c.Identity.Provider, openid.Store{Session: r.reader.Session}.Get)
 	switch {
 	case err != nil:
 		return err

@@ -125,7 +125,7 @@ func (s Roles) All(ctx context.Context) ([]*Role, error) {
 // Add creates a role. It fails with PreconditionFailed if the name is taken, and with NotFound if one of the role's
 // users does not exist.
 func (s Roles) Add(ctx context.Context, r Role) error {
-	ctx = peer.Ordinary(ctx)
+	s.Session = peer.With(s.Session, peer.Options{Ordinary: true})
 	if err := CheckRoleName(r.Name); err != nil {
 		return err
 	}

@@ -70,7 +70,7 @@ func openSecrets(pairs []hpke.PrivateKey, purpose string, sealed []Secret) (secr
 // loadGatewayKeys returns the private gateway keys that the cluster keys can open. It also reports whether every
 // gateway key was opened.
 func (b *Directory) loadGatewayKeys(ctx context.Context, now time.Time) (pairs []hpke.PrivateKey, complete bool, err error) {
-	if pairs, complete, err = sealing.PrivateKeys(ctx, b.users.Session, b.keys, now); err != nil {
+	if pairs, complete, err = sealing.PrivateKeys(ctx, b.reader.Session, b.keys, now); err != nil {
 		return nil, false, err
 	}
 	b.mu.Lock()

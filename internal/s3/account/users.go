@@ -82,7 +82,7 @@ func (u Users) Add(ctx context.Context, name string, r rights.Rights, secret str
 
 // Create is like [Users.Add], but can also give the user policies. It fails with NotFound if a policy does not exist.
 func (u Users) Create(ctx context.Context, name string, a Access, secret string) error {
-	ctx = peer.Ordinary(ctx)
+	u.Session = peer.With(u.Session, peer.Options{Ordinary: true})
 	if err := CheckName(name); err != nil {
 		return err
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/s3err"
@@ -30,7 +29,7 @@ const seenCacheTime = time.Hour
 // or by foci bucket create, or it has objects or versions.
 func (c *Catalog) RequireBucket(ctx context.Context, name string) error {
 	_, err := c.buckets.Find(ctx, name, c.now(), func(ctx context.Context) (none struct{}, err error) {
-		found, err := c.HasBucket(peer.AllowWitnesses(ctx), name)
+		found, err := c.withWitnesses().HasBucket(ctx, name)
 		if err == nil && !found {
 			err = s3err.NoSuchBucket
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/filesys/fsexport"
 	"github.com/foci-store/foci/internal/s3/ttlcache"
 )
@@ -46,6 +47,15 @@ func New(session *client.Session, now func() time.Time) *Catalog {
 		seen:     ttlcache.New[string](maxBuckets, seenCacheTime),
 		settings: ttlcache.New[any](maxSettings, bucketCacheTime),
 		verified: ttlcache.New[client.Encryption](maxVerified, time.Hour),
+	}
+}
+
+// withWitnesses returns a catalog whose reads may use witnesses, for filling the caches of c. It shares the caches
+// of buckets and settings with c.
+func (c *Catalog) withWitnesses() *Catalog {
+	return &Catalog{
+		session: peer.With(c.session, peer.Options{Witnesses: true}), now: c.now,
+		buckets: c.buckets, seen: c.seen, settings: c.settings, verified: c.verified, exports: c.exports,
 	}
 }
 

@@ -39,7 +39,7 @@ func (c *Catalog) AddDefaultEncryption(ctx context.Context, bucket, operation, k
 func (c *Catalog) addDefaults(ctx context.Context, operation string, change *layout.BucketChange) (layout.Bucket, error) {
 	p := peer.Of(c.session.Client())
 	change.KeepDefaults = true
-	if err := p.SetBucket(ctx, change, "S3 "+operation+" "+change.Name); err != nil {
+	if err := p.SetBucket(ctx, change, "S3 "+operation+" "+change.Name, peer.OptionsOf(c.session).Watch); err != nil {
 		return layout.Bucket{}, layoutFault(err)
 	}
 	return p.Layout().Buckets[change.Name], nil

@@ -7,7 +7,6 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/wait"
-	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/s3/oldversions"
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
@@ -36,7 +35,7 @@ func (c *Catalog) needsMigration(ctx context.Context, bucket string) (bool, erro
 		return b.Migrating, nil
 	}
 	v, err := c.settings.Find(ctx, "unmigrated/"+bucket, c.now(), func(ctx context.Context) (any, error) {
-		return oldversions.Store{Session: c.session}.Pending(peer.AllowWitnesses(ctx), bucket)
+		return oldversions.Store{Session: c.withWitnesses().session}.Pending(ctx, bucket)
 	})
 	pending, _ := v.(bool)
 	return pending, err

@@ -8,7 +8,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/s3/s3xml"
@@ -18,7 +17,7 @@ import (
 // miss changes that other servers made within the last second.
 func (c *Catalog) Setting(ctx context.Context, bucket string, d *Document) (any, error) {
 	return c.settings.Find(ctx, d.Prefix+bucket, c.now(), func(ctx context.Context) (any, error) {
-		text, info, err := c.ReadWithInfo(peer.AllowWitnesses(ctx), bucket, d)
+		text, info, err := c.withWitnesses().ReadWithInfo(ctx, bucket, d)
 		if err != nil || text == nil {
 			return nil, err
 		}

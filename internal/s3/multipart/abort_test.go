@@ -63,12 +63,12 @@ func TestReplacedUploadIsNotFound(t *testing.T) {
 	f.check(err)
 	_, err = h.assemble(u, []s3xml.Part{part}, nil, objectSum{})
 	f.check(err)
-	ctx := testcluster.AfterFirstStat(t.Context(), func() {
+	finder := testcluster.AfterFirstStat(f.session, func() {
 		f.check(h.Uploads.EndReplaced(t.Context(), testObject, u.ID))
 		_, err := f.session.Put(t.Context(), testObject, strings.NewReader("other"), 5, client.PutOptions{})
 		f.check(err)
 	})
-	if _, err := h.Uploads.Find(ctx, testObject, u.ID); !errors.Is(err, s3err.NoSuchUpload) {
+	if _, err := (upload.Store{Session: finder}).Find(t.Context(), testObject, u.ID); !errors.Is(err, s3err.NoSuchUpload) {
 		t.Errorf("Find returns %v, want NoSuchUpload", err)
 	}
 	f.wantContent("other")

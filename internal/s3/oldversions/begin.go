@@ -34,5 +34,5 @@ func (s Store) Begin(ctx context.Context, bucket string) error {
 	if b.Versioning == client.VersioningSuspended {
 		change.Versioning = record.VersioningSuspended
 	}
-	return peer.Of(s.Session.Client()).SetBucket(ctx, change, Why)
+	return peer.Of(s.Session.Client()).SetBucket(ctx, change, Why, peer.OptionsOf(s.Session).Watch)
 }

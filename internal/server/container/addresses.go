@@ -69,7 +69,7 @@ func (m *machine) checkAddresses(p *startup.Plan) error {
 		switch {
 		case len(all) > 1:
 			return foci.Errorf(foci.Invalid, "--addr 0.0.0.0 already covers all addresses: give it alone, or name each address")
-		case m.env.join != nil, p.Layout != nil && len(p.Layout.Nodes) > 1:
+		case m.env.join != nil, p.Layout != nil && !p.Layout.HasOneNode():
 			return foci.Errorf(foci.Invalid, "--addr 0.0.0.0 suits only a single machine: give the fixed address at which the other machines reach this one")
 		}
 	}
@@ -144,7 +144,7 @@ func (m *machine) recordedAddresses(summary *startup.Layout, node foci.NodeID) (
 		return nil
 	}
 	for _, a := range m.reachableAddresses(l, &l.Nodes[slices.Index(l.NodeIDs(), node)]) {
-		if len(l.Nodes) > 1 || m.isLocal(a.Host) {
+		if !l.HasOneNode() || m.isLocal(a.Host) {
 			texts = append(texts, a.String())
 		}
 	}

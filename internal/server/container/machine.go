@@ -169,7 +169,7 @@ func (n *Node) Apply(cfg *node.Config) {
 // machine can supply the current layout.
 func (n *Node) Check(served *node.Node) error {
 	err := served.CheckLayout()
-	if n.machine == nil || err == nil || len(served.Layout().Nodes) > 1 {
+	if n.machine == nil || err == nil || !served.Layout().HasOneNode() {
 		return nil
 	}
 	return &foci.Error{

@@ -14,8 +14,8 @@ import (
 //  1. The backends of a disk write chunks and heads in [rounds]. Concurrent batches would make a hard disk seek between them,
 //     and a backend that waits collects a larger batch.
 //  2. Other writes overtake the chunks that do not fit into a batch. The network could have reordered them in the same way.
-//  3. While the disk has small writes, a batch joins no round. On a single server, whose uploads keep more chunks in
-//     flight, the batch also takes fewer chunks.
+//  3. While the disk has small writes, a batch joins no round. If the node's uploads keep a deep queue of chunks
+//     on the disk, the batch also takes fewer chunks.
 
 const (
 	// minBulk is the size from which a chunk can be overtaken.
@@ -28,8 +28,8 @@ const (
 
 // Bulk applies the rules to the backends of one disk. It is safe for concurrent use.
 type Bulk struct {
-	// IsAlone, if not nil, reports whether the node is the only one in its cluster. Set it before the first write.
-	IsAlone func() bool
+	// HasDeepQueue, if not nil, reports whether uploads may queue several batches of chunks. Set it before the first write.
+	HasDeepQueue func() bool
 
 	rounds     rounds
 	smallUntil atomic.Int64 // smallUntil is when rule 3 ends, as the time since created.
@@ -53,7 +53,7 @@ func (b *Bulk) note(it *Item) {
 
 // limit returns how many bytes of chunks the next batch may take.
 func (b *Bulk) limit(maxBytes int64) int64 {
-	if b.IsAlone != nil && b.hasSmallWrites() && b.IsAlone() {
+	if b.HasDeepQueue != nil && b.hasSmallWrites() && b.HasDeepQueue() {
 		return min(maxBytes, sharedBulk)
 	}
 	return maxBytes

@@ -38,7 +38,7 @@ func TestOtherWritesOvertakeChunks(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			bulk := NewBulk()
-			bulk.IsAlone = func() bool { return true }
+			bulk.HasDeepQueue = func() bool { return true }
 			q := queueOf(t, bulk, words)
 			var batches []string
 			for q.ready() > 0 {

@@ -17,5 +17,5 @@ type Disk struct {
 // NewDisk returns a Disk without a size limit.
 func NewDisk() *Disk { return &Disk{compacting: make(chan struct{}, 1), bulk: commit.NewBulk()} }
 
-// SetIsAlone sets [commit.Bulk.IsAlone]. Call it before a backend uses the disk.
-func (d *Disk) SetIsAlone(isAlone func() bool) { d.bulk.IsAlone = isAlone }
+// SetHasDeepQueue sets [commit.Bulk.HasDeepQueue]. Call it before a backend uses the disk.
+func (d *Disk) SetHasDeepQueue(f func() bool) { d.bulk.HasDeepQueue = f }

@@ -1,0 +1,69 @@
+package peer
+
+import (
+	"cmp"
+
+	"github.com/foci-store/foci/internal/protocol/version"
+)
+
+// Options are the options of a client or a session that only Foci's own code may set, because a wrong value can
+// lose data. Set them with [With].
+type Options struct {
+	// Ordinary keeps writes out of the room that a full disk reserves for revocations. Set it for a write that only
+	// adds access, and for the requests of S3 users, so that neither can use up that room.
+	Ordinary bool
+
+	// Witnesses lets a read without a quorum return one replica's record, if the witness confirms that record. Such a
+	// read misses no acknowledged write, but may see an unfinished write that a later read does not see. It may
+	// therefore fill a cache, but must not decide that a change is unnecessary.
+	Witnesses bool
+
+	// AmongNodes declares that only the cluster's nodes compete for the locks of a lock session. The session then
+	// writes no renewals unless [Peer.HasRivals].
+	AmongNodes bool
+
+	// Watch, if not nil, records the reads and makes the writes conditional.
+	Watch *Watch
+
+	// Order applies to a synchronous put or remove of one record. Only the sessions of a file system honor it.
+	Order version.Order
+}
+
+// Scope holds the [Options] of a T, which is a client or a session. T embeds the Scope, which adds no exported field or
+// method to T.
+type Scope[T any] struct {
+	options Options
+	view    func(T, Options) T
+}
+
+// NewScope returns a Scope with the given options. The function view must return a T that has other options, and shares
+// everything else with its argument.
+func NewScope[T any](o Options, view func(T, Options) T) Scope[T] { return Scope[T]{o, view} }
+
+func (s *Scope[T]) scope() *Scope[T] { return s }
+
+// Scoped is a pointer to a struct that embeds a [Scope].
+type Scoped[T any] interface {
+	comparable
+	scope() *Scope[T]
+}
+
+// OptionsOf returns the options of a client or a session.
+func OptionsOf[T Scoped[T]](v T) Options { return v.scope().options }
+
+// With returns a view of a client or a session that also has the options o. Zero fields of o keep their present
+// values. The sessions of a client, and the client of a session, inherit the options. The view of nil is nil.
+func With[T Scoped[T]](v T, o Options) T {
+	var none T
+	if v == none || o == (Options{}) {
+		return v
+	}
+	s := v.scope()
+	return s.view(v, Options{
+		Ordinary:   o.Ordinary || s.options.Ordinary,
+		Witnesses:  o.Witnesses || s.options.Witnesses,
+		AmongNodes: o.AmongNodes || s.options.AmongNodes,
+		Watch:      cmp.Or(o.Watch, s.options.Watch),
+		Order:      cmp.Or(o.Order, s.options.Order),
+	})
+}
