@@ -8,6 +8,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/base/wait"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/protocol/version"
 )
 
@@ -28,15 +30,9 @@ const watchEvery = 500 * time.Millisecond
 // watchClock compares this node's clock with those of the other storage nodes until ctx ends. While
 // its clock is skewed, the node is out of quorum.
 func (qg *quorumGuard) watchClock(ctx context.Context) {
-	tick := time.NewTicker(watchEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-			qg.checkClock()
-		}
+	mayChange := func(l *layout.Snapshot) bool { return !l.HasOneNode() || qg.skew.Load() != nil }
+	for qg.layout.Await(ctx, mayChange) && wait.For(ctx, watchEvery) {
+		qg.checkClock()
 	}
 }
 

@@ -84,7 +84,7 @@ func (hd *hintDelivery) deliverHints(ctx context.Context) {
 // over budget. It returns true if no delivery failed or was postponed.
 func (hd *hintDelivery) deliverAll(ctx context.Context, o servedBackend, budget *hintBudget) bool {
 	b := o.Backend
-	if o.stats().Hints == 0 || hd.backends.lost(b.ID()) != nil {
+	if hints, _ := b.Hints().Stats(); hints == 0 || hd.backends.lost(b.ID()) != nil {
 		return true
 	}
 	ownGroup, ok := hd.groupOf(b.ID())

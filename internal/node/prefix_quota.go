@@ -130,9 +130,10 @@ func (g *prefixGuard) limitFor(bucket string) quota.Limit {
 
 // poll confirms the idle accounts and requests a refresh of the others, until ctx ends.
 func (g *prefixGuard) poll(ctx context.Context) {
-	for wait.For(ctx, quotaRefresh) {
+	hasWork := func(l *layout.Snapshot) bool { return len(l.PrefixQuotas) > 0 && len(l.BackendsOf(g.self)) > 0 }
+	for g.layout.Await(ctx, hasWork) && wait.For(ctx, quotaRefresh) {
 		l := g.layout.Load()
-		if l == nil || len(l.PrefixQuotas) == 0 || len(l.BackendsOf(g.self)) == 0 {
+		if !hasWork(l) {
 			continue
 		}
 		polled := time.Since(g.began)

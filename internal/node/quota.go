@@ -44,6 +44,8 @@ type quotaGuard struct {
 	queue    *refreshQueue
 	deletes  pendingDeletes
 	planned  foci.Epoch // planned is the epoch of the schedule's buckets. Only the refreshing goroutine uses it.
+	// hasBuckets reports whether the schedule has any bucket. Only the refreshing goroutine uses it.
+	hasBuckets bool
 
 	mu        sync.Mutex // guards the fields below
 	schedule  quota.Schedule
@@ -188,13 +190,19 @@ func (g *quotaGuard) reserve(b *store.Backend, limit quota.Limit, w quota.Write)
 // run refreshes the counters of the other backends until ctx ends.
 func (g *quotaGuard) run(ctx context.Context) {
 	scheduled := time.After(0)
+	var changed <-chan struct{} // changed replaces scheduled while no bucket needs a refresh.
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-scheduled:
+			scheduled, changed = nil, g.layout.Changed()
 			g.refresh(ctx, g.schedule.Next)
-			scheduled = time.After(quotaRefresh)
+			if g.hasBuckets {
+				scheduled, changed = time.After(quotaRefresh), nil
+			}
+		case <-changed:
+			scheduled, changed = time.After(quotaRefresh), nil
 		case <-g.queue.woken:
 			requested := g.queue.begin()
 			g.refresh(ctx, func() []string {
@@ -251,7 +259,7 @@ func (g *quotaGuard) plan(l *layout.Snapshot, shared map[foci.Group][]foci.Backe
 	if len(l.Moves) > 0 || g.wasMoving { // A move changes the counters of idle buckets too, so all buckets count as new.
 		g.schedule.SetBuckets(nil)
 	}
-	g.planned, g.wasMoving = l.Epoch, len(l.Moves) > 0
+	g.planned, g.wasMoving, g.hasBuckets = l.Epoch, len(l.Moves) > 0, len(buckets) > 0
 	g.schedule.SetBuckets(buckets)
 	maps.DeleteFunc(g.others, func(key backendBucket, _ record.Usage) bool {
 		b := l.Backend(key.backend)

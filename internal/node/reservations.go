@@ -52,9 +52,10 @@ func (bs *backendSet) checkReservations(next *layout.Layout) error {
 // fulfillReservations gives this node's drained disks their new groups, and deletes the directories of former reservations.
 func (ls *layoutService) fulfillReservations(ctx context.Context) {
 	var done foci.Epoch
-	for pause := reservationsEvery; wait.For(ctx, pause); {
+	isNew := func(l *layout.Snapshot) bool { return l.Epoch != done }
+	for pause := reservationsEvery; ls.layout.Await(ctx, isNew) && wait.For(ctx, pause); {
 		l := ls.layout.Load()
-		if l == nil || l.Epoch == done || ls.guard.divergence() != nil || ls.home.Refusal() != nil {
+		if ls.guard.divergence() != nil || ls.home.Refusal() != nil {
 			continue
 		}
 		pause = reservationsEvery

@@ -90,7 +90,12 @@ func (s *server) start(heartbeat time.Duration) error {
 		c.LogLevel = "OFF"
 	}
 	st := panicFreeStore{s.store, s.storageFailed}
-	r, err := raft.NewRaft(c, s.state, st, st, s.store, s.trans)
+	// An idle leader reads its last entry for every message to a follower, and an entry is a whole layout.
+	entries, err := raft.NewLogCache(1, st)
+	if err != nil {
+		return err
+	}
+	r, err := raft.NewRaft(c, s.state, entries, st, s.store, s.trans)
 	if err != nil {
 		return err
 	}

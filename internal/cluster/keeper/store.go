@@ -69,11 +69,14 @@ func openStore(files *vfs.Waiting, dir string, node foci.NodeID, lineage foci.Bi
 	s.files.OnLost(s.fail)
 	cache := pebble.NewCache(1 << 20)
 	defer cache.Unref()
+	opts := &pebble.Options{
+		FS: s.files, FormatMajorVersion: format, Cache: cache, MemTableSize: 256 << 10, MaxOpenFiles: 16,
+		CompactionConcurrencyRange: func() (int, int) { return 1, 1 }, Logger: s,
+	}
+	// The default scheduler wakes ten times a second to see whether the allowed concurrency has risen. It never does here.
+	opts.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
 	err := s.guard(func() (err error) {
-		s.db, err = pebble.Open(dir, &pebble.Options{
-			FS: s.files, FormatMajorVersion: format, Cache: cache, MemTableSize: 256 << 10, MaxOpenFiles: 16,
-			CompactionConcurrencyRange: func() (int, int) { return 1, 1 }, Logger: s,
-		})
+		s.db, err = pebble.Open(dir, opts)
 		return err
 	})
 	if err != nil {

@@ -2,6 +2,7 @@ package layout
 
 import (
 	"bytes"
+	"context"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -137,7 +138,12 @@ func (s *Snapshot) BackendsOf(node foci.NodeID) []*Backend {
 
 // Holder holds the current layout of a process. The zero Holder is empty. It is
 // safe for concurrent use.
-type Holder struct{ current atomic.Pointer[Snapshot] }
+type Holder struct {
+	current atomic.Pointer[Snapshot]
+
+	mu      sync.Mutex
+	changed chan struct{} // changed is nil until Changed is called. It is guarded by mu.
+}
 
 // Load returns the current layout, or nil if there is none yet.
 func (h *Holder) Load() *Snapshot { return h.current.Load() }
@@ -159,7 +165,44 @@ func (h *Holder) Adopt(s *Snapshot) bool {
 			return false
 		}
 		if h.current.CompareAndSwap(old, s) {
+			h.announce()
 			return true
 		}
 	}
+}
+
+func (h *Holder) announce() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.changed != nil {
+		close(h.changed)
+		h.changed = nil
+	}
+}
+
+// Changed returns a channel that is closed when the next layout is adopted. Call it before Load, so that no layout is
+// missed.
+func (h *Holder) Changed() <-chan struct{} {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.changed == nil {
+		h.changed = make(chan struct{})
+	}
+	return h.changed
+}
+
+// Await waits until there is a layout that meets a condition, and reports whether ctx is still active. A periodic
+// task uses it to sleep while the layout gives the task nothing to do.
+func (h *Holder) Await(ctx context.Context, condition func(*Snapshot) bool) bool {
+	for ctx.Err() == nil {
+		changed := h.Changed()
+		if s := h.Load(); s != nil && condition(s) {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+	return false
 }

@@ -21,8 +21,9 @@ const (
 // and other nodes do not know about it.
 type watchers struct {
 	*env
-	quota *quota
-	kick  chan struct{} // capacity 1; signals that something has changed
+	quota  *quota
+	kick   chan struct{} // capacity 1; signals that something has changed
+	parked chan struct{} // capacity 1; signals that a watch has become pending
 
 	mu lockorder.Mutex[lockorder.Watches]
 
@@ -42,6 +43,7 @@ type watcher struct {
 
 func (w *watchers) init(e *env, q *quota) {
 	w.env, w.quota, w.kick = e, q, make(chan struct{}, 1)
+	w.parked = make(chan struct{}, 1)
 	w.slots, w.waiting = share.New(e.cfg.Limits.Scale(maxWatchers)), map[*watcher]struct{}{}
 }
 
@@ -79,6 +81,10 @@ func (w *watchers) park(n *watcher) {
 		return
 	}
 	w.waiting[n] = struct{}{}
+	select {
+	case w.parked <- struct{}{}:
+	default:
+	}
 }
 
 // unpark removes a pending watch; mu is held.
@@ -128,9 +134,8 @@ func (w *watchers) wake() {
 
 // run responds to watches until the process ends.
 func (w *watchers) run() {
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
-	var announced []byte // the digest of authorities last sent to watchers
+	var tick <-chan time.Time // tick is nil while no watch is pending.
+	var announced []byte      // the digest of authorities last sent to watchers
 	for {
 		select {
 		case <-w.ctx.Done():
@@ -140,12 +145,23 @@ func (w *watchers) run() {
 			if !w.pause(respondEvery) {
 				return
 			}
-		case now := <-tick.C:
+		case <-w.parked:
+		case now := <-tick:
+			tick = nil
 			trusted := w.cfg.Renewal.Authorities()
 			w.respondToDue(!bytes.Equal(trusted, announced), now)
 			announced = trusted
 		}
+		if tick == nil && w.hasPending() {
+			tick = time.After(time.Second)
+		}
 	}
+}
+
+func (w *watchers) hasPending() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.waiting) > 0
 }
 
 // respondToDue responds to watches that have expired or were canceled. If the changed argument is true, it

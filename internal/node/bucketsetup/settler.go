@@ -48,21 +48,26 @@ type Config struct {
 
 // Settler finishes or undoes pending bucket creations, and drops removed buckets.
 type Settler struct {
-	cfg    Config
-	wake   chan struct{}
-	waited map[foci.Epoch]time.Time // when each creation was first seen, by epoch; used only by Run
+	cfg        Config
+	wake       chan struct{}
+	wakeSweeps chan struct{}            // wakeSweeps is like wake, for watchSweeps.
+	waited     map[foci.Epoch]time.Time // when each creation was first seen, by epoch; used only by Run
 }
 
 // New returns a Settler that does nothing until Run is called.
 func New(cfg Config) *Settler {
-	return &Settler{cfg: cfg, wake: make(chan struct{}, 1), waited: map[foci.Epoch]time.Time{}}
+	return &Settler{
+		cfg: cfg, wake: make(chan struct{}, 1), wakeSweeps: make(chan struct{}, 1), waited: map[foci.Epoch]time.Time{},
+	}
 }
 
 // Wake signals that the layout has changed. It never blocks.
 func (s *Settler) Wake() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
+	for _, wake := range []chan struct{}{s.wake, s.wakeSweeps} {
+		select {
+		case wake <- struct{}{}:
+		default:
+		}
 	}
 }
 

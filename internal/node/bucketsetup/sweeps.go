@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -38,17 +39,17 @@ func Sweepers(l *layout.Layout, name string) (all []*layout.Backend) {
 	return all
 }
 
-// watchSweeps calls [Settler.recordSweep] until ctx ends.
+// watchSweeps calls [Settler.recordSweep] for each new layout, until ctx ends.
 func (s *Settler) watchSweeps(ctx context.Context) {
-	for pause := minSweepPause; ; {
+	for pause := minSweepPause; wait.For(ctx, pause); {
+		if !s.recordSweep(ctx) {
+			pause = min(2*pause, maxSweepPause)
+			continue
+		}
+		pause = minSweepPause
 		select {
 		case <-ctx.Done():
-			return
-		case <-time.After(pause):
-		}
-		pause = min(2*pause, maxSweepPause)
-		if s.recordSweep(ctx) {
-			pause = minSweepPause
+		case <-s.wakeSweeps:
 		}
 	}
 }
