@@ -17,7 +17,7 @@ import (
 // others answer hints as told; the first that was asked is number 1.
 func hungDisk(t *testing.T, hint func(n int64, in *mesh.Incoming)) *replicas {
 	var hints atomic.Int64
-	return newPipedReplicas(t, 3, func(r int, in *mesh.Incoming) bool {
+	return newReplicas(t, 3, func(r int, in *mesh.Incoming) bool {
 		switch {
 		case in.Method == wire.MethodHint:
 			var m wire.Hint

@@ -49,7 +49,7 @@ func TestDeadline(t *testing.T) {
 			want   foci.Kind
 		}{{wire.MethodQuery, foci.NoQuorum}, {wire.MethodStore, foci.OutcomeUnknown}} {
 			var held sync.Map
-			rs := newPipedReplicas(t, 3, silent(c.silent, &held))
+			rs := newReplicas(t, 3, silent(c.silent, &held))
 			p := rs.connect(nil)
 			began := time.Now()
 			r := write(t, p, "k", []byte("content"), 200*time.Millisecond, nil)
@@ -186,7 +186,7 @@ func TestCloseWhileRunning(t *testing.T) {
 func TestCloseLetsLegsEnd(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var rs *replicas
-		rs = newPipedReplicas(t, 3, func(r int, in *mesh.Incoming) bool {
+		rs = newReplicas(t, 3, func(r int, in *mesh.Incoming) bool {
 			if in.Method == wire.MethodStore && r == 2 {
 				time.AfterFunc(300*time.Millisecond, func() { rs.store(in) })
 				return true

@@ -178,7 +178,7 @@ func TestReadyInATableOfNobody(t *testing.T) {
 func TestDeadSeedsDelayNobody(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const silent, alsoSilent, refusing = "127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"
-		rs := newPipedReplicas(t, 1, nil)
+		rs := newReplicas(t, 1, nil)
 		dial := rs.dial
 		rs.dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			if addr == silent || addr == alsoSilent {

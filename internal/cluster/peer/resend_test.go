@@ -47,7 +47,7 @@ func TestResentReadsDoNotAddUp(t *testing.T) {
 		const copies = 3
 		var mu sync.Mutex
 		var earlier []*mesh.Incoming
-		rs := newPipedReplicas(t, 1, func(_ int, in *mesh.Incoming) bool {
+		rs := newReplicas(t, 1, func(_ int, in *mesh.Incoming) bool {
 			if in.Method != wire.MethodFetch {
 				return false
 			}
@@ -106,7 +106,7 @@ func TestAnswerBehindAnotherIsAwaited(t *testing.T) {
 		second := newContent(100 << 10)
 		first := &gauge{content: newContent(5 << 19), mark: 3 << 19, reached: make(chan struct{})}
 		var once sync.Once
-		rs := newPipedReplicas(t, 1, func(_ int, in *mesh.Incoming) bool {
+		rs := newReplicas(t, 1, func(_ int, in *mesh.Incoming) bool {
 			if in.Method != wire.MethodFetch {
 				return false
 			}
@@ -156,7 +156,7 @@ func TestAnswerBehindAnotherIsAwaited(t *testing.T) {
 func TestArrivingAnswerIsNotLate(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newContent(3 << 20)
-		rs := newPipedReplicas(t, 3, func(_ int, in *mesh.Incoming) bool {
+		rs := newReplicas(t, 3, func(_ int, in *mesh.Incoming) bool {
 			if in.Method == wire.MethodFetch {
 				c.reply(in)
 			}
@@ -192,7 +192,7 @@ func TestResendGoesByAnotherChannel(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const resends = 2
 		channels := make(chan string, resends+1)
-		rs := newPipedReplicas(t, 1, func(_ int, in *mesh.Incoming) bool {
+		rs := newReplicas(t, 1, func(_ int, in *mesh.Incoming) bool {
 			if in.Method == wire.MethodQuery {
 				channels <- in.From.Addr
 			}

@@ -42,7 +42,7 @@ func TestSlowLinkToTheForwarder(t *testing.T) {
 		var throttling atomic.Bool
 		var slowAddr atomic.Value
 		var rs *replicas
-		rs = newPipedReplicas(t, 3, func(r int, in *mesh.Incoming) bool {
+		rs = newReplicas(t, 3, func(r int, in *mesh.Incoming) bool {
 			switch {
 			case in.Method == wire.MethodCopy && throttling.Load(): // the body never arrives completely
 			case in.Method == wire.MethodCopy, in.Method == wire.MethodDistribute:

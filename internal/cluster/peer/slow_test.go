@@ -39,7 +39,7 @@ func (c slowConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// slowly slows down the connections to piped replicas, and sets a short stall time.
+// slowly slows down the connections to the replicas, and sets a short stall time.
 func slowly(c *peer.Config) {
 	c.Stall = 250 * time.Millisecond
 	dial := c.Mesh.Network.Dial
@@ -53,7 +53,7 @@ func slowly(c *peer.Config) {
 // time is neither asked about nor sent again as long as it moves.
 func TestSlowBodyIsSentOnce(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		rs := newPipedReplicas(t, 1, nil)
+		rs := newReplicas(t, 1, nil)
 		p := rs.connect(slowly)
 		began := time.Now()
 		r := write(t, p, "k", make([]byte, 3<<20), 30*time.Second, nil)
@@ -75,7 +75,7 @@ func TestSlowAnswerIsAskedForOnce(t *testing.T) {
 		body := make([]byte, 3<<20)
 		entry := record.Entry{Op: record.OpChunk, Version: foci.Version{Time: 5, Nonce: 5}, Size: uint64(len(body)), Length: uint32(len(body))}
 		entry.Hash = record.ContentHash(entry.Op, false, nil, body)
-		rs := newPipedReplicas(t, 1, func(_ int, in *mesh.Incoming) bool {
+		rs := newReplicas(t, 1, func(_ int, in *mesh.Incoming) bool {
 			if in.Method != wire.MethodFetch {
 				return false
 			}
@@ -105,7 +105,7 @@ func TestStalledBodyIsAskedAbout(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var rs *replicas
 		asked := make(chan struct{})
-		rs = newPipedReplicas(t, 1, func(_ int, in *mesh.Incoming) bool {
+		rs = newReplicas(t, 1, func(_ int, in *mesh.Incoming) bool {
 			switch in.Method {
 			case wire.MethodStore:
 				go func() {
