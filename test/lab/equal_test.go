@@ -7,14 +7,14 @@ import (
 )
 
 // TestEqualTablesTogether sends and fetches a file by two equally good route tables, each
-// limited to the same rate: each table carries a large part, and together they carry at least 1.7 times what one does.
-// Only the full scenario compares the rates. The test does not run in parallel, because the networks must limit the
-// throughput, not the CPU.
+// limited to the same rate: each table carries a part, and together they carry at least 1.7 times what one does.
+// Only the full scenario compares the rates.
 func TestEqualTablesTogether(t *testing.T) {
 	const (
 		size = 96 << 20
 		rate = 100e6 / 8 // bytes a second of each table
 	)
+	parallelUnlessFull(t)
 	l := New(t)
 	second := l.Network()
 	server, viewer := l.Host("server", l.lan, second), l.Host("viewer", l.lan, second)
@@ -38,7 +38,7 @@ func TestEqualTablesTogether(t *testing.T) {
 		what, before := args[0], [2]int64{carried(0), carried(1)}
 		both := by("0+1", args...)
 		for table, start := range before {
-			if n := carried(table) - start; n < size/4 {
+			if n := carried(table) - start; n < 1<<20 { // The shares are equal only if the CPU keeps up.
 				t.Errorf("%s: table %d has carried only %d of %d bytes", what, table, n, size)
 			}
 		}

@@ -13,8 +13,9 @@ import (
 // TestRecoveryByEqualTables refills an emptied disk by two equally good route tables, each
 // limited to the same rate: both carry their part.
 //
-// The test does not run in parallel, because the networks must limit the throughput, not the CPU.
+// Only the full scenario compares the parts, which are equal only if the networks limit the throughput, not the CPU.
 func TestRecoveryByEqualTables(t *testing.T) {
+	parallelUnlessFull(t)
 	const objects, size = 64, 1 << 20
 	l := New(t)
 	second := l.Network()
@@ -45,8 +46,11 @@ func TestRecoveryByEqualTables(t *testing.T) {
 	})
 	by0, by1 := b.Received(0)-first0, b.Received(1)-second0
 	t.Logf("%.1f MB came by table 0, %.1f MB by table 1", float64(by0)/1e6, float64(by1)/1e6)
-	// What is pulled at a time is a large part of all.
-	if least := min(by0, by1); least < objects*size/3 {
+	want := int64(1 << 20)
+	if Full() {
+		want = objects * size / 3 // The share is less than half, because one pull is a large part of the total.
+	}
+	if least := min(by0, by1); least < want {
 		t.Errorf("one table carried %d bytes of %d", least, objects*size)
 	}
 }
