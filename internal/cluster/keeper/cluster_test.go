@@ -19,6 +19,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -49,11 +50,11 @@ func (n *network) call(from, to foci.NodeID, ctx context.Context, q []byte) ([]b
 	}
 	q = bytes.Clone(q)
 	if n.rough.Load() {
-		wait(ctx, time.Duration(rand.IntN(20))*time.Millisecond)
+		wait.For(ctx, time.Duration(rand.IntN(20))*time.Millisecond)
 		cut = cut || rand.IntN(100) < 5
 		if rand.IntN(100) < 20 {
 			go func() { // comes again, later
-				wait(context.Background(), time.Duration(rand.IntN(400))*time.Millisecond)
+				wait.For(context.Background(), time.Duration(rand.IntN(400))*time.Millisecond)
 				_, _ = k.Serve(context.Background(), from, q)
 			}()
 		}
@@ -68,13 +69,6 @@ func (n *network) call(from, to foci.NodeID, ctx context.Context, q []byte) ([]b
 		return nil, errLost
 	}
 	return bytes.Clone(a), err
-}
-
-func wait(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }
 
 func (n *network) partition(cut func(from, to foci.NodeID) bool) {
