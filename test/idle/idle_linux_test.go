@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testserver"
 )
 
 const (
@@ -24,6 +25,18 @@ func BenchmarkFourNodes(b *testing.B) {
 		unsynced := func(_ int, cfg *node.Config) { cfg.FS = testcluster.Unsynced(vfs.OS()) }
 		testcluster.Start(t, testcluster.Config{Tables: testcluster.Nodes(4), Change: unsynced})
 	})
+}
+
+func BenchmarkOneServer(b *testing.B) {
+	measure(b, func(t *testing.T) { testserver.Start(t, testserver.Config{}) })
+}
+
+func BenchmarkOneServerWithFourDisks(b *testing.B) {
+	measure(b, func(t *testing.T) { testserver.Start(t, testserver.Config{Disks: testserver.Machines(1, 4)}) })
+}
+
+func BenchmarkThreeServers(b *testing.B) {
+	measure(b, func(t *testing.T) { testserver.Start(t, testserver.Config{Disks: testserver.Machines(3, 1)}) })
 }
 
 // measure reports the CPU time of the cluster that start creates, for each simulated second.

@@ -37,6 +37,10 @@ type Resealer struct {
 	// opened holds the gateway keys by their public keys, so that the process can repair a record that a
 	// node with a wrong cluster key has written.
 	opened map[string]hpke.PrivateKey
+	// public is the last result of currentKeys, and derivedFrom holds the cluster keys of that result. A derivation
+	// is too expensive to repeat at every check.
+	public      [][]byte
+	derivedFrom []auth.Key
 }
 
 // Run calls [Resealer.Reseal] at the start, after each change of the cluster keys and periodically,
@@ -111,7 +115,15 @@ func (r *Resealer) Reseal(ctx context.Context) error {
 
 // currentKeys returns the public sealing keys of the node, and remembers their private keys.
 func (r *Resealer) currentKeys() (public [][]byte, err error) {
-	all, err := r.Keys.SealingKeys(time.Now())
+	now := time.Now()
+	var clusterKeys []auth.Key
+	if r.Keys != nil {
+		clusterKeys = r.Keys.All(now)
+	}
+	if r.public != nil && slices.Equal(clusterKeys, r.derivedFrom) {
+		return r.public, nil
+	}
+	all, err := r.Keys.SealingKeys(now)
 	for _, key := range all {
 		text := key.PublicKey().Bytes()
 		if !slices.ContainsFunc(r.seen, func(k hpke.PrivateKey) bool { return bytes.Equal(k.PublicKey().Bytes(), text) }) {
@@ -119,5 +131,6 @@ func (r *Resealer) currentKeys() (public [][]byte, err error) {
 		}
 		public = append(public, text)
 	}
+	r.public, r.derivedFrom = public, clusterKeys
 	return public, err
 }

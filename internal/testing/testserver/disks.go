@@ -12,6 +12,7 @@ import (
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/foci-store/foci/internal/base/mounts"
+	"github.com/foci-store/foci/internal/node/diskwatch"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
@@ -125,6 +126,9 @@ func (f *diskFS) Create(path string, c pebblevfs.DiskWriteCategory) (vfs.File, e
 }
 
 func (f *diskFS) OpenReadWrite(path string, c pebblevfs.DiskWriteCategory, o ...vfs.OpenOption) (vfs.File, error) {
+	if filepath.Base(path) == diskwatch.ProbeFile { // An idle disk syncs this file every two seconds, but its size stays.
+		return f.FS.OpenReadWrite(path, c, o...)
+	}
 	return f.diskOf(path).watch(f.FS.OpenReadWrite(path, c, o...))
 }
 
