@@ -71,7 +71,7 @@ func (vs *visitors) due(key visitorKey, now time.Time) (visitor, bool) {
 	vs.mu.Lock()
 	defer vs.mu.Unlock()
 	v := vs.all[key]
-	if v == nil || now.Sub(v.preloaded) <= reserved.CacheTime {
+	if v == nil || now.Sub(v.preloaded) < reserved.CacheTime {
 		return visitor{}, false
 	}
 	v.preloaded = now

@@ -48,7 +48,7 @@ func (m *Map[V]) Find(ctx context.Context, key string, now time.Time, load func(
 	}
 	for {
 		// The result of another caller's slow load may have expired before this call began.
-		if e, err := m.load(ctx, key, now, load); err != nil || now.Sub(e.at) <= m.ttl {
+		if e, err := m.load(ctx, key, now, load); err != nil || now.Sub(e.at) < m.ttl {
 			return e.value, err
 		}
 	}
@@ -85,7 +85,7 @@ func (m *Map[V]) get(key string, now time.Time) (entry[V], bool) {
 	if !ok {
 		e, ok = m.previous[key]
 	}
-	if !ok || now.Sub(e.at) > m.ttl {
+	if !ok || now.Sub(e.at) >= m.ttl {
 		return entry[V]{}, false
 	}
 	return e, true

@@ -32,8 +32,8 @@ func TestRefreshingReplacesAnEntryWithoutBlockingOthers(t *testing.T) {
 		want(t.Context(), 900*time.Millisecond, 1)
 		close(release)
 		synctest.Wait()
-		want(t.Context(), 1500*time.Millisecond, 2)
-		want(t.Context(), 1501*time.Millisecond, 3) // The age counts from the start of the load.
+		want(t.Context(), 1499*time.Millisecond, 2)
+		want(t.Context(), 1500*time.Millisecond, 3) // The age counts from the start of the load.
 	})
 }
 
@@ -50,8 +50,8 @@ func TestFindDoesNotUseALoadThatHasExpired(t *testing.T) {
 			return 1, nil
 		}, 1)
 		synctest.Wait()
-		go find(time.Second, constant(2), 1)
-		go find(2*time.Second, constant(2), 2)
+		go find(time.Second-1, constant(2), 1)
+		go find(time.Second, constant(2), 2)
 		synctest.Wait()
 		close(release)
 		synctest.Wait()
