@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
 // doAt is like do, and sends the given Host header.
@@ -32,99 +33,105 @@ func (a answer) refusesAddressing(method string) bool {
 // an empty bucket, or of no bucket.
 func TestRequestsThatMeanAnotherCall(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
-	d.bucket("meant-other")
-	for _, r := range [][]string{
-		{"PUT", "/meant-new", "the only copy"},
-		{"PUT", "/meant-new", "\n"},
-		{"PUT", "/meant-new", "<!-- a comment -->"},
-		{"PUT", "/meant-new", "<html></html>"},
-		{"PUT", "/meant-other", "the only copy"},
-		{"PUT", "/meant-new", "", "X-Amz-Checksum-Crc32: AAAAAA=="},
-		{"PUT", "/meant-new", "", "X-Amz-Meta-Mtime: 1"},
-		{"PUT", "/meant-new", "", "X-Amz-Storage-Class: STANDARD"},
-		{"PUT", "/meant-new", "", "X-Amz-Tagging: a=1"},
-		{"PUT", "/meant-new/", "", "Content-Type: application/x-directory"},
-		{"PUT", "/meant-new", "", "X-Amz-Copy-Source: /photos/a"},
-		{"PUT", "/meant-new?x-id=PutObject", ""},
-		{"PUT", "/meant-new?partNumber=1&uploadId=1", ""},
-		{"PUT", "/meant-other?tagging&versionId=1", "<Tagging><TagSet/></Tagging>"},
-		{"PUT", "/meant-other/key?tagging&partNumber=1&uploadId=1", "<Tagging><TagSet/></Tagging>"},
-		{"PUT", "/meant-other/key", "the only copy", "X-Amz-Copy-Source: /photos/a"},
-		{"PUT", "/meant-other/key?x-id=CopyObject", ""},
-		{"PUT", "/", ""},
-		{"POST", "/meant-other?uploads", ""},
-		{"POST", "/?delete", "<Delete/>"},
-		{"GET", "/?list-type=2&prefix=", ""},
-		{"GET", "/?delimiter=/", ""},
-		{"GET", "/?marker=a", ""},
-		{"GET", "/?versioning", ""},
-		{"GET", "/?uploads", ""},
-		{"GET", "/meant-other?x-id=GetObject", ""},
-		{"GET", "/meant-other?versionId=1", ""},
-		{"GET", "/meant-other?uploadId=1", ""},
-		{"GET", "/meant-other?attributes", ""},
-		{"GET", "/meant-other?response-content-type=a", ""},
-		{"GET", "/meant-other", "", "Range: bytes=0-9"},
-		{"GET", "/meant-other", "", "X-Amz-Checksum-Mode: ENABLED"},
-		{"GET", "/meant-other/key?list-type=2", ""},
-		{"GET", "/meant-other/key?versioning", ""},
-		{"HEAD", "/meant-other?partNumber=1", ""},
-		{"DELETE", "/meant-other?x-id=DeleteObject", ""},
-		{"DELETE", "/meant-other?uploadId=1", ""},
-		{"DELETE", "/meant-other", "", "X-Amz-Bypass-Governance-Retention: true"},
-		{"DELETE", "/meant-other", "<Delete/>"},
-		{"DELETE", "/", ""},
-	} {
-		if a := d.doAt("photos.storage.test", r[0], r[1], r[2], r[3:]...); !a.refusesAddressing(r[0]) {
-			t.Errorf("%q: %d %.200s", r, a.status, a.body)
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		d.bucket("meant-other")
+		for _, r := range [][]string{
+			{"PUT", "/meant-new", "the only copy"},
+			{"PUT", "/meant-new", "\n"},
+			{"PUT", "/meant-new", "<!-- a comment -->"},
+			{"PUT", "/meant-new", "<html></html>"},
+			{"PUT", "/meant-other", "the only copy"},
+			{"PUT", "/meant-new", "", "X-Amz-Checksum-Crc32: AAAAAA=="},
+			{"PUT", "/meant-new", "", "X-Amz-Meta-Mtime: 1"},
+			{"PUT", "/meant-new", "", "X-Amz-Storage-Class: STANDARD"},
+			{"PUT", "/meant-new", "", "X-Amz-Tagging: a=1"},
+			{"PUT", "/meant-new/", "", "Content-Type: application/x-directory"},
+			{"PUT", "/meant-new", "", "X-Amz-Copy-Source: /photos/a"},
+			{"PUT", "/meant-new?x-id=PutObject", ""},
+			{"PUT", "/meant-new?partNumber=1&uploadId=1", ""},
+			{"PUT", "/meant-other?tagging&versionId=1", "<Tagging><TagSet/></Tagging>"},
+			{"PUT", "/meant-other/key?tagging&partNumber=1&uploadId=1", "<Tagging><TagSet/></Tagging>"},
+			{"PUT", "/meant-other/key", "the only copy", "X-Amz-Copy-Source: /photos/a"},
+			{"PUT", "/meant-other/key?x-id=CopyObject", ""},
+			{"PUT", "/", ""},
+			{"POST", "/meant-other?uploads", ""},
+			{"POST", "/?delete", "<Delete/>"},
+			{"GET", "/?list-type=2&prefix=", ""},
+			{"GET", "/?delimiter=/", ""},
+			{"GET", "/?marker=a", ""},
+			{"GET", "/?versioning", ""},
+			{"GET", "/?uploads", ""},
+			{"GET", "/meant-other?x-id=GetObject", ""},
+			{"GET", "/meant-other?versionId=1", ""},
+			{"GET", "/meant-other?uploadId=1", ""},
+			{"GET", "/meant-other?attributes", ""},
+			{"GET", "/meant-other?response-content-type=a", ""},
+			{"GET", "/meant-other", "", "Range: bytes=0-9"},
+			{"GET", "/meant-other", "", "X-Amz-Checksum-Mode: ENABLED"},
+			{"GET", "/meant-other/key?list-type=2", ""},
+			{"GET", "/meant-other/key?versioning", ""},
+			{"HEAD", "/meant-other?partNumber=1", ""},
+			{"DELETE", "/meant-other?x-id=DeleteObject", ""},
+			{"DELETE", "/meant-other?uploadId=1", ""},
+			{"DELETE", "/meant-other", "", "X-Amz-Bypass-Governance-Retention: true"},
+			{"DELETE", "/meant-other", "<Delete/>"},
+			{"DELETE", "/", ""},
+		} {
+			if a := d.doAt("photos.storage.test", r[0], r[1], r[2], r[3:]...); !a.refusesAddressing(r[0]) {
+				t.Errorf("%q: %d %.200s", r, a.status, a.body)
+			}
 		}
-	}
-	d.want(d.do("HEAD", "/meant-new", ""), 404, "")
-	d.want(d.do("GET", "/meant-other?list-type=2", ""), 200, "<KeyCount>0<")
+		d.want(d.do("HEAD", "/meant-new", ""), 404, "")
+		d.want(d.do("GET", "/meant-other?list-type=2", ""), 200, "<KeyCount>0<")
+	})
 }
 
 func TestHarmlessExtrasAreAccepted(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
-	for _, r := range [][]string{
-		{"PUT", "/extras", "", "Content-Md5: 1B2M2Y8AsgTpgAmY7PhCfg==", "Content-Type: application/octet-stream"},
-		{"PUT", "/extras/", "", "Content-Type: application/x-www-form-urlencoded; charset=utf-8", "Cache-Control: no-cache"},
-		{"PUT", "/extras?x-id=CreateBucket", "", "Content-Type: text/plain;charset=UTF-8"},
-		{"PUT", "/extras", "\ufeff<?xml version=\"1.0\"?>\n<CreateBucketConfiguration/>\n", "Content-Type: image/png"},
-		{"PUT", "/extras/key?x-id=PutObject", "x", "X-Amz-Metadata-Directive: REPLACE"},
-		{"GET", "/?x-id=ListBuckets&max-keys=1&prefix=", ""},
-		{"GET", "/extras?location&delimiter=/", "", "Content-Type: image/png"},
-		{"GET", "/extras?list-type=2&metadata=true&fetch-owner=true", "", "If-None-Match: x"},
-		{"GET", "/extras/key?v=3&session=abc&prefix=a", ""},
-		{"HEAD", "/extras?max-keys=0", ""},
-		{"HEAD", "/extras?acl", ""},
-		{"HEAD", "/extras/key?x-id=GetObject", ""},
-	} {
-		if a := d.do(r[0], r[1], r[2], r[3:]...); a.status != 200 {
-			t.Errorf("%q: %d %.200s", r, a.status, a.body)
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		for _, r := range [][]string{
+			{"PUT", "/extras", "", "Content-Md5: 1B2M2Y8AsgTpgAmY7PhCfg==", "Content-Type: application/octet-stream"},
+			{"PUT", "/extras/", "", "Content-Type: application/x-www-form-urlencoded; charset=utf-8", "Cache-Control: no-cache"},
+			{"PUT", "/extras?x-id=CreateBucket", "", "Content-Type: text/plain;charset=UTF-8"},
+			{"PUT", "/extras", "\ufeff<?xml version=\"1.0\"?>\n<CreateBucketConfiguration/>\n", "Content-Type: image/png"},
+			{"PUT", "/extras/key?x-id=PutObject", "x", "X-Amz-Metadata-Directive: REPLACE"},
+			{"GET", "/?x-id=ListBuckets&max-keys=1&prefix=", ""},
+			{"GET", "/extras?location&delimiter=/", "", "Content-Type: image/png"},
+			{"GET", "/extras?list-type=2&metadata=true&fetch-owner=true", "", "If-None-Match: x"},
+			{"GET", "/extras/key?v=3&session=abc&prefix=a", ""},
+			{"HEAD", "/extras?max-keys=0", ""},
+			{"HEAD", "/extras?acl", ""},
+			{"HEAD", "/extras/key?x-id=GetObject", ""},
+		} {
+			if a := d.do(r[0], r[1], r[2], r[3:]...); a.status != 200 {
+				t.Errorf("%q: %d %.200s", r, a.status, a.body)
+			}
 		}
-	}
+	})
 }
 
 // Only the host shows that these requests are not meant for the bucket in their path.
 func TestBucketBeforeAnOwnName(t *testing.T) {
 	t.Parallel()
-	d := newDoorWith(t, func(c *Config) { c.PublicURL = "https://files.example.org" })
-	d.bucket("own-name")
-	d.bucket("storage")
-	d.store("/own-name/key", "kept")
-	for _, host := range []string{"photos.localhost:9000", "a.b.LOCALHOST.", "photos.files.example.org", "photos.S3.test"} {
-		for _, method := range []string{"PUT", "GET", "DELETE"} {
-			if a := d.doAt(host, method, "/own-name/key", ""); !a.refusesAddressing(method) {
-				t.Errorf("%s at %s: %d %.200s", method, host, a.status, a.body)
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t, func(c *Config) { c.PublicURL = "https://files.example.org" })
+		d.bucket("own-name")
+		d.bucket("storage")
+		d.store("/own-name/key", "kept")
+		for _, host := range []string{"photos.localhost:9000", "a.b.LOCALHOST.", "photos.files.example.org", "photos.S3.test"} {
+			for _, method := range []string{"PUT", "GET", "DELETE"} {
+				if a := d.doAt(host, method, "/own-name/key", ""); !a.refusesAddressing(method) {
+					t.Errorf("%s at %s: %d %.200s", method, host, a.status, a.body)
+				}
 			}
 		}
-	}
-	for _, host := range []string{"localhost", "s3.localhost", "files.example.org", "storage.example.org", "s3.test", "[::1]:9000"} {
-		d.want(d.doAt(host, "GET", "/own-name/key", ""), 200, "kept")
-	}
-	d.want(d.doAt("own-name.s3.test", "GET", "/key", ""), 200, "kept")
+		for _, host := range []string{"localhost", "s3.localhost", "files.example.org", "storage.example.org", "s3.test", "[::1]:9000"} {
+			d.want(d.doAt(host, "GET", "/own-name/key", ""), 200, "kept")
+		}
+		d.want(d.doAt("own-name.s3.test", "GET", "/key", ""), 200, "kept")
+	})
 }
 
 func TestOwnNamesOfMachineAndCertificate(t *testing.T) {

@@ -18,19 +18,16 @@ import (
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
+// newBenchDoor returns a server of three nodes that run in real time.
+func newBenchDoor(b *testing.B, changes ...func(*Config)) *door {
+	return newDoorOn(b, testcluster.StartInRealTime(b, testcluster.Config{}), changes...)
+}
+
 // Puts and gets by S3 and, to compare, by the Go client in the same process: 16 callers,
 // three nodes in this process, too.
 func BenchmarkObjects(b *testing.B) {
-	own := client.Hosted(replicated.Nodes[0].Peer())
-	session := own.Session(client.SessionOptions{})
-	s, err := Serve(Config{
-		Listen: "127.0.0.1:0", Session: session, Ready: func() bool { return true },
-		Clients: account.NewDirectory(nil, account.Users{Session: session}), Denied: replicated.Nodes[0].Denied, Log: testcluster.Logger(),
-	})
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer s.Close()
+	s := newBenchDoor(b).s
+	session := s.cfg.Session
 	by := map[string]func(method, key string, content []byte) error{
 		"s3": overHTTP(b, s.Addr().String()),
 		"client": func(method, key string, content []byte) error {

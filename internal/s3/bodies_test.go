@@ -3,7 +3,6 @@ package s3
 import (
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci/internal/s3/checksum"
 	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -29,78 +29,81 @@ func sumOf(kind checksum.Algorithm, content string) string {
 // not match is not stored.
 func TestSums(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
-	d.bucket("sums-test")
-	const content = "some content"
-	for _, kind := range checksum.All {
-		right, wrong := sumOf(kind, content), sumOf(kind, "other")
-		target := "/sums-test/" + string(kind)
-		d.want(d.do("PUT", target, content, kind.Header()+": "+wrong), 400, "BadDigest")
-		d.want(d.do("PUT", target, content, kind.Header()+": AAA"), 400, "InvalidRequest")
-		trailing := func(sum string) answer {
-			body := fmt.Sprintf("%x\r\n%s\r\n0\r\n%s:%s\r\n\r\n", len(content), content, kind.Header(), sum)
-			r := d.request("PUT", target, body, "Content-Encoding: aws-chunked", "X-Amz-Trailer: "+kind.Header(),
-				"X-Amz-Content-Sha256: STREAMING-UNSIGNED-PAYLOAD-TRAILER", fmt.Sprint("X-Amz-Decoded-Content-Length: ", len(content)))
-			signed(d, r)
-			return d.send(r)
-		}
-		d.want(trailing(wrong), 400, "BadDigest")
-		d.want(d.do("GET", target, ""), 404, "NoSuchKey")
-		for _, put := range []func() answer{func() answer { return d.do("PUT", target, content, kind.Header()+": "+right) }, func() answer { return trailing(right) }} {
-			if a := d.want(put(), 200, ""); a.header.Get(kind.Header()) != right {
-				t.Errorf("%s is %q, want %q", kind, a.header.Get(kind.Header()), right)
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		d.bucket("sums-test")
+		const content = "some content"
+		for _, kind := range checksum.All {
+			right, wrong := sumOf(kind, content), sumOf(kind, "other")
+			target := "/sums-test/" + string(kind)
+			d.want(d.do("PUT", target, content, kind.Header()+": "+wrong), 400, "BadDigest")
+			d.want(d.do("PUT", target, content, kind.Header()+": AAA"), 400, "InvalidRequest")
+			trailing := func(sum string) answer {
+				body := fmt.Sprintf("%x\r\n%s\r\n0\r\n%s:%s\r\n\r\n", len(content), content, kind.Header(), sum)
+				r := d.request("PUT", target, body, "Content-Encoding: aws-chunked", "X-Amz-Trailer: "+kind.Header(),
+					"X-Amz-Content-Sha256: STREAMING-UNSIGNED-PAYLOAD-TRAILER", fmt.Sprint("X-Amz-Decoded-Content-Length: ", len(content)))
+				signed(d, r)
+				return d.send(r)
 			}
-			if a := d.want(d.do("GET", target, "", "X-Amz-Checksum-Mode: ENABLED"), 200, content); a.header.Get(kind.Header()) != right {
-				t.Errorf("%s is kept as %q, want %q", kind, a.header.Get(kind.Header()), right)
+			d.want(trailing(wrong), 400, "BadDigest")
+			d.want(d.do("GET", target, ""), 404, "NoSuchKey")
+			for _, put := range []func() answer{func() answer { return d.do("PUT", target, content, kind.Header()+": "+right) }, func() answer { return trailing(right) }} {
+				if a := d.want(put(), 200, ""); a.header.Get(kind.Header()) != right {
+					t.Errorf("%s is %q, want %q", kind, a.header.Get(kind.Header()), right)
+				}
+				if a := d.want(d.do("GET", target, "", "X-Amz-Checksum-Mode: ENABLED"), 200, content); a.header.Get(kind.Header()) != right {
+					t.Errorf("%s is kept as %q, want %q", kind, a.header.Get(kind.Header()), right)
+				}
 			}
 		}
-	}
+	})
 }
 
 // A body that ends early stores nothing, whether it is one record or several chunks.
 func TestTruncatedBody(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
-	d.bucket("truncated-test")
-	for _, size := range []int{100, 3 << 20, testmain.Size(5<<20, 9<<20)} {
-		r := d.request("PUT", fmt.Sprint("/truncated-test/", size), "")
-		signed(d, r)
-		conn, err := net.Dial("tcp", r.URL.Host)
-		if err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		d.bucket("truncated-test")
+		for _, size := range []int{100, 3 << 20, testmain.Size(5<<20, 9<<20)} {
+			r := d.request("PUT", fmt.Sprint("/truncated-test/", size), "")
+			signed(d, r)
+			conn := d.connect()
+			var head strings.Builder
+			fmt.Fprintf(&head, "PUT %s HTTP/1.1\r\nHost: %s\r\nContent-Length: %d\r\n", r.URL.Path, r.Host, size)
+			_ = r.Header.Write(&head) // writes to memory
+			if _, err := io.WriteString(conn, head.String()+"\r\n"+strings.Repeat("x", size-1)); err != nil {
+				t.Fatal(err)
+			}
+			if err := conn.(interface{ CloseWrite() error }).CloseWrite(); err != nil {
+				t.Fatal(err)
+			}
+			_, _ = io.Copy(io.Discard, conn) // the answer, if there is one
+			_ = conn.Close()
+			d.want(d.do("GET", r.URL.Path, ""), 404, "NoSuchKey")
 		}
-		var head strings.Builder
-		fmt.Fprintf(&head, "PUT %s HTTP/1.1\r\nHost: %s\r\nContent-Length: %d\r\n", r.URL.Path, r.Host, size)
-		_ = r.Header.Write(&head) // writes to memory
-		if _, err := io.WriteString(conn, head.String()+"\r\n"+strings.Repeat("x", size-1)); err != nil {
-			t.Fatal(err)
-		}
-		if err := conn.(*net.TCPConn).CloseWrite(); err != nil {
-			t.Fatal(err)
-		}
-		_, _ = io.Copy(io.Discard, conn) // the answer, if there is one
-		_ = conn.Close()
-		d.want(d.do("GET", r.URL.Path, ""), 404, "NoSuchKey")
-	}
+	})
 }
 
 // Bodies that arrive in pieces of any size leave the connection ready for the next request.
 func TestPiecesThenAnotherRequest(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
-	d.bucket("pieces-test")
-	content := strings.Repeat("0123456789abcdef", 3<<12)
-	for _, piece := range []int{1, 1000, len(content), 1 << 20} {
-		if piece == 1 {
-			content = content[:5000]
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		d.bucket("pieces-test")
+		content := strings.Repeat("0123456789abcdef", 3<<12)
+		for _, piece := range []int{1, 1000, len(content), 1 << 20} {
+			if piece == 1 {
+				content = content[:5000]
+			}
+			r := d.request("PUT", "/pieces-test/a", "")
+			r.ContentLength = int64(len(content))
+			r.Body = io.NopCloser(&pieces{strings.NewReader(content), piece})
+			signed(d, r)
+			d.want(d.send(r), 200, "")
+			d.want(d.do("GET", "/pieces-test/a", ""), 200, content)
 		}
-		r := d.request("PUT", "/pieces-test/a", "")
-		r.ContentLength = int64(len(content))
-		r.Body = io.NopCloser(&pieces{strings.NewReader(content), piece})
-		signed(d, r)
-		d.want(d.send(r), 200, "")
-		d.want(d.do("GET", "/pieces-test/a", ""), 200, content)
-	}
+	})
 }
 
 // pieces reads a few bytes at a time.
@@ -115,23 +118,21 @@ func (p *pieces) Read(b []byte) (int, error) { return p.Reader.Read(b[:min(len(b
 // it.
 func TestContinueWithoutContent(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
-	d.bucket("continue-test")
-	r := d.request("PUT", "/continue-test/a", "")
-	signed(d, r)
-	conn, err := net.Dial("tcp", r.URL.Host)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	var head strings.Builder
-	fmt.Fprintf(&head, "PUT %s HTTP/1.1\r\nHost: %s\r\nContent-Length: 0\r\nExpect: 100-continue\r\nConnection: close\r\n", r.URL.Path, r.Host)
-	_ = r.Header.Write(&head) // writes to memory
-	if _, err := io.WriteString(conn, head.String()+"\r\n"); err != nil {
-		t.Fatal(err)
-	}
-	got, err := io.ReadAll(conn)
-	if err != nil || !strings.HasPrefix(string(got), "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\n") {
-		t.Errorf("%q, %v", got, err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		d.bucket("continue-test")
+		r := d.request("PUT", "/continue-test/a", "")
+		signed(d, r)
+		conn := d.connect()
+		var head strings.Builder
+		fmt.Fprintf(&head, "PUT %s HTTP/1.1\r\nHost: %s\r\nContent-Length: 0\r\nExpect: 100-continue\r\nConnection: close\r\n", r.URL.Path, r.Host)
+		_ = r.Header.Write(&head) // writes to memory
+		if _, err := io.WriteString(conn, head.String()+"\r\n"); err != nil {
+			t.Fatal(err)
+		}
+		got, err := io.ReadAll(conn)
+		if err != nil || !strings.HasPrefix(string(got), "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\n") {
+			t.Errorf("%q, %v", got, err)
+		}
+	})
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/reserved"
-	"github.com/foci-store/foci/internal/testing/testmain"
+	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
 // watchedContext calls a function whenever an operation consults the context. A test can
@@ -44,7 +44,7 @@ func (d *door) hasRecord(prefix, bucket string) bool {
 // settings: the layout lists the bucket, and it has no marker.
 func configuredBucket(t *testing.T, bucket string) (*door, *client.Client) {
 	t.Helper()
-	d := newPrivateDoor(t)
+	d := newDoor(t)
 	c := d.s.s.Client()
 	d.check(c.CreateBucket(t.Context(), bucket, client.BucketOptions{}))
 	d.configure(bucket)
@@ -53,33 +53,34 @@ func configuredBucket(t *testing.T, bucket string) (*door, *client.Client) {
 }
 
 func TestInterruptedBucketRemovalCanBeRepeated(t *testing.T) {
-	testmain.Slow(t)
 	t.Parallel()
 	for _, last := range []string{reserved.ACL, reserved.Policy, reserved.Tags} {
 		bucket := "interrupted-" + strings.TrimSuffix(last, "/")
 		t.Run(bucket, func(t *testing.T) {
 			t.Parallel()
-			d, c := configuredBucket(t, bucket)
-			ctx, interrupt := context.WithCancel(t.Context())
-			defer interrupt()
-			err := c.RemoveBucket(when(ctx, func() bool { return !d.hasRecord(last, bucket) }, interrupt), bucket, client.BucketOptions{})
-			if err == nil || ctx.Err() == nil {
-				t.Fatalf("the removal was not interrupted: %v", err)
-			}
-			// The keepers may refuse the layout change, so nothing may be destroyed before it.
-			if c.HasBucket(bucket) {
-				t.Error("settings were removed while the layout listed the bucket")
-			}
-			if last == reserved.ACL {
-				other := d.another()
-				other.want(other.do("GET", "/"+bucket+"?policy", ""), 200, "Allow")
-			}
-			// After the last setting, the interrupted request for the marker may still succeed.
-			if a := d.do("DELETE", "/"+bucket, ""); a.status != 204 && (last != reserved.Tags || a.status != 404) {
-				t.Errorf("repeating the removal: %d %s", a.status, a.body)
-			}
-			d.putNative(bucket, "secret")
-			d.another().wantPristine(bucket)
+			bubble.Test(t, func(t *testing.T) {
+				d, c := configuredBucket(t, bucket)
+				ctx, interrupt := context.WithCancel(t.Context())
+				defer interrupt()
+				err := c.RemoveBucket(when(ctx, func() bool { return !d.hasRecord(last, bucket) }, interrupt), bucket, client.BucketOptions{})
+				if err == nil || ctx.Err() == nil {
+					t.Fatalf("the removal was not interrupted: %v", err)
+				}
+				// The keepers may refuse the layout change, so nothing may be destroyed before it.
+				if c.HasBucket(bucket) {
+					t.Error("settings were removed while the layout listed the bucket")
+				}
+				if last == reserved.ACL {
+					other := d.another()
+					other.want(other.do("GET", "/"+bucket+"?policy", ""), 200, "Allow")
+				}
+				// After the last setting, the interrupted request for the marker may still succeed.
+				if a := d.do("DELETE", "/"+bucket, ""); a.status != 204 && (last != reserved.Tags || a.status != 404) {
+					t.Errorf("repeating the removal: %d %s", a.status, a.body)
+				}
+				d.putNative(bucket, "secret")
+				d.another().wantPristine(bucket)
+			})
 		})
 	}
 }
@@ -87,15 +88,17 @@ func TestInterruptedBucketRemovalCanBeRepeated(t *testing.T) {
 // A removal that another client overtakes must not abort the uploads of the next bucket.
 func TestOvertakenRemovalSparesTheNextBucket(t *testing.T) {
 	t.Parallel()
-	const bucket = "overtaken"
-	d, c := configuredBucket(t, bucket)
-	ctx := when(t.Context(), func() bool { return !c.HasBucket(bucket) }, func() {
-		d.do("DELETE", "/"+bucket, "")
-		d.do("PUT", "/"+bucket, "")
-		d.do("POST", "/"+bucket+"/next?uploads", "")
+	bubble.Test(t, func(t *testing.T) {
+		const bucket = "overtaken"
+		d, c := configuredBucket(t, bucket)
+		ctx := when(t.Context(), func() bool { return !c.HasBucket(bucket) }, func() {
+			d.do("DELETE", "/"+bucket, "")
+			d.do("PUT", "/"+bucket, "")
+			d.do("POST", "/"+bucket+"/next?uploads", "")
+		})
+		if err := c.RemoveBucket(ctx, bucket, client.BucketOptions{}); foci.KindOf(err) != foci.NotFound {
+			t.Errorf("%v, want %v", err, foci.NotFound)
+		}
+		d.want(d.do("GET", "/"+bucket+"?uploads", ""), 200, "<Key>next</Key>")
 	})
-	if err := c.RemoveBucket(ctx, bucket, client.BucketOptions{}); foci.KindOf(err) != foci.NotFound {
-		t.Errorf("%v, want %v", err, foci.NotFound)
-	}
-	d.want(d.do("GET", "/"+bucket+"?uploads", ""), 200, "<Key>next</Key>")
 }

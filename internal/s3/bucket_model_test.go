@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"testing"
 
 	"pgregory.net/rapid"
 )
@@ -26,8 +27,27 @@ type bucketModel struct {
 	uploads    map[string][]modelVersion // uploads holds each key's open uploads, oldest first.
 }
 
-func newBucketModel(t *rapid.T) *bucketModel {
-	m := &bucketModel{sandbox: newSandbox(t), history: map[string][]modelVersion{}, uploads: map[string][]modelVersion{}}
+// checkInBubble is [rapid.Check] for a test in simulated time. It hides the type of t, because rapid would ask a
+// *testing.T for its deadline, which panics in a bubble.
+func checkInBubble(t *testing.T, property func(*rapid.T)) {
+	t.Helper()
+	rapid.Check(struct{ testing.TB }{t}, property)
+}
+
+// trial is one run of a property in the bubble of a test. Its fixtures end with the run, and its failures go to rapid.
+type trial struct {
+	testing.TB
+	run *rapid.T
+}
+
+func (t trial) Cleanup(f func())                  { t.run.Cleanup(f) }
+func (t trial) Error(args ...any)                 { t.run.Error(args...) }
+func (t trial) Fatal(args ...any)                 { t.run.Fatal(args...) }
+func (t trial) Errorf(format string, args ...any) { t.run.Errorf(format, args...) }
+func (t trial) Fatalf(format string, args ...any) { t.run.Fatalf(format, args...) }
+
+func newBucketModel(test *testing.T, t *rapid.T) *bucketModel {
+	m := &bucketModel{sandbox: newSandbox(trial{test, t}), history: map[string][]modelVersion{}, uploads: map[string][]modelVersion{}}
 	if rapid.IntRange(0, 3).Draw(t, "versioned") < 3 {
 		m.versioning = "Enabled"
 		m.setVersioning(m.versioning)

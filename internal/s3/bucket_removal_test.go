@@ -6,6 +6,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -60,53 +61,56 @@ func (d *door) wantPristine(bucket string) {
 func TestRemovedBucketLeavesNothing(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	for bucket, native := range map[string]struct{ create, remove bool }{
-		"rm-go-go": {true, true}, "rm-go-s3": {true, false}, "rm-s3-go": {false, true}, "rm-s3-s3": {false, false},
-	} {
-		d := newDoor(t)
-		c := d.s.s.Client()
-		if native.create {
-			d.check(c.CreateBucket(t.Context(), bucket, client.BucketOptions{}))
-		} else {
-			d.bucket(bucket)
+	bubble.Test(t, func(t *testing.T) {
+		for bucket, native := range map[string]struct{ create, remove bool }{
+			"rm-go-go": {true, true}, "rm-go-s3": {true, false}, "rm-s3-go": {false, true}, "rm-s3-s3": {false, false},
+		} {
+			d := newDoor(t)
+			c := d.s.s.Client()
+			if native.create {
+				d.check(c.CreateBucket(t.Context(), bucket, client.BucketOptions{}))
+			} else {
+				d.bucket(bucket)
+			}
+			d.configure(bucket)
+			d.versioning(bucket, "Enabled")
+			d.check(c.RemoveBucket(t.Context(), bucket, client.BucketOptions{DryRun: true}))
+			d.want(d.do("GET", "/"+bucket+"?policy", ""), 200, "Allow")
+			if native.remove {
+				d.check(c.RemoveBucket(t.Context(), bucket, client.BucketOptions{}))
+			} else {
+				other := d.another() // d must notice despite its cache
+				other.want(other.do("DELETE", "/"+bucket, ""), 204, "")
+			}
+			d.want(d.do("HEAD", "/"+bucket, ""), 404, "")
+			d.putNative(bucket, "secret")
+			d.wantPristine(bucket)
 		}
-		d.configure(bucket)
-		d.versioning(bucket, "Enabled")
-		d.check(c.RemoveBucket(t.Context(), bucket, client.BucketOptions{DryRun: true}))
-		d.want(d.do("GET", "/"+bucket+"?policy", ""), 200, "Allow")
-		if native.remove {
-			d.check(c.RemoveBucket(t.Context(), bucket, client.BucketOptions{}))
-		} else {
-			other := d.another() // d must notice despite its cache
-			other.want(other.do("DELETE", "/"+bucket, ""), 204, "")
-		}
-		d.want(d.do("HEAD", "/"+bucket, ""), 404, "")
-		d.putNative(bucket, "secret")
-		d.wantPristine(bucket)
-	}
+	})
 }
 
 func TestBucketWithVersionsIsNotEmpty(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
-	c := d.s.s.Client()
-	d.check(c.CreateBucket(t.Context(), "rm-versions", client.BucketOptions{}))
-	d.versioning("rm-versions", "Enabled")
-	id := d.want(d.do("PUT", "/rm-versions/a", "old"), 200, "").header.Get("X-Amz-Version-Id")
-	d.want(d.do("DELETE", "/rm-versions/a", ""), 204, "")
-	for _, dryRun := range []bool{true, false} {
-		err := c.RemoveBucket(t.Context(), "rm-versions", client.BucketOptions{DryRun: dryRun})
-		if foci.KindOf(err) != foci.Invalid || !strings.Contains(err.Error(), "versions or delete markers") {
-			t.Errorf("dry run %v: %v, want a refusal that names the versions", dryRun, err)
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		c := d.s.s.Client()
+		d.check(c.CreateBucket(t.Context(), "rm-versions", client.BucketOptions{}))
+		d.versioning("rm-versions", "Enabled")
+		id := d.want(d.do("PUT", "/rm-versions/a", "old"), 200, "").header.Get("X-Amz-Version-Id")
+		d.want(d.do("DELETE", "/rm-versions/a", ""), 204, "")
+		for _, dryRun := range []bool{true, false} {
+			err := c.RemoveBucket(t.Context(), "rm-versions", client.BucketOptions{DryRun: dryRun})
+			if foci.KindOf(err) != foci.Invalid || !strings.Contains(err.Error(), "versions or delete markers") {
+				t.Errorf("dry run %v: %v, want a refusal that names the versions", dryRun, err)
+			}
 		}
-	}
-	d.want(d.do("GET", "/rm-versions/a?versionId="+id, ""), 200, "old")
-	d.want(d.do("GET", "/rm-versions?versioning", ""), 200, "Enabled")
+		d.want(d.do("GET", "/rm-versions/a?versionId="+id, ""), 200, "old")
+		d.want(d.do("GET", "/rm-versions?versioning", ""), 200, "Enabled")
+	})
 }
 
 // orphan removes only the record of a bucket, which leaves what foci bucket rm of release
-// 0.3.0 left. A parallel test must use orphan with newPrivateDoor, because every gateway that has run for
-// ten seconds repairs the orphans of its cluster.
+// 0.3.0 left. A gateway repairs the orphans of its cluster when it has run for ten seconds.
 func (d *door) orphan(bucket string) {
 	d.t.Helper()
 	_, err := d.s.s.Remove(d.t.Context(), foci.Name{Bucket: "foci.s3", Key: "bucket/" + bucket})
@@ -116,99 +120,110 @@ func (d *door) orphan(bucket string) {
 
 // A bucket that an object creates inherits no setting that release 0.3.0 left behind, and a bucket
 // that exists keeps its settings.
-//
-// The test is serial, because it removes the orphaned settings of all buckets.
 func TestOrphanedSettingsAreRemoved(t *testing.T) {
-	d := newDoor(t)
-	d.putNative("tidy-live", "a")
-	for _, bucket := range []string{"tidy-live", "tidy-gone"} {
-		d.plant("policy/"+bucket, policyOf(bucket, allowPublicRead))
-	}
-	d.check(d.s.catalog.TidySettings(t.Context()))
-	d.putNative("tidy-gone", "secret")
-	d.wantPristine("tidy-gone")
-	d.want(d.do("DELETE", "/tidy-live/a", ""), 204, "")
-	other := d.another()
-	other.want(other.do("GET", "/tidy-live?policy", ""), 200, "Allow")
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		d.putNative("tidy-live", "a")
+		for _, bucket := range []string{"tidy-live", "tidy-gone"} {
+			d.plant("policy/"+bucket, policyOf(bucket, allowPublicRead))
+		}
+		d.check(d.s.catalog.TidySettings(t.Context()))
+		d.putNative("tidy-gone", "secret")
+		d.wantPristine("tidy-gone")
+		d.want(d.do("DELETE", "/tidy-live/a", ""), 204, "")
+		other := d.another()
+		other.want(other.do("GET", "/tidy-live?policy", ""), 200, "Allow")
+	})
 }
 
 func TestNewBucketInheritsNoLeftovers(t *testing.T) {
 	t.Parallel()
-	d := newPrivateDoor(t)
-	c := d.s.s.Client()
-	for bucket, create := range map[string]func(string){
-		"left-s3": d.bucket,
-		"left-go": func(name string) { d.check(c.CreateBucket(t.Context(), name, client.BucketOptions{})) },
-		"left-rm": func(name string) { d.check(c.RemoveBucket(t.Context(), name, client.BucketOptions{})) },
-	} {
-		d.bucket(bucket)
-		d.configure(bucket)
-		d.orphan(bucket)
-		create(bucket)
-		d.putNative(bucket, "secret")
-		d.wantPristine(bucket)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		c := d.s.s.Client()
+		for bucket, create := range map[string]func(string){
+			"left-s3": d.bucket,
+			"left-go": func(name string) { d.check(c.CreateBucket(t.Context(), name, client.BucketOptions{})) },
+			"left-rm": func(name string) { d.check(c.RemoveBucket(t.Context(), name, client.BucketOptions{})) },
+		} {
+			d.bucket(bucket)
+			d.configure(bucket)
+			d.orphan(bucket)
+			create(bucket)
+			d.putNative(bucket, "secret")
+			d.wantPristine(bucket)
+		}
+	})
 }
 
 func TestNewBucketInheritsNoVersions(t *testing.T) {
 	t.Parallel()
-	d := newPrivateDoor(t)
-	d.versioned("left-versions")
-	id := d.want(d.do("PUT", "/left-versions/a", "old"), 200, "").header.Get("X-Amz-Version-Id")
-	d.want(d.do("DELETE", "/left-versions/a", ""), 204, "")
-	d.orphan("left-versions")
-	d.expect(200, "", map[string]answer{"create": d.do("PUT", "/left-versions", "")})
-	if err := d.s.s.Client().CreateBucket(t.Context(), "left-versions", client.BucketOptions{}); foci.KindOf(err) != foci.Invalid {
-		t.Errorf("CreateBucket: %v, want %v", err, foci.Invalid)
-	}
-	d.want(d.do("GET", "/left-versions/a?versionId="+id, ""), 200, "old")
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		d.versioned("left-versions")
+		id := d.want(d.do("PUT", "/left-versions/a", "old"), 200, "").header.Get("X-Amz-Version-Id")
+		d.want(d.do("DELETE", "/left-versions/a", ""), 204, "")
+		d.orphan("left-versions")
+		d.expect(200, "", map[string]answer{"create": d.do("PUT", "/left-versions", "")})
+		if err := d.s.s.Client().CreateBucket(t.Context(), "left-versions", client.BucketOptions{}); foci.KindOf(err) != foci.Invalid {
+			t.Errorf("CreateBucket: %v, want %v", err, foci.Invalid)
+		}
+		d.want(d.do("GET", "/left-versions/a?versionId="+id, ""), 200, "old")
+	})
 }
 
 func TestCreateBucketKeepsTheSettingsOfALiveBucket(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
-	c := d.s.s.Client()
-	d.bucket("live-s3")
-	d.putPolicy("live-s3", allowPublicRead)
-	d.check(c.CreateBucket(t.Context(), "live-s3", client.BucketOptions{}))
-	d.want(d.do("GET", "/live-s3?policy", ""), 200, "Allow")
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		c := d.s.s.Client()
+		d.bucket("live-s3")
+		d.putPolicy("live-s3", allowPublicRead)
+		d.check(c.CreateBucket(t.Context(), "live-s3", client.BucketOptions{}))
+		d.want(d.do("GET", "/live-s3?policy", ""), 200, "Allow")
 
-	d.check(c.CreateBucket(t.Context(), "live-go", client.BucketOptions{}))
-	d.plant("policy/live-go", policyOf("live-go", allowPublicRead))
-	if err := c.CreateBucket(t.Context(), "live-go", client.BucketOptions{}); foci.KindOf(err) != foci.Invalid {
-		t.Errorf("created twice: %v, want %v", err, foci.Invalid)
-	}
-	d.want(d.do("PUT", "/live-go", ""), 200, "")
-	d.want(d.do("GET", "/live-go?policy", ""), 200, "Allow")
+		d.check(c.CreateBucket(t.Context(), "live-go", client.BucketOptions{}))
+		d.plant("policy/live-go", policyOf("live-go", allowPublicRead))
+		if err := c.CreateBucket(t.Context(), "live-go", client.BucketOptions{}); foci.KindOf(err) != foci.Invalid {
+			t.Errorf("created twice: %v, want %v", err, foci.Invalid)
+		}
+		d.want(d.do("PUT", "/live-go", ""), 200, "")
+		d.want(d.do("GET", "/live-go?policy", ""), 200, "Allow")
+	})
 }
 
 // A bucket that its first object created must not vanish with its last object while it has
 // settings, which would be invisible until the next object inherited them.
 func TestBucketWithSettingsOutlivesItsObjects(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
-	d.putNative("implicit-policy", "a")
-	d.putPolicy("implicit-policy", allowPublicRead)
-	d.want(d.do("DELETE", "/implicit-policy/a", ""), 204, "")
-	other := d.another()
-	other.want(other.do("GET", "/implicit-policy?policy", ""), 200, "Allow")
-	other.want(other.do("GET", "/", ""), 200, "implicit-policy")
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		d.putNative("implicit-policy", "a")
+		d.putPolicy("implicit-policy", allowPublicRead)
+		d.want(d.do("DELETE", "/implicit-policy/a", ""), 204, "")
+		other := d.another()
+		other.want(other.do("GET", "/implicit-policy?policy", ""), 200, "Allow")
+		other.want(other.do("GET", "/", ""), 200, "implicit-policy")
+	})
 }
 
 func TestReusedNameOfLockedBucketHasNoDeleteMarkers(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
-	d.lockedBucket("once-locked")
-	for _, key := range []string{"/once-locked/written", "/once-locked/missing"} {
-		d.want(d.do("DELETE", key+"?versionId="+versionOf(d.want(d.do("PUT", key, "one"), 200, "")), ""), 204, "")
-	}
-	d.want(d.do("DELETE", "/once-locked", ""), 204, "")
-	d.bucket("once-locked")
-	d.want(d.do("PUT", "/once-locked/written", "two"), 200, "")
-	d.want(d.do("DELETE", "/once-locked/written", ""), 204, "")
-	d.want(d.do("DELETE", "/once-locked/missing", ""), 204, "")
-	if left := d.versions("once-locked", 10); len(left) > 0 {
-		t.Errorf("the unversioned bucket lists %q", left)
-	}
-	d.want(d.do("DELETE", "/once-locked", ""), 204, "")
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		d.lockedBucket("once-locked")
+		for _, key := range []string{"/once-locked/written", "/once-locked/missing"} {
+			d.want(d.do("DELETE", key+"?versionId="+versionOf(d.want(d.do("PUT", key, "one"), 200, "")), ""), 204, "")
+		}
+		d.want(d.do("DELETE", "/once-locked", ""), 204, "")
+		d.bucket("once-locked")
+		d.want(d.do("PUT", "/once-locked/written", "two"), 200, "")
+		d.want(d.do("DELETE", "/once-locked/written", ""), 204, "")
+		d.want(d.do("DELETE", "/once-locked/missing", ""), 204, "")
+		if left := d.versions("once-locked", 10); len(left) > 0 {
+			t.Errorf("the unversioned bucket lists %q", left)
+		}
+		d.want(d.do("DELETE", "/once-locked", ""), 204, "")
+	})
 }

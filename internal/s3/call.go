@@ -9,7 +9,6 @@ import (
 
 	"github.com/foci-store/foci/internal/base/sharelink"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/s3/limit"
 	"github.com/foci-store/foci/internal/s3/request"
 	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/s3/s3op"
@@ -26,7 +25,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		// the response to its next request and waits for that response to end.
 		w.WriteHeader(http.StatusContinue)
 	}
-	c := s.newCall(request.New(w, r, cmp.Or(s.cfg.stallTimeout, limit.StallTimeout)))
+	c := s.newCall(request.New(w, r))
 	began := time.Now()
 	c.req.Watched = s.watchers.Watched()
 	defer c.endPass()

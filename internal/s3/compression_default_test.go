@@ -4,24 +4,27 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
 func TestCreateBucketAppliesDefaultCompression(t *testing.T) {
 	t.Parallel()
-	d := newDoorOn(t, startCluster(t, 1, nil))
-	cl := d.s.s.Client()
-	d.check(cl.SetDefaultCompression(t.Context(), client.CompressionOff, ""))
-	d.bucket("before")
-	d.check(cl.SetDefaultCompression(t.Context(), client.CompressionAll, ""))
-	d.do("PUT", "/before", "") // Creating an existing bucket again must not change it.
-	d.bucket("during")
-	d.bucket("reused")
-	d.want(d.do("DELETE", "/reused", ""), 204, "")
-	d.check(cl.SetDefaultCompression(t.Context(), client.CompressionOff, ""))
-	d.bucket("reused")
-	for name, want := range map[string]client.Compression{"before": "", "during": client.CompressionAll, "reused": ""} {
-		if got := cl.Bucket(name).Compression; got != want {
-			t.Errorf("bucket %s has compression %q, want %q", name, got, want)
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoorOn(t, startCluster(t, 1))
+		cl := d.s.s.Client()
+		d.check(cl.SetDefaultCompression(t.Context(), client.CompressionOff, ""))
+		d.bucket("before")
+		d.check(cl.SetDefaultCompression(t.Context(), client.CompressionAll, ""))
+		d.do("PUT", "/before", "") // Creating an existing bucket again must not change it.
+		d.bucket("during")
+		d.bucket("reused")
+		d.want(d.do("DELETE", "/reused", ""), 204, "")
+		d.check(cl.SetDefaultCompression(t.Context(), client.CompressionOff, ""))
+		d.bucket("reused")
+		for name, want := range map[string]client.Compression{"before": "", "during": client.CompressionAll, "reused": ""} {
+			if got := cl.Bucket(name).Compression; got != want {
+				t.Errorf("bucket %s has compression %q, want %q", name, got, want)
+			}
 		}
-	}
+	})
 }

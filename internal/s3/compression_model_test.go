@@ -14,10 +14,10 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/s3/checksum"
 	"github.com/foci-store/foci/internal/s3/request"
 	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcontent"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -66,45 +66,47 @@ type compressionModel struct {
 func TestCompressionModel(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	m := &compressionModel{
-		door: newDoorOn(t, startCluster(t, 3, func(_ int, cfg *node.Config) { cfg.KeepersNow = true }), behindTLSProxy),
-		rng:  rand.New(rand.NewPCG(1, 2)), customer: newCustomer(),
-		plain: twinBucket{name: "model-plain", other: "model-dense"}, compressed: twinBucket{name: "model-dense", other: "model-plain"},
-	}
-	m.bucket(m.plain.name)
-	m.bucket(m.compressed.name)
-	m.changeSetting()
-	m.want(m.same("PUT", sourceKey, string(testcontent.Mixed(sourceSize, 1))), 200, "")
+	bubble.Test(t, func(t *testing.T) {
+		m := &compressionModel{
+			door: newDoorOn(t, startCluster(t, 3), behindTLSProxy),
+			rng:  rand.New(rand.NewPCG(1, 2)), customer: newCustomer(),
+			plain: twinBucket{name: "model-plain", other: "model-dense"}, compressed: twinBucket{name: "model-dense", other: "model-plain"},
+		}
+		m.bucket(m.plain.name)
+		m.bucket(m.compressed.name)
+		m.changeSetting()
+		m.want(m.same("PUT", sourceKey, string(testcontent.Mixed(sourceSize, 1))), 200, "")
 
-	rounds := testmain.Size(4, 60)
-	for round := range rounds {
-		steps := []func(){m.put, m.put, m.putCustomer, m.upload, m.copy, m.copy, m.tag, m.list}
-		if round == rounds/2 {
-			m.versioning(m.plain.name, s3xml.Enabled)
-			m.versioning(m.compressed.name, s3xml.Enabled)
+		rounds := testmain.Size(4, 60)
+		for round := range rounds {
+			steps := []func(){m.put, m.put, m.putCustomer, m.upload, m.copy, m.copy, m.tag, m.list}
+			if round == rounds/2 {
+				m.versioning(m.plain.name, s3xml.Enabled)
+				m.versioning(m.compressed.name, s3xml.Enabled)
+			}
+			if round < rounds/2 {
+				steps = append(steps, m.append)
+			} else {
+				steps = append(steps, m.remove, m.deleteVersion)
+			}
+			if round > 0 {
+				steps = append(steps, m.changeSetting)
+			}
+			if round%2 == 0 {
+				steps = append(steps, m.convert)
+			}
+			m.rng.Shuffle(len(steps), func(i, j int) { steps[i], steps[j] = steps[j], steps[i] })
+			for _, step := range steps {
+				step()
+			}
+			m.read(sourceKey)
 		}
-		if round < rounds/2 {
-			steps = append(steps, m.append)
-		} else {
-			steps = append(steps, m.remove, m.deleteVersion)
+		for i := range m.versionKeys {
+			m.sameVersion("GET", i)
 		}
-		if round > 0 {
-			steps = append(steps, m.changeSetting)
-		}
-		if round%2 == 0 {
-			steps = append(steps, m.convert)
-		}
-		m.rng.Shuffle(len(steps), func(i, j int) { steps[i], steps[j] = steps[j], steps[i] })
-		for _, step := range steps {
-			step()
-		}
-		m.read(sourceKey)
-	}
-	for i := range m.versionKeys {
-		m.sameVersion("GET", i)
-	}
-	m.list()
-	m.wantSmallerStoredSize()
+		m.list()
+		m.wantSmallerStoredSize()
+	})
 }
 
 func oneOf[T any](rng *rand.Rand, values ...T) T { return values[rng.IntN(len(values))] }

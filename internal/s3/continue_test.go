@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
 // formBody returns a signed POST form that stores content, and its Content-Type header.
@@ -54,11 +55,7 @@ func (d *door) start(method, target string, size int, headers ...string) *rawCli
 
 func (d *door) dial() *rawClient {
 	d.t.Helper()
-	conn, err := net.Dial("tcp", d.s.Addr().String())
-	if err != nil {
-		d.t.Fatal(err)
-	}
-	d.t.Cleanup(func() { _ = conn.Close() })
+	conn := d.connect()
 	_ = conn.SetDeadline(time.Now().Add(2 * time.Minute)) // Ends a test that would hang.
 	return &rawClient{d, conn, bufio.NewReader(conn)}
 }
@@ -100,43 +97,47 @@ const expectContinue = "Expect: 100-continue"
 
 func TestRefusalDoesNotWaitForBody(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
-	d.bucket("refusals")
-	for _, size := range []int{10, 8 << 20} {
-		for _, c := range []struct {
-			method, target, header string
-			status                 int
-		}{
-			{"PUT", "/no-such-bucket/a", "A: b", 404},
-			{"PUT", "/foci.s3/a", "A: b", 403},
-			{"PUT", "/refusals/a", "X-Amz-Storage-Class: GLACIER", 501},
-			{"PUT", "/refusals/a", "Content-Md5: x", 400},
-			{"PUT", "/refusals/a?partNumber=1&uploadId=x", "A: b", 404},
-			{"PUT", "/no-such-bucket?cors", "A: b", 404},
-			{"POST", "/no-such-bucket?delete", "A: b", 404},
-			{"POST", "/refusals", "Content-Type: text/plain", 412},
-			{"PATCH", "/refusals/a", "A: b", 405},
-		} {
-			client := d.start(c.method, c.target, size, c.header, expectContinue)
-			if res := client.want(c.status, "<Error>"); !res.Close {
-				t.Errorf("%s %s: the connection stays open although the body may still follow", c.method, c.target)
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		d.bucket("refusals")
+		for _, size := range []int{10, 8 << 20} {
+			for _, c := range []struct {
+				method, target, header string
+				status                 int
+			}{
+				{"PUT", "/no-such-bucket/a", "A: b", 404},
+				{"PUT", "/foci.s3/a", "A: b", 403},
+				{"PUT", "/refusals/a", "X-Amz-Storage-Class: GLACIER", 501},
+				{"PUT", "/refusals/a", "Content-Md5: x", 400},
+				{"PUT", "/refusals/a?partNumber=1&uploadId=x", "A: b", 404},
+				{"PUT", "/no-such-bucket?cors", "A: b", 404},
+				{"POST", "/no-such-bucket?delete", "A: b", 404},
+				{"POST", "/refusals", "Content-Type: text/plain", 412},
+				{"PATCH", "/refusals/a", "A: b", 405},
+			} {
+				client := d.start(c.method, c.target, size, c.header, expectContinue)
+				if res := client.want(c.status, "<Error>"); !res.Close {
+					t.Errorf("%s %s: the connection stays open although the body may still follow", c.method, c.target)
+				}
+				_ = client.conn.Close()
 			}
-			_ = client.conn.Close()
 		}
-	}
+	})
 }
 
 // A refusal that follows the body leaves the connection usable.
 func TestRefusalKeepsConnection(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
-	d.bucket("refusals-kept")
-	c := d.start("PUT", "/refusals-kept/a", 5, expectContinue, "X-Amz-Checksum-Crc32: AAAAAA==")
-	c.want(100, "")
-	c.write("hello")
-	c.want(400, "BadDigest")
-	c.write(d.head("PUT", "/no-such-bucket/a", 5) + "hello")
-	c.want(404, "NoSuchBucket")
-	c.write(d.head("PUT", "/refusals-kept/a", 5) + "hello")
-	c.want(200, "")
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		d.bucket("refusals-kept")
+		c := d.start("PUT", "/refusals-kept/a", 5, expectContinue, "X-Amz-Checksum-Crc32: AAAAAA==")
+		c.want(100, "")
+		c.write("hello")
+		c.want(400, "BadDigest")
+		c.write(d.head("PUT", "/no-such-bucket/a", 5) + "hello")
+		c.want(404, "NoSuchBucket")
+		c.write(d.head("PUT", "/refusals-kept/a", 5) + "hello")
+		c.want(200, "")
+	})
 }

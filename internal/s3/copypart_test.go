@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/s3/request"
 	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -49,83 +50,89 @@ func (d *door) deleteAndRelease(n foci.Name, completion answer, p client.Part) (
 func TestCopiedPartOutlivesOtherUploads(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	d := newDoor(t)
-	d.versioned("held")
-	content := noise(minPart)
-	for _, key := range []string{"aborted", "deleted", "replaced"} {
-		source, target := "/held/source-"+key, "/held/"+key
-		id := d.begun(source)
-		entry := d.part(source, id, 1, content)
-		original := d.storedPart(id, 1)
-		stored := d.want(d.do("POST", source+"?uploadId="+id, complete(entry)), 200, "")
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		d.versioned("held")
+		content := noise(minPart)
+		for _, key := range []string{"aborted", "deleted", "replaced"} {
+			source, target := "/held/source-"+key, "/held/"+key
+			id := d.begun(source)
+			entry := d.part(source, id, 1, content)
+			original := d.storedPart(id, 1)
+			stored := d.want(d.do("POST", source+"?uploadId="+id, complete(entry)), 200, "")
 
-		id, other := d.begun(target), d.begun(target)
-		entry = d.copyPart(target, id, 1, source)
-		shared, name := d.storedPart(id, 1), foci.Name{Bucket: "held", Key: key}
-		switch key {
-		case "aborted":
-			d.copyPart(target, other, 1, source)
-			d.want(d.do("DELETE", target+"?uploadId="+other, ""), 204, "")
-		case "deleted":
-			d.deleteAndRelease(name, d.want(d.do("POST", target+"?uploadId="+other, complete(d.copyPart(target, other, 1, source))), 200, ""), shared)
-		case "replaced":
-			d.copyPart(target, id, 2, source)
-			d.part(target, id, 2, "other content")
-		}
-		d.awaitCleanup()
-		if d.deleteAndRelease(foci.Name{Bucket: "held", Key: "source-" + key}, stored, original) == claims.Dead {
-			t.Errorf("%s: the acknowledged part was freed with its source", key)
-			continue
-		}
-		done := d.want(d.do("POST", target+"?uploadId="+id, complete(entry)), 200, "")
-		d.awaitCleanup()
-		d.holds(target, content)
+			id, other := d.begun(target), d.begun(target)
+			entry = d.copyPart(target, id, 1, source)
+			shared, name := d.storedPart(id, 1), foci.Name{Bucket: "held", Key: key}
+			switch key {
+			case "aborted":
+				d.copyPart(target, other, 1, source)
+				d.want(d.do("DELETE", target+"?uploadId="+other, ""), 204, "")
+			case "deleted":
+				d.deleteAndRelease(name, d.want(d.do("POST", target+"?uploadId="+other, complete(d.copyPart(target, other, 1, source))), 200, ""), shared)
+			case "replaced":
+				d.copyPart(target, id, 2, source)
+				d.part(target, id, 2, "other content")
+			}
+			d.awaitCleanup()
+			if d.deleteAndRelease(foci.Name{Bucket: "held", Key: "source-" + key}, stored, original) == claims.Dead {
+				t.Errorf("%s: the acknowledged part was freed with its source", key)
+				continue
+			}
+			done := d.want(d.do("POST", target+"?uploadId="+id, complete(entry)), 200, "")
+			d.awaitCleanup()
+			d.holds(target, content)
 
-		if d.deleteAndRelease(name, done, shared) != claims.Dead {
-			t.Errorf("%s: the chunks are still claimed after the last object was deleted", key)
+			if d.deleteAndRelease(name, done, shared) != claims.Dead {
+				t.Errorf("%s: the chunks are still claimed after the last object was deleted", key)
+			}
 		}
-	}
+	})
 }
 
 func TestCopiedPartsKeepTheirEncryption(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	d := newPrivateDoor(t)
-	d.bucket("part-sse")
-	const source, target = "/part-sse/source", "/part-sse/copy"
-	for _, sse := range [][]string{useS3, useKMS} {
-		content := noise(minPart + 100)
-		d.encrypted(d.do("PUT", source, content, sse...), sse...)
-		span := func(first, last int) string {
-			return fmt.Sprintf("%s-Range: bytes=%d-%d", request.CopySourceHeader, first, last)
-		}
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		d.bucket("part-sse")
+		const source, target = "/part-sse/source", "/part-sse/copy"
+		for _, sse := range [][]string{useS3, useKMS} {
+			content := noise(minPart + 100)
+			d.encrypted(d.do("PUT", source, content, sse...), sse...)
+			span := func(first, last int) string {
+				return fmt.Sprintf("%s-Range: bytes=%d-%d", request.CopySourceHeader, first, last)
+			}
 
-		id := d.begun(target)
-		parts := complete(d.copyPart(target, id, 1, source, span(0, minPart-1)), d.copyPart(target, id, 2, source, span(minPart, minPart+99)))
-		d.encrypted(d.do("POST", target+"?uploadId="+id, parts), sse...)
-		d.encrypted(d.holds(target, content), sse...)
+			id := d.begun(target)
+			parts := complete(d.copyPart(target, id, 1, source, span(0, minPart-1)), d.copyPart(target, id, 2, source, span(minPart, minPart+99)))
+			d.encrypted(d.do("POST", target+"?uploadId="+id, parts), sse...)
+			d.encrypted(d.holds(target, content), sse...)
 
-		id = d.begun(target) // This upload has a shared part and an unencrypted part.
-		parts = complete(d.copyPart(target, id, 1, source), d.part(target, id, 2, "plain"))
-		d.encrypted(d.do("POST", target+"?uploadId="+id, parts), sse...)
-		d.encrypted(d.holds(target, content+"plain"), sse...)
-		if d.onDisk(content[:100]) || d.onDisk(content[minPart:]) {
-			t.Errorf("%q: the copy is on disk in plain text", sse)
+			id = d.begun(target) // This upload has a shared part and an unencrypted part.
+			parts = complete(d.copyPart(target, id, 1, source), d.part(target, id, 2, "plain"))
+			d.encrypted(d.do("POST", target+"?uploadId="+id, parts), sse...)
+			d.encrypted(d.holds(target, content+"plain"), sse...)
+			if d.onDisk(content[:100]) || d.onDisk(content[minPart:]) {
+				t.Errorf("%q: the copy is on disk in plain text", sse)
+			}
 		}
-	}
+	})
 }
 
 func TestCopyKeepsTheEncryptionOfAnAppend(t *testing.T) {
 	t.Parallel()
-	d := newPrivateDoor(t)
-	d.bucket("append-sse")
-	d.want(d.do("PUT", "/append-sse/source", "plain"), 200, "")
-	secret, s := noise(100), d.s.s.With(client.SessionOptions{Encryption: client.Encryption{Key: client.DefaultKey}})
-	_, err := s.Append(t.Context(), foci.Name{Bucket: "append-sse", Key: "source"}, strings.NewReader(secret), 100)
-	d.check(err)
-	d.bucket("append-sse-copy")
-	d.encrypted(d.do("PUT", "/append-sse-copy/a", "", request.CopySourceHeader+": append-sse/source"), useS3...)
-	if d.holds("/append-sse-copy/a", "plain"+secret); d.onDisk(secret) {
-		t.Error("the copy is on disk in plain text")
-	}
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		d.bucket("append-sse")
+		d.want(d.do("PUT", "/append-sse/source", "plain"), 200, "")
+		secret, s := noise(100), d.s.s.With(client.SessionOptions{Encryption: client.Encryption{Key: client.DefaultKey}})
+		_, err := s.Append(t.Context(), foci.Name{Bucket: "append-sse", Key: "source"}, strings.NewReader(secret), 100)
+		d.check(err)
+		d.bucket("append-sse-copy")
+		d.encrypted(d.do("PUT", "/append-sse-copy/a", "", request.CopySourceHeader+": append-sse/source"), useS3...)
+		if d.holds("/append-sse-copy/a", "plain"+secret); d.onDisk(secret) {
+			t.Error("the copy is on disk in plain text")
+		}
+	})
 }

@@ -4,20 +4,18 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"flag"
-	"log"
+	"net"
 	"net/http"
-	"os"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -28,39 +26,14 @@ const (
 	transitionSizeHeader = "X-Amz-Transition-Default-Minimum-Object-Size"
 )
 
-// cluster serves most tests of this package. Parallel tests use different names for their buckets and users. A test
-// that examines or changes all buckets, all users or the gateway key must be serial, or use newPrivateDoor.
-var cluster *testcluster.Cluster
-
-// replicated is a shared cluster of three nodes, for benchmarks and for tests whose requests race with each other.
-var replicated *testcluster.Cluster
-
 // usualNodes is the size of a cluster whose tests do not depend on replication.
 var usualNodes = testmain.Size(1, 3)
 
 func TestMain(m *testing.M) {
-	testmain.Parallel()
 	if err := flag.Set("rapid.checks", testmain.Size("10", "100")); err != nil {
 		panic(err)
 	}
-	stopCluster, stopReplicated := startShared(&cluster, usualNodes), startShared(&replicated, 3)
-	code := m.Run()
-	if err := errors.Join(stopCluster(), stopReplicated()); err != nil {
-		log.Fatal(err)
-	}
-	os.Exit(code)
-}
-
-// startShared starts a cluster that outlives the tests, and stores the cluster in c.
-func startShared(c **testcluster.Cluster, nodes int) (stop func() error) {
-	dir, err := os.MkdirTemp("", "s3")
-	if err == nil {
-		*c, err = testcluster.New(testcluster.Config{Dir: dir, Tables: testcluster.Nodes(nodes), Groups: nodes})
-	}
-	if err != nil {
-		log.Fatal(errors.Join(err, os.RemoveAll(dir)))
-	}
-	return func() error { return errors.Join((*c).Close(), os.RemoveAll(dir)) }
+	m.Run()
 }
 
 // door is a server with a client of it.
@@ -73,49 +46,38 @@ type door struct {
 	http    *http.Client
 }
 
-func newDoor(t *testing.T) *door {
+// newDoor starts a cluster of the usual size, and a server of that cluster.
+func newDoor(t *testing.T, changes ...func(*Config)) *door {
 	t.Helper()
-	return newDoorOn(t, cluster)
+	return newDoorOn(t, startCluster(t, usualNodes), changes...)
 }
 
-func newDoorWith(t testing.TB, change func(*Config)) *door {
+func startCluster(t *testing.T, nodes int) *testcluster.Cluster {
 	t.Helper()
-	return newDoorOn(t, cluster, change)
-}
-
-// startCluster starts a cluster for one test, with each node in its own group.
-func startCluster(t *testing.T, nodes int, change func(int, *node.Config)) *testcluster.Cluster {
-	t.Helper()
-	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(nodes), Groups: nodes, Change: change})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := c.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	return c
-}
-
-// newPrivateDoor returns a server whose cluster holds only the test's own data.
-func newPrivateDoor(t *testing.T, changes ...func(*Config)) *door {
-	t.Helper()
-	return newDoorOn(t, startCluster(t, usualNodes, nil), changes...)
+	return testcluster.Start(t, testcluster.Config{Tables: testcluster.Nodes(nodes)})
 }
 
 // another returns a second server of the same cluster, with empty caches.
-func (d *door) another() *door {
+func (d *door) another(changes ...func(*Config)) *door {
 	d.t.Helper()
-	return newDoorOn(d.t, d.cluster)
+	return newDoorOn(d.t, d.cluster, changes...)
 }
 
-// newHTTPClient returns a client with its own connections. Call newHTTPClient after registering the server's
-// cleanup, so that the connections close first: Server.Close waits for a connection that has sent no request yet.
-func newHTTPClient(t interface{ Cleanup(func()) }) *http.Client {
-	c := &http.Client{Transport: new(http.Transport)}
-	t.Cleanup(c.CloseIdleConnections)
-	return c
+// users returns the users of the cluster, as its last node sees them.
+func (d *door) users() account.Users { return usersOf(d.cluster) }
+
+func usersOf(c *testcluster.Cluster) account.Users {
+	last := client.Hosted(c.Nodes[len(c.Nodes)-1].Peer())
+	return account.Users{Session: last.Session(client.SessionOptions{})}
+}
+
+// connect opens a connection to the server, until the test ends.
+func (d *door) connect() net.Conn {
+	d.t.Helper()
+	conn, err := d.cluster.Network.Dial(d.t.Context(), "tcp", d.s.Addr().String())
+	d.check(err)
+	d.t.Cleanup(func() { _ = conn.Close() }) // The test may have closed the connection.
+	return conn
 }
 
 func newDoorOn(t testing.TB, c *testcluster.Cluster, changes ...func(*Config)) *door {
@@ -124,7 +86,7 @@ func newDoorOn(t testing.TB, c *testcluster.Cluster, changes ...func(*Config)) *
 	own := client.Hosted(n.Peer())
 	session := own.Session(client.SessionOptions{})
 	cfg := Config{
-		Listen: "127.0.0.1:0", Domain: "s3.test", Session: session, Ready: func() bool { return true },
+		Network: c.Network, Listen: "127.0.0.1:0", Domain: "s3.test", Session: session, Ready: func() bool { return true },
 		Clients: account.NewDirectory(nil, account.Users{Session: session}), Denied: n.Denied, Log: testcluster.Logger(),
 	}
 	for _, change := range changes {
@@ -139,7 +101,7 @@ func newDoorOn(t testing.TB, c *testcluster.Cluster, changes ...func(*Config)) *
 			t.Error(err)
 		}
 	})
-	d := &door{t: t, url: "http://" + s.Addr().String(), s: s, cluster: c, http: newHTTPClient(t)}
+	d := &door{t: t, url: "http://" + s.Addr().String(), s: s, cluster: c, http: bubble.Client(t)}
 	return d.as("tester", rights.Data())
 }
 

@@ -19,7 +19,7 @@ import (
 // method, so that other activity on the machine affects the methods equally. The clients, the gateway
 // and three nodes share one process. No request uses TLS: the gateway trusts the clients as proxies.
 func BenchmarkEncryption(b *testing.B) {
-	d, c := newDoorOn(b, replicated, behindTLSProxy), newCustomer()
+	d, c := newBenchDoor(b, behindTLSProxy), newCustomer()
 	d.bucket("bench-encryption")
 	methods := []struct {
 		name    string

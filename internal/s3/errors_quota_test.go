@@ -7,39 +7,38 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
-	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func TestQuotaRefusalWhileAGroupIsDown(t *testing.T) {
-	testmain.Slow(t)
 	t.Parallel()
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		must := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(3), Groups: 3})
-	must(err)
-	t.Cleanup(func() { must(c.Close()) })
-	conn, err := client.Dial(t.Context(), client.Config{Remotes: c.Addrs[:2], Logger: testcluster.Logger()})
-	must(err)
-	t.Cleanup(func() { _ = conn.Close() })
-	s := conn.Session(client.SessionOptions{})
-	buckets := map[string]client.Versioning{"plain": client.VersioningOff, "versioned": client.VersioningEnabled}
-	for name, state := range buckets {
-		_, err := s.RegisterBucket(t.Context(), name)
+		c := testcluster.Start(t, testcluster.Config{})
+		conn, err := client.Dial(t.Context(), client.Config{Network: c.Network, Remotes: c.Addrs[:2], Logger: testcluster.Logger()})
 		must(err)
-		must(conn.SetBucket(t.Context(), name, client.BucketSettings{Versioning: state, Quota: &client.Quota{Bytes: 1}}))
-	}
-	must(c.Stop(2))
-	for name := range buckets {
-		_, err := s.Put(t.Context(), foci.Name{Bucket: name, Key: "k"}, strings.NewReader("ab"), 2, client.PutOptions{})
-		if foci.KindOf(err) != foci.TooLarge || s3err.Of(err).Code != s3err.QuotaExceeded.Code {
-			t.Errorf("bucket %s: got %v, want a definite QuotaExceeded", name, err)
+		t.Cleanup(func() { _ = conn.Close() })
+		s := conn.Session(client.SessionOptions{})
+		buckets := map[string]client.Versioning{"plain": client.VersioningOff, "versioned": client.VersioningEnabled}
+		for name, state := range buckets {
+			_, err := s.RegisterBucket(t.Context(), name)
+			must(err)
+			must(conn.SetBucket(t.Context(), name, client.BucketSettings{Versioning: state, Quota: &client.Quota{Bytes: 1}}))
 		}
-	}
+		must(c.Stop(2))
+		for name := range buckets {
+			_, err := s.Put(t.Context(), foci.Name{Bucket: name, Key: "k"}, strings.NewReader("ab"), 2, client.PutOptions{})
+			if foci.KindOf(err) != foci.TooLarge || s3err.Of(err).Code != s3err.QuotaExceeded.Code {
+				t.Errorf("bucket %s: got %v, want a definite QuotaExceeded", name, err)
+			}
+		}
+	})
 }
 
 func TestQuotaRefusalNamesNoNode(t *testing.T) {

@@ -12,7 +12,6 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/focifs"
 	"github.com/foci-store/foci/internal/s3/sigv4"
-	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
 // BenchmarkExportGet gets the same content as an object and as a file. The gets alternate, so that the machine's load
@@ -23,10 +22,7 @@ func BenchmarkExportGet(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
-	nodes, err := testcluster.New(testcluster.Config{Dir: b.TempDir(), Tables: testcluster.Nodes(3), Groups: 3})
-	must(err)
-	b.Cleanup(func() { must(nodes.Close()) })
-	d, ctx := newDoorOn(b, nodes), b.Context()
+	d, ctx := newBenchDoor(b), b.Context()
 	c, content := d.s.s.Client(), make([]byte, 256<<20)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(content) // never fails
 	must(focifs.Create(ctx, c, "home", focifs.CreateOptions{}))

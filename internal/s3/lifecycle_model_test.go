@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -150,26 +151,28 @@ func (m *bucketModel) compare(t *rapid.T) {
 func TestLifecycleMatchesModel(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
-		m := newBucketModel(t)
-		keys := []string{"logs/a", "logs/b", "logs", "other"}
-		for range rapid.IntRange(3, 6).Draw(t, "rounds") {
-			for range rapid.IntRange(3, 12).Draw(t, "changes") {
-				m.change(t, rapid.SampledFrom(keys).Draw(t, "key"))
-				m.day.Add(rapid.SampledFrom([]int64{0, 0, 0, 1}).Draw(t, "pause"))
-			}
-			rules, text := rapid.SliceOfN(rapid.Custom(drawRule), 1, 3).Draw(t, "rules"), ""
-			for i := range rules {
-				text += rules[i].xml(t)
-			}
-			m.must("PUT", "", "lifecycle", xmlElement("LifecycleConfiguration", text))
-			m.runRulesAsPreviewed(rapid.IntRange(0, 3).Draw(t, "days"), xmlElement("LifecycleConfiguration", text))
-			for i := range rules {
-				for _, key := range keys {
-					m.apply(&rules[i], key)
+	bubble.Test(t, func(test *testing.T) {
+		checkInBubble(test, func(t *rapid.T) {
+			m := newBucketModel(test, t)
+			keys := []string{"logs/a", "logs/b", "logs", "other"}
+			for range rapid.IntRange(3, 6).Draw(t, "rounds") {
+				for range rapid.IntRange(3, 12).Draw(t, "changes") {
+					m.change(t, rapid.SampledFrom(keys).Draw(t, "key"))
+					m.day.Add(rapid.SampledFrom([]int64{0, 0, 0, 1}).Draw(t, "pause"))
 				}
+				rules, text := rapid.SliceOfN(rapid.Custom(drawRule), 1, 3).Draw(t, "rules"), ""
+				for i := range rules {
+					text += rules[i].xml(t)
+				}
+				m.must("PUT", "", "lifecycle", xmlElement("LifecycleConfiguration", text))
+				m.runRulesAsPreviewed(rapid.IntRange(0, 3).Draw(t, "days"), xmlElement("LifecycleConfiguration", text))
+				for i := range rules {
+					for _, key := range keys {
+						m.apply(&rules[i], key)
+					}
+				}
+				m.compare(t)
 			}
-			m.compare(t)
-		}
+		})
 	})
 }

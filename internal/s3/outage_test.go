@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/s3xml"
 	"github.com/foci-store/foci/internal/s3/upload"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -31,15 +32,7 @@ type longOutage struct {
 }
 
 func newLongOutage(t *testing.T) longOutage {
-	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(9), Groups: 3})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := c.Close(); err != nil {
-			t.Error(err)
-		}
-	})
+	c := testcluster.Start(t, testcluster.Config{Tables: testcluster.Nodes(9), Groups: 3})
 	d := newDoorOn(t, c, func(cfg *Config) {
 		own := client.HostedWith(c.Nodes[0].Peer(), client.SessionOptions{FailFast: true, Timeout: outageTimeout})
 		cfg.Session = own.Session(client.SessionOptions{})
@@ -119,107 +112,111 @@ func (o longOutage) uploadParts(uploads map[string]string) map[string]string {
 func TestLongOutage(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	o, ctx := newLongOutage(t), t.Context()
-	// The records of any bucket or upload may lie in the lost ranges, so the test has many of each.
-	uploads := map[string]string{}
-	for i := range testmain.Size(24, 60) {
-		bucket := fmt.Sprint("outage-", i)
-		o.bucket(bucket)
-		uploads["/"+bucket+"/large"] = o.begun("/" + bucket + "/large")
-	}
-	s, lost := o.s.s, foci.Name{Bucket: "outage-0", Key: o.lostKey("outage-0")}
-	res, err := s.Put(ctx, lost, strings.NewReader("old"), 3, client.PutOptions{IfAbsent: true})
-	o.check(err)
-	res, err = s.Put(ctx, lost, strings.NewReader("old"), 3, client.PutOptions{IfVersion: res.Version})
-	o.check(err)
-	o.begin()
+	bubble.Test(t, func(t *testing.T) {
+		o, ctx := newLongOutage(t), t.Context()
+		// The records of any bucket or upload may lie in the lost ranges, so the test has many of each.
+		uploads := map[string]string{}
+		for i := range testmain.Size(24, 60) {
+			bucket := fmt.Sprint("outage-", i)
+			o.bucket(bucket)
+			uploads["/"+bucket+"/large"] = o.begun("/" + bucket + "/large")
+		}
+		s, lost := o.s.s, foci.Name{Bucket: "outage-0", Key: o.lostKey("outage-0")}
+		res, err := s.Put(ctx, lost, strings.NewReader("old"), 3, client.PutOptions{IfAbsent: true})
+		o.check(err)
+		res, err = s.Put(ctx, lost, strings.NewReader("old"), 3, client.PutOptions{IfVersion: res.Version})
+		o.check(err)
+		o.begin()
 
-	_, err = s.Put(ctx, lost, strings.NewReader("new"), 3, client.PutOptions{IfVersion: res.Version})
-	o.wantFast("a repeated compare-and-set", err)
-	_, err = s.Put(ctx, lost, strings.NewReader("new"), 3, client.PutOptions{})
-	o.wantFast("a put", err)
-	_, err = s.Stat(ctx, lost)
-	o.wantFast("a stat", err)
-	_, err = s.ListPage(ctx, lost.Bucket, client.ListOptions{})
-	o.wantFast("a listing", err)
-	for i := range 5 {
-		for b, err := range s.MatchingBuckets(ctx, []string{fmt.Sprint("absent-", i)}, "") {
-			if err == nil {
-				t.Errorf("the bucket %s is listed, but does not exist", b.Name)
+		_, err = s.Put(ctx, lost, strings.NewReader("new"), 3, client.PutOptions{IfVersion: res.Version})
+		o.wantFast("a repeated compare-and-set", err)
+		_, err = s.Put(ctx, lost, strings.NewReader("new"), 3, client.PutOptions{})
+		o.wantFast("a put", err)
+		_, err = s.Stat(ctx, lost)
+		o.wantFast("a stat", err)
+		_, err = s.ListPage(ctx, lost.Bucket, client.ListOptions{})
+		o.wantFast("a listing", err)
+		for i := range 5 {
+			for b, err := range s.MatchingBuckets(ctx, []string{fmt.Sprint("absent-", i)}, "") {
+				if err == nil {
+					t.Errorf("the bucket %s is listed, but does not exist", b.Name)
+				}
 			}
 		}
-	}
-	for _, method := range []string{"GET", "PUT", "DELETE"} {
-		o.want(o.do(method, "/"+lost.String(), ""), 503, "ServiceUnavailable")
-	}
-	for i := range 5 {
-		var huge countingZeros
-		_, err = s.Put(ctx, foci.Name{Bucket: lost.Bucket, Key: fmt.Sprint("huge", i)}, &huge, 10<<30, client.PutOptions{})
-		o.wantFast("a put whose chunks need every range", err)
-		if huge.read > foci.MaxPayload {
-			t.Errorf("the put read %d bytes before it failed", huge.read)
+		for _, method := range []string{"GET", "PUT", "DELETE"} {
+			o.want(o.do(method, "/"+lost.String(), ""), 503, "ServiceUnavailable")
 		}
-	}
-	stored := o.uploadParts(uploads)
+		for i := range 5 {
+			var huge countingZeros
+			_, err = s.Put(ctx, foci.Name{Bucket: lost.Bucket, Key: fmt.Sprint("huge", i)}, &huge, 10<<30, client.PutOptions{})
+			o.wantFast("a put whose chunks need every range", err)
+			if huge.read > foci.MaxPayload {
+				t.Errorf("the put read %d bytes before it failed", huge.read)
+			}
+		}
+		stored := o.uploadParts(uploads)
 
-	o.check(o.cluster.Start(o.last))
-	testwait.True(t, time.Minute, "the gateway recovers", func() bool { return o.do("GET", "/"+lost.Bucket, "").status == 200 })
-	o.want(o.do("GET", "/"+lost.String(), ""), 200, "old")
-	for target, part := range stored {
-		o.want(o.do("POST", target+"?uploadId="+uploads[target], complete(part)), 200, "")
-		o.want(o.do("GET", target, ""), 200, "part")
-	}
+		o.check(o.cluster.Start(o.last))
+		testwait.True(t, time.Minute, "the gateway recovers", func() bool { return o.do("GET", "/"+lost.Bucket, "").status == 200 })
+		o.want(o.do("GET", "/"+lost.String(), ""), 200, "old")
+		for target, part := range stored {
+			o.want(o.do("POST", target+"?uploadId="+uploads[target], complete(part)), 200, "")
+			o.want(o.do("GET", target, ""), 200, "part")
+		}
+	})
 }
 
 // An older gateway writes part records without pointers. The last upload must win, whatever the records' timestamps are.
 func TestPartsOfOldAndNewGateways(t *testing.T) {
 	t.Parallel()
-	d, ctx := newPrivateDoor(t), t.Context()
-	d.bucket("alternate")
-	const target = "/alternate/key"
-	id := d.begun(target)
-	records := func(prefix string) (names []foci.Name) {
-		for item, err := range d.s.s.List(ctx, upload.Reserved, client.ListOptions{Prefix: prefix}) {
+	bubble.Test(t, func(t *testing.T) {
+		d, ctx := newDoor(t), t.Context()
+		d.bucket("alternate")
+		const target = "/alternate/key"
+		id := d.begun(target)
+		records := func(prefix string) (names []foci.Name) {
+			for item, err := range d.s.s.List(ctx, upload.Reserved, client.ListOptions{Prefix: prefix}) {
+				d.check(err)
+				names = append(names, foci.Name{Bucket: upload.Reserved, Key: item.Key})
+			}
+			return names
+		}
+		wantSize := func(size int64) {
+			t.Helper()
+			listed := parsed[s3xml.Parts](d, d.want(d.do("GET", target+"?uploadId="+id, ""), 200, ""))
+			if len(listed.Parts) != 1 || listed.Parts[0].Size != size {
+				t.Fatalf("the parts are %+v, want one part of %d bytes", listed.Parts, size)
+			}
+		}
+		remove := func(n foci.Name) {
+			_, err := d.s.s.Remove(ctx, n)
 			d.check(err)
-			names = append(names, foci.Name{Bucket: upload.Reserved, Key: item.Key})
 		}
-		return names
-	}
-	wantSize := func(size int64) {
-		t.Helper()
-		listed := parsed[s3xml.Parts](d, d.want(d.do("GET", target+"?uploadId="+id, ""), 200, ""))
-		if len(listed.Parts) != 1 || listed.Parts[0].Size != size {
-			t.Fatalf("the parts are %+v, want one part of %d bytes", listed.Parts, size)
-		}
-	}
-	remove := func(n foci.Name) {
-		_, err := d.s.s.Remove(ctx, n)
-		d.check(err)
-	}
-	old := d.part(target, id, 1, "a")
-	oldPart := d.storedPart(id, 1)
-	oldRecord := records("part/" + id + "/")[0]
-	remove(records("part/" + id + ".")[0])
-	d.part(target, id, 1, "bb")
-	d.plant(oldRecord.Key, "") // The old gateway's record gets the later timestamp, as if a clock were ahead.
-	wantSize(2)
-	d.want(d.do("POST", target+"?uploadId="+id, complete(old)), 400, "InvalidPart")
+		old := d.part(target, id, 1, "a")
+		oldPart := d.storedPart(id, 1)
+		oldRecord := records("part/" + id + "/")[0]
+		remove(records("part/" + id + ".")[0])
+		d.part(target, id, 1, "bb")
+		d.plant(oldRecord.Key, "") // The old gateway's record gets the later timestamp, as if a clock were ahead.
+		wantSize(2)
+		d.want(d.do("POST", target+"?uploadId="+id, complete(old)), 400, "InvalidPart")
 
-	for _, n := range records("part/" + id + "/") { // The old gateway uploads its part again.
-		if n != oldRecord {
-			remove(n)
+		for _, n := range records("part/" + id + "/") { // The old gateway uploads its part again.
+			if n != oldRecord {
+				remove(n)
+			}
 		}
-	}
-	wantSize(1)
+		wantSize(1)
 
-	last := d.part(target, id, 1, "ccc")
-	d.want(d.do("POST", target+"?uploadId="+id, complete(last)), 200, "")
-	d.awaitCleanup()
-	d.want(d.do("GET", target, ""), 200, "ccc")
-	if err := d.completeWith(foci.Name{Bucket: "alternate", Key: "key"}, oldPart); foci.KindOf(err) != foci.Gone {
-		t.Errorf("using the old gateway's replaced part: %v, want Gone", err)
-	}
-	if left := records("part/"); len(left) > 0 {
-		t.Errorf("records remain after the completion: %v", left)
-	}
+		last := d.part(target, id, 1, "ccc")
+		d.want(d.do("POST", target+"?uploadId="+id, complete(last)), 200, "")
+		d.awaitCleanup()
+		d.want(d.do("GET", target, ""), 200, "ccc")
+		if err := d.completeWith(foci.Name{Bucket: "alternate", Key: "key"}, oldPart); foci.KindOf(err) != foci.Gone {
+			t.Errorf("using the old gateway's replaced part: %v, want Gone", err)
+		}
+		if left := records("part/"); len(left) > 0 {
+			t.Errorf("records remain after the completion: %v", left)
+		}
+	})
 }

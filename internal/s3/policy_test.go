@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
 // policyOf returns a policy with these statements, in which "ARN" stands for the bucket's ARN.
@@ -89,127 +90,141 @@ const oneTag = "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet
 
 func TestDenyAppliesOnEveryPath(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
-	const key, other, source = "/deny-paths/ro/tester/a", "/deny-paths/free", "X-Amz-Copy-Source: "
-	d.versioned("deny-paths")
-	version := "?versionId=" + d.want(d.do("PUT", key, "x"), 200, "").header.Get("X-Amz-Version-Id")
-	d.want(d.do("PUT", other, "x"), 200, "")
-	id, otherID := d.begun(key), d.begun(other)
-	part := d.part(key, id, 1, "x")
-	d.putPolicy("deny-paths", `{"Effect":"Deny","Principal":"*","Action":"s3:*","Resource":"ARN/ro/${aws:username}/*"}`)
-	d.expect(403, "", map[string]answer{
-		"get":                 d.do("GET", key, ""),
-		"head":                d.do("HEAD", key, ""),
-		"get a version":       d.do("GET", key+version, ""),
-		"put":                 d.do("PUT", key, "x"),
-		"tag":                 d.do("PUT", key+"?tagging", oneTag),
-		"form":                d.postForm("deny-paths", map[string]string{"key": "ro/tester/${filename}"}),
-		"copy to":             d.do("PUT", key, "", source+other),
-		"copy from":           d.do("PUT", other, "", source+key),
-		"copy from a version": d.do("PUT", other, "", source+key+version),
-		"copy a part from":    d.do("PUT", other+"?partNumber=1&uploadId="+otherID, "", source+key),
-		"create an upload":    d.do("POST", key+"?uploads", ""),
-		"upload a part":       d.do("PUT", key+"?partNumber=2&uploadId="+id, "x"),
-		"list parts":          d.do("GET", key+"?uploadId="+id, ""),
-		"complete":            d.do("POST", key+"?uploadId="+id, complete(part)),
-		"abort":               d.do("DELETE", key+"?uploadId="+id, ""),
-		"delete":              d.do("DELETE", key, ""),
-		"delete a version":    d.do("DELETE", key+version, ""),
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		const key, other, source = "/deny-paths/ro/tester/a", "/deny-paths/free", "X-Amz-Copy-Source: "
+		d.versioned("deny-paths")
+		version := "?versionId=" + d.want(d.do("PUT", key, "x"), 200, "").header.Get("X-Amz-Version-Id")
+		d.want(d.do("PUT", other, "x"), 200, "")
+		id, otherID := d.begun(key), d.begun(other)
+		part := d.part(key, id, 1, "x")
+		d.putPolicy("deny-paths", `{"Effect":"Deny","Principal":"*","Action":"s3:*","Resource":"ARN/ro/${aws:username}/*"}`)
+		d.expect(403, "", map[string]answer{
+			"get":                 d.do("GET", key, ""),
+			"head":                d.do("HEAD", key, ""),
+			"get a version":       d.do("GET", key+version, ""),
+			"put":                 d.do("PUT", key, "x"),
+			"tag":                 d.do("PUT", key+"?tagging", oneTag),
+			"form":                d.postForm("deny-paths", map[string]string{"key": "ro/tester/${filename}"}),
+			"copy to":             d.do("PUT", key, "", source+other),
+			"copy from":           d.do("PUT", other, "", source+key),
+			"copy from a version": d.do("PUT", other, "", source+key+version),
+			"copy a part from":    d.do("PUT", other+"?partNumber=1&uploadId="+otherID, "", source+key),
+			"create an upload":    d.do("POST", key+"?uploads", ""),
+			"upload a part":       d.do("PUT", key+"?partNumber=2&uploadId="+id, "x"),
+			"list parts":          d.do("GET", key+"?uploadId="+id, ""),
+			"complete":            d.do("POST", key+"?uploadId="+id, complete(part)),
+			"abort":               d.do("DELETE", key+"?uploadId="+id, ""),
+			"delete":              d.do("DELETE", key, ""),
+			"delete a version":    d.do("DELETE", key+version, ""),
+		})
+		d.expect(200, "AccessDenied", map[string]answer{"multi-delete": d.do("POST", "/deny-paths?delete", deleteBody("ro/tester/a", ""))})
+		d.want(d.as("ben", rights.Data()).do("GET", key, ""), 200, "x")
 	})
-	d.expect(200, "AccessDenied", map[string]answer{"multi-delete": d.do("POST", "/deny-paths?delete", deleteBody("ro/tester/a", ""))})
-	d.want(d.as("ben", rights.Data()).do("GET", key, ""), 200, "x")
 }
 
 // The version in s3:VersionId is the one that is accessed, wherever the request names it.
 func TestVersionConditionOnEveryPath(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
-	d.versioned("deny-version")
-	id := d.want(d.do("PUT", "/deny-version/a", "x"), 200, "").header.Get("X-Amz-Version-Id")
-	d.putPolicy("deny-version", `{"Effect":"Deny","Principal":"*","Action":["s3:GetObjectVersion","s3:DeleteObjectVersion"],"Resource":"ARN/*",
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		d.versioned("deny-version")
+		id := d.want(d.do("PUT", "/deny-version/a", "x"), 200, "").header.Get("X-Amz-Version-Id")
+		d.putPolicy("deny-version", `{"Effect":"Deny","Principal":"*","Action":["s3:GetObjectVersion","s3:DeleteObjectVersion"],"Resource":"ARN/*",
 		"Condition":{"StringEquals":{"s3:VersionId":"`+id+`"}}}`)
-	d.expect(403, "AccessDenied", map[string]answer{
-		"get":  d.do("GET", "/deny-version/a?versionId="+id, ""),
-		"copy": d.do("PUT", "/deny-version/b", "", "X-Amz-Copy-Source: /deny-version/a?versionId="+id),
+		d.expect(403, "AccessDenied", map[string]answer{
+			"get":  d.do("GET", "/deny-version/a?versionId="+id, ""),
+			"copy": d.do("PUT", "/deny-version/b", "", "X-Amz-Copy-Source: /deny-version/a?versionId="+id),
+		})
+		d.expect(200, "AccessDenied", map[string]answer{"multi-delete": d.do("POST", "/deny-version?delete", deleteBody("a", id))})
 	})
-	d.expect(200, "AccessDenied", map[string]answer{"multi-delete": d.do("POST", "/deny-version?delete", deleteBody("a", id))})
 }
 
 func TestACLConditionOnEveryPath(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
-	d.bucket("deny-acl")
-	const deny, acl = `{"Effect":"Deny","Principal":"*","Action":"s3:PutObject","Resource":"ARN/*","Condition":{%q:{"s3:x-amz-acl":"private"}}}`, "X-Amz-Acl: private"
-	d.putPolicy("deny-acl", fmt.Sprintf(deny, "StringEquals"))
-	d.expect(403, "AccessDenied", map[string]answer{
-		"put":            d.do("PUT", "/deny-acl/a", "x", acl),
-		"form":           d.postForm("deny-acl", map[string]string{"key": "a", "acl": "private"}),
-		"form, as x-amz": d.postForm("deny-acl", map[string]string{"key": "a", "x-amz-acl": "private"}),
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		d.bucket("deny-acl")
+		const deny, acl = `{"Effect":"Deny","Principal":"*","Action":"s3:PutObject","Resource":"ARN/*","Condition":{%q:{"s3:x-amz-acl":"private"}}}`, "X-Amz-Acl: private"
+		d.putPolicy("deny-acl", fmt.Sprintf(deny, "StringEquals"))
+		d.expect(403, "AccessDenied", map[string]answer{
+			"put":            d.do("PUT", "/deny-acl/a", "x", acl),
+			"form":           d.postForm("deny-acl", map[string]string{"key": "a", "acl": "private"}),
+			"form, as x-amz": d.postForm("deny-acl", map[string]string{"key": "a", "x-amz-acl": "private"}),
+		})
+		// Only the first request of a multipart upload carries the ACL.
+		d.putPolicy("deny-acl", fmt.Sprintf(deny, "StringNotEquals"))
+		d.want(d.do("POST", "/deny-acl/a?uploads", ""), 403, "AccessDenied")
+		id := d.begun("/deny-acl/a", acl)
+		d.want(d.do("POST", "/deny-acl/a?uploadId="+id, complete(d.part("/deny-acl/a", id, 1, "x"))), 200, "ETag")
 	})
-	// Only the first request of a multipart upload carries the ACL.
-	d.putPolicy("deny-acl", fmt.Sprintf(deny, "StringNotEquals"))
-	d.want(d.do("POST", "/deny-acl/a?uploads", ""), 403, "AccessDenied")
-	id := d.begun("/deny-acl/a", acl)
-	d.want(d.do("POST", "/deny-acl/a?uploadId="+id, complete(d.part("/deny-acl/a", id, 1, "x"))), 200, "ETag")
 }
 
 // Some requests perform a second action, and a Deny of that action stops them.
 func TestDenyOfImpliedActions(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
-	d.bucket("deny-implied")
-	d.want(d.do("PUT", "/deny-implied/tagged", "x", "X-Amz-Tagging: a=b"), 200, "")
-	const deny, source = `{"Effect":"Deny","Principal":"*","Action":%q,"Resource":"ARN/*"}`, "X-Amz-Copy-Source: /deny-implied/tagged"
-	d.putPolicy("deny-implied", fmt.Sprintf(deny, "s3:PutObjectTagging"))
-	d.expect(403, "s3:PutObjectTagging", map[string]answer{
-		"form": d.postForm("deny-implied", map[string]string{"key": "a", "tagging": oneTag}),
-		"copy": d.do("PUT", "/deny-implied/a", "", source),
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		d.bucket("deny-implied")
+		d.want(d.do("PUT", "/deny-implied/tagged", "x", "X-Amz-Tagging: a=b"), 200, "")
+		const deny, source = `{"Effect":"Deny","Principal":"*","Action":%q,"Resource":"ARN/*"}`, "X-Amz-Copy-Source: /deny-implied/tagged"
+		d.putPolicy("deny-implied", fmt.Sprintf(deny, "s3:PutObjectTagging"))
+		d.expect(403, "s3:PutObjectTagging", map[string]answer{
+			"form": d.postForm("deny-implied", map[string]string{"key": "a", "tagging": oneTag}),
+			"copy": d.do("PUT", "/deny-implied/a", "", source),
+		})
+		d.putPolicy("deny-implied", fmt.Sprintf(deny, "s3:GetObjectTagging"))
+		d.expect(403, "s3:GetObjectTagging", map[string]answer{"copy": d.do("PUT", "/deny-implied/a", "", source)})
+		d.want(d.do("PUT", "/deny-implied/a", "", source, "X-Amz-Tagging-Directive: REPLACE"), 200, "")
+		d.putPolicy("deny-implied", fmt.Sprintf(deny, "s3:GetObject"))
+		d.expect(403, "s3:GetObject", map[string]answer{"attributes": d.do("GET", "/deny-implied/tagged?attributes", "", "X-Amz-Object-Attributes: ETag")})
 	})
-	d.putPolicy("deny-implied", fmt.Sprintf(deny, "s3:GetObjectTagging"))
-	d.expect(403, "s3:GetObjectTagging", map[string]answer{"copy": d.do("PUT", "/deny-implied/a", "", source)})
-	d.want(d.do("PUT", "/deny-implied/a", "", source, "X-Amz-Tagging-Directive: REPLACE"), 200, "")
-	d.putPolicy("deny-implied", fmt.Sprintf(deny, "s3:GetObject"))
-	d.expect(403, "s3:GetObject", map[string]answer{"attributes": d.do("GET", "/deny-implied/tagged?attributes", "", "X-Amz-Object-Attributes: ETag")})
 }
 
 func TestPrefixConditionIsOnlyForListings(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
-	d.bucket("prefix-only")
-	d.want(d.do("PUT", "/prefix-only/secret", "x"), 200, "")
-	d.putPolicy("prefix-only", `{"Effect":"Allow","Principal":"*","Action":"s3:*","Resource":["ARN","ARN/*"],"Condition":{"StringLike":{"s3:prefix":"open/*"}}}`)
-	d.want(d.unsigned("/prefix-only?prefix=open/"), 200, "")
-	d.want(d.unsigned("/prefix-only/secret?prefix=open/"), 403, "AccessDenied")
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		d.bucket("prefix-only")
+		d.want(d.do("PUT", "/prefix-only/secret", "x"), 200, "")
+		d.putPolicy("prefix-only", `{"Effect":"Allow","Principal":"*","Action":"s3:*","Resource":["ARN","ARN/*"],"Condition":{"StringLike":{"s3:prefix":"open/*"}}}`)
+		d.want(d.unsigned("/prefix-only?prefix=open/"), 200, "")
+		d.want(d.unsigned("/prefix-only/secret?prefix=open/"), 403, "AccessDenied")
+	})
 }
 
 func TestStoredPolicyThatIsRefusedFailsClosed(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
-	d.bucket("old-policy")
-	d.want(d.do("PUT", "/old-policy/a", "x"), 200, "")
-	text := policyOf("old-policy",
-		`{"Effect":"Allow","Principal":{"AWS":"arn:aws:iam::1:user/*"},"Action":"s3:GetObject","Resource":"ARN/*"}`,
-		`{"Effect":"Deny","Principal":{"AWS":"arn:aws:iam::1:root"},"Action":"s3:*","Resource":["ARN","ARN/ro/${aws:userid}/*"]}`)
-	d.expect(400, "arn:aws:iam::1:user/*", map[string]answer{"store": d.do("PUT", "/old-policy?policy", text)})
-	d.plant("policy/old-policy", text)
-	d.expect(403, "AccessDenied", map[string]answer{"anonymous get": d.unsigned("/old-policy/a")})
-	d.expect(403, "not supported", map[string]answer{"put": d.do("PUT", "/old-policy/ro/x/y", "x")})
-	d.want(d.do("GET", "/old-policy/a", ""), 200, "x")
-	d.want(d.do("GET", "/old-policy?policy", ""), 200, text)
-	d.putPolicy("old-policy", allowPublicRead)
-	d.want(d.unsigned("/old-policy/a"), 200, "x")
-	d.plant("policy/old-policy", text)
-	d.want(d.do("DELETE", "/old-policy?policy", ""), 204, "")
-	d.want(d.do("PUT", "/old-policy/ro/x/y", "x"), 200, "")
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		d.bucket("old-policy")
+		d.want(d.do("PUT", "/old-policy/a", "x"), 200, "")
+		text := policyOf("old-policy",
+			`{"Effect":"Allow","Principal":{"AWS":"arn:aws:iam::1:user/*"},"Action":"s3:GetObject","Resource":"ARN/*"}`,
+			`{"Effect":"Deny","Principal":{"AWS":"arn:aws:iam::1:root"},"Action":"s3:*","Resource":["ARN","ARN/ro/${aws:userid}/*"]}`)
+		d.expect(400, "arn:aws:iam::1:user/*", map[string]answer{"store": d.do("PUT", "/old-policy?policy", text)})
+		d.plant("policy/old-policy", text)
+		d.expect(403, "AccessDenied", map[string]answer{"anonymous get": d.unsigned("/old-policy/a")})
+		d.expect(403, "not supported", map[string]answer{"put": d.do("PUT", "/old-policy/ro/x/y", "x")})
+		d.want(d.do("GET", "/old-policy/a", ""), 200, "x")
+		d.want(d.do("GET", "/old-policy?policy", ""), 200, text)
+		d.putPolicy("old-policy", allowPublicRead)
+		d.want(d.unsigned("/old-policy/a"), 200, "x")
+		d.plant("policy/old-policy", text)
+		d.want(d.do("DELETE", "/old-policy?policy", ""), 204, "")
+		d.want(d.do("PUT", "/old-policy/ro/x/y", "x"), 200, "")
+	})
 }
 
 func TestPolicyWithByteOrderMark(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
-	d.bucket("marked-policy")
-	text := policyOf("marked-policy", allowPublicRead) + "\r\n"
-	d.want(d.do("PUT", "/marked-policy?policy", "\ufeff\r\n"+text), 204, "")
-	if got := d.do("GET", "/marked-policy?policy", "").body; got != text {
-		t.Errorf("the stored policy is %q, want %q", got, text)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		d.bucket("marked-policy")
+		text := policyOf("marked-policy", allowPublicRead) + "\r\n"
+		d.want(d.do("PUT", "/marked-policy?policy", "\ufeff\r\n"+text), 204, "")
+		if got := d.do("GET", "/marked-policy?policy", "").body; got != text {
+			t.Errorf("the stored policy is %q, want %q", got, text)
+		}
+	})
 }

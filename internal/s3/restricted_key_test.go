@@ -12,8 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/objlock"
 	"github.com/foci-store/foci/internal/s3/s3op"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
-	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 const (
@@ -38,118 +38,122 @@ func (d *door) restrictedKeys(user, bucket string) []holder {
 
 // The test covers every supported call that changes a bucket, so a new call must be refused or be listed as harmless.
 func TestRestrictedKeyCannotWeakenABucket(t *testing.T) {
-	testmain.Slow(t)
 	t.Parallel()
-	d := newDoor(t)
-	const bucket, path = "guarded-settings", "/guarded-settings"
-	d.lockedBucket(bucket)
-	d.want(d.do("PUT", path+"?object-lock", lockXML(thirtyDays)), 200, "")
-	d.want(d.do("PUT", path+"?encryption", encryptionConfig(byDefault("aws:kms", testcluster.NamedKey))), 200, "")
-	d.addStream(bucket, nil, []string{bucket})
-	d.want(d.as("guarded-admin", rights.Full()).putNotifications(bucket, queue(bucket, "")), 200, "")
-	keys := d.restrictedKeys("guarded-ann", bucket)
-	d.putPolicy(bucket, statementFor("guarded-ann", allowing("s3:*", "ARN*")))
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		const bucket, path = "guarded-settings", "/guarded-settings"
+		d.lockedBucket(bucket)
+		d.want(d.do("PUT", path+"?object-lock", lockXML(thirtyDays)), 200, "")
+		d.want(d.do("PUT", path+"?encryption", encryptionConfig(byDefault("aws:kms", testcluster.NamedKey))), 200, "")
+		d.addStream(bucket, nil, []string{bucket})
+		d.want(d.as("guarded-admin", rights.Full()).putNotifications(bucket, queue(bucket, "")), 200, "")
+		keys := d.restrictedKeys("guarded-ann", bucket)
+		d.putPolicy(bucket, statementFor("guarded-ann", allowing("s3:*", "ARN*")))
 
-	harmless := []string{"CreateBucket", "PostObject", "DeleteObjects", "PutBucketTagging", "DeleteBucketTagging"}
-	bodies := map[string][]string{
-		"PutBucketVersioning":                {versioningXML("Suspended")},
-		"PutBucketNotificationConfiguration": {"<NotificationConfiguration></NotificationConfiguration>"},
-		"PutBucketEncryption":                {encryptionConfig(byDefault("AES256", "")), encryptionConfig("<BucketKeyEnabled>true</BucketKeyEnabled>")},
-		"PutObjectLockConfiguration": {
-			lockXML(""), lockXML("<Mode>COMPLIANCE</Mode><Days>1</Days>"), lockXML("<Mode>GOVERNANCE</Mode><Years>1</Years>"),
-		},
-	}
-	for _, op := range s3op.All {
-		_, supported := handlers[op.Name]
-		reads := op.Method == http.MethodGet || op.Method == http.MethodHead
-		if !supported || reads || op.Level != s3op.Bucket || slices.Contains(harmless, op.Name) {
-			continue
+		harmless := []string{"CreateBucket", "PostObject", "DeleteObjects", "PutBucketTagging", "DeleteBucketTagging"}
+		bodies := map[string][]string{
+			"PutBucketVersioning":                {versioningXML("Suspended")},
+			"PutBucketNotificationConfiguration": {"<NotificationConfiguration></NotificationConfiguration>"},
+			"PutBucketEncryption":                {encryptionConfig(byDefault("AES256", "")), encryptionConfig("<BucketKeyEnabled>true</BucketKeyEnabled>")},
+			"PutObjectLockConfiguration": {
+				lockXML(""), lockXML("<Mode>COMPLIANCE</Mode><Days>1</Days>"), lockXML("<Mode>GOVERNANCE</Mode><Years>1</Years>"),
+			},
 		}
-		if bodies[op.Name] == nil {
-			bodies[op.Name] = []string{""}
-		}
-		for _, key := range keys {
-			for _, body := range bodies[op.Name] {
-				d.expect(403, restrictedKey, map[string]answer{op.Name + " " + body: key.do(op.Method, path+"?"+op.Query, body)})
+		for _, op := range s3op.All {
+			_, supported := handlers[op.Name]
+			reads := op.Method == http.MethodGet || op.Method == http.MethodHead
+			if !supported || reads || op.Level != s3op.Bucket || slices.Contains(harmless, op.Name) {
+				continue
+			}
+			if bodies[op.Name] == nil {
+				bodies[op.Name] = []string{""}
+			}
+			for _, key := range keys {
+				for _, body := range bodies[op.Name] {
+					d.expect(403, restrictedKey, map[string]answer{op.Name + " " + body: key.do(op.Method, path+"?"+op.Query, body)})
+				}
 			}
 		}
-	}
-	for _, key := range keys {
-		d.want(key.do("PUT", path, "", objlock.BucketHeader+": true"), 200, "")
-		d.want(key.do("PUT", path+"?object-lock", lockXML(thirtyDays)), 200, "")
-	}
+		for _, key := range keys {
+			d.want(key.do("PUT", path, "", objlock.BucketHeader+": true"), 200, "")
+			d.want(key.do("PUT", path+"?object-lock", lockXML(thirtyDays)), 200, "")
+		}
 
-	// The owner may set a default after the handler has checked the bucket, so the change itself must keep the default.
-	addedLock, err := d.s.catalog.AddLock(t.Context(), bucket, "PutObjectLockConfiguration", client.BucketLock{Mode: client.Governance, Days: 1})
-	d.check(err)
-	addedKey, err := d.s.catalog.AddDefaultEncryption(t.Context(), bucket, "PutBucketEncryption", client.DefaultKey)
-	d.check(err)
-	if addedLock || addedKey {
-		t.Errorf("the default retention was replaced: %t; the default encryption: %t", addedLock, addedKey)
-	}
-	d.want(d.do("GET", path+"?object-lock", ""), 200, thirtyDays)
-	d.want(d.do("GET", path+"?encryption", ""), 200, testcluster.NamedKey)
-	d.want(d.do("GET", path+"?notification", ""), 200, "<Queue>")
+		// The owner may set a default after the handler has checked the bucket, so the change itself must keep the default.
+		addedLock, err := d.s.catalog.AddLock(t.Context(), bucket, "PutObjectLockConfiguration", client.BucketLock{Mode: client.Governance, Days: 1})
+		d.check(err)
+		addedKey, err := d.s.catalog.AddDefaultEncryption(t.Context(), bucket, "PutBucketEncryption", client.DefaultKey)
+		d.check(err)
+		if addedLock || addedKey {
+			t.Errorf("the default retention was replaced: %t; the default encryption: %t", addedLock, addedKey)
+		}
+		d.want(d.do("GET", path+"?object-lock", ""), 200, thirtyDays)
+		d.want(d.do("GET", path+"?encryption", ""), 200, testcluster.NamedKey)
+		d.want(d.do("GET", path+"?notification", ""), 200, "<Queue>")
 
-	// A named key without its own rights or an expiry stands for its user.
-	pair, err := account.Users{Session: d.s.s}.AddKey(t.Context(), "guarded-ann", account.KeySpec{Name: "full"}, account.NewSecret())
-	d.check(err)
-	d.want(d.with(pair).do("PUT", path+"?object-lock", lockXML("")), 200, "")
+		// A named key without its own rights or an expiry stands for its user.
+		pair, err := account.Users{Session: d.s.s}.AddKey(t.Context(), "guarded-ann", account.KeySpec{Name: "full"}, account.NewSecret())
+		d.check(err)
+		d.want(d.with(pair).do("PUT", path+"?object-lock", lockXML("")), 200, "")
+	})
 }
 
 func TestRestrictedKeyCannotUnlockAVersion(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
-	const bucket, path = "guarded-locks", "/guarded-locks"
-	d.lockedBucket(bucket)
-	held := d.putVersion(path + "/held")
-	d.want(d.do("PUT", path+"?object-lock", lockXML("<Mode>GOVERNANCE</Mode><Days>1</Days>")), 200, "")
-	retained := d.putVersion(path + "/retained")
-	_, id, _ := strings.Cut(retained, "=")
-	keys := d.restrictedKeys("locks-ann", bucket)
-	d.putPolicy(bucket, statementFor("locks-ann", allowing("s3:*", "ARN*")))
-	for _, key := range keys {
-		d.want(key.do("PUT", held+"&legal-hold", holdXML("ON")), 200, "")
-		d.want(key.do("PUT", held+"&legal-hold", holdXML("OFF")), 403, restrictedKey)
-		d.want(key.do("DELETE", held, "", bypass), 403, isLocked)
-		d.want(key.do("DELETE", retained, "", bypass), 403, isLocked)
-		d.want(key.do("POST", path+"?delete", deleteBody("retained", id), bypass), 200, isLocked)
-		d.want(key.do("PUT", retained+"&retention", "<Retention/>", bypass), 403, isLocked)
-		d.want(key.do("PUT", retained+"&retention", retentionXML("GOVERNANCE", laterDate)), 200, "")
-	}
-	d.want(d.do("DELETE", retained, "", bypass), 204, "")
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		const bucket, path = "guarded-locks", "/guarded-locks"
+		d.lockedBucket(bucket)
+		held := d.putVersion(path + "/held")
+		d.want(d.do("PUT", path+"?object-lock", lockXML("<Mode>GOVERNANCE</Mode><Days>1</Days>")), 200, "")
+		retained := d.putVersion(path + "/retained")
+		_, id, _ := strings.Cut(retained, "=")
+		keys := d.restrictedKeys("locks-ann", bucket)
+		d.putPolicy(bucket, statementFor("locks-ann", allowing("s3:*", "ARN*")))
+		for _, key := range keys {
+			d.want(key.do("PUT", held+"&legal-hold", holdXML("ON")), 200, "")
+			d.want(key.do("PUT", held+"&legal-hold", holdXML("OFF")), 403, restrictedKey)
+			d.want(key.do("DELETE", held, "", bypass), 403, isLocked)
+			d.want(key.do("DELETE", retained, "", bypass), 403, isLocked)
+			d.want(key.do("POST", path+"?delete", deleteBody("retained", id), bypass), 200, isLocked)
+			d.want(key.do("PUT", retained+"&retention", "<Retention/>", bypass), 403, isLocked)
+			d.want(key.do("PUT", retained+"&retention", retentionXML("GOVERNANCE", laterDate)), 200, "")
+		}
+		d.want(d.do("DELETE", retained, "", bypass), 204, "")
+	})
 }
 
 func TestRestrictedKeySetsUpANewBucket(t *testing.T) {
-	testmain.Slow(t)
 	t.Parallel()
-	d := newDoor(t)
-	const bucket, path = "own-setup", "/own-setup"
-	d.addUser("setup-ann", "*=rw")
-	key := d.addKey("setup-ann", "backup", bucket+"=rw")
-	d.want(key.do("HEAD", path, ""), 404, "")
-	d.want(key.do("PUT", path, "", objlock.BucketHeader+": true", "X-Amz-Acl: private"), 200, "")
-	d.want(key.do("PUT", path+"?versioning", versioningXML("Enabled")), 200, "")
-	d.want(key.do("PUT", path+"?object-lock", lockXML("<Mode>GOVERNANCE</Mode><Days>1</Days>")), 200, "")
-	d.want(key.do("PUT", path+"?tagging", oneTag), 204, "")
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		const bucket, path = "own-setup", "/own-setup"
+		d.addUser("setup-ann", "*=rw")
+		key := d.addKey("setup-ann", "backup", bucket+"=rw")
+		d.want(key.do("HEAD", path, ""), 404, "")
+		d.want(key.do("PUT", path, "", objlock.BucketHeader+": true", "X-Amz-Acl: private"), 200, "")
+		d.want(key.do("PUT", path+"?versioning", versioningXML("Enabled")), 200, "")
+		d.want(key.do("PUT", path+"?object-lock", lockXML("<Mode>GOVERNANCE</Mode><Days>1</Days>")), 200, "")
+		d.want(key.do("PUT", path+"?tagging", oneTag), 204, "")
 
-	// A default must not replace a rule that only blocks customer keys.
-	const blocked = "<BlockedEncryptionTypes><EncryptionType>SSE-C</EncryptionType></BlockedEncryptionTypes>"
-	d.want(d.do("PUT", path+"?encryption", encryptionConfig(blocked)), 200, "")
-	d.want(key.do("PUT", path+"?encryption", encryptionConfig(byDefault("AES256", ""))), 403, restrictedKey)
-	d.want(d.do("DELETE", path+"?encryption", ""), 204, "")
-	for range 2 { // A client may repeat its request.
-		d.want(key.do("PUT", path+"?encryption", encryptionConfig(byDefault("AES256", ""))), 200, "")
-	}
+		// A default must not replace a rule that only blocks customer keys.
+		const blocked = "<BlockedEncryptionTypes><EncryptionType>SSE-C</EncryptionType></BlockedEncryptionTypes>"
+		d.want(d.do("PUT", path+"?encryption", encryptionConfig(blocked)), 200, "")
+		d.want(key.do("PUT", path+"?encryption", encryptionConfig(byDefault("AES256", ""))), 403, restrictedKey)
+		d.want(d.do("DELETE", path+"?encryption", ""), 204, "")
+		for range 2 { // A client may repeat its request.
+			d.want(key.do("PUT", path+"?encryption", encryptionConfig(byDefault("AES256", ""))), 200, "")
+		}
 
-	d.addStream(bucket, nil, []string{bucket})
-	d.want(key.putNotifications(bucket, queue(bucket, "")), 200, "")
-	d.want(d.addKey("setup-ann", "other", bucket+"=w").putNotifications(bucket), 403, restrictedKey)
-	d.want(key.putNotifications(bucket), 200, "")
+		d.addStream(bucket, nil, []string{bucket})
+		d.want(key.putNotifications(bucket, queue(bucket, "")), 200, "")
+		d.want(d.addKey("setup-ann", "other", bucket+"=w").putNotifications(bucket), 403, restrictedKey)
+		d.want(key.putNotifications(bucket), 200, "")
 
-	d.want(key.do("PUT", path+"/a", "x"), 200, "")
-	if shown := d.want(key.do("GET", path+"/a", ""), 200, "x").header.Get("X-Amz-Object-Lock-Mode"); shown != "GOVERNANCE" {
-		t.Errorf("the object has the retention mode %q", shown)
-	}
-	d.want(key.do("POST", path+"?delete", deleteBody("a", "")), 200, "<Deleted>")
+		d.want(key.do("PUT", path+"/a", "x"), 200, "")
+		if shown := d.want(key.do("GET", path+"/a", ""), 200, "x").header.Get("X-Amz-Object-Lock-Mode"); shown != "GOVERNANCE" {
+			t.Errorf("the object has the retention mode %q", shown)
+		}
+		d.want(key.do("POST", path+"?delete", deleteBody("a", "")), 200, "<Deleted>")
+	})
 }

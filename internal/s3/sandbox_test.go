@@ -10,9 +10,8 @@ import (
 	"net/url"
 	"strings"
 	"sync/atomic"
+	"testing"
 	"time"
-
-	"pgregory.net/rapid"
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
@@ -21,6 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/lifecycle"
 	"github.com/foci-store/foci/internal/s3/sigv4"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
@@ -33,16 +33,10 @@ const (
 // node's clock but does not raise them.
 var sandboxEpoch = time.Date(2020, 1, 1, 12, 0, 0, 0, time.UTC)
 
-// sandboxT is a *testing.T or a *rapid.T.
-type sandboxT interface {
-	rapid.TB
-	Cleanup(func())
-}
-
 // sandbox is an in-memory node with an S3 gateway, one bucket, and a calendar that the test
 // advances. Tests use it through the S3 API, so they do not depend on how versions are stored.
 type sandbox struct {
-	t       sandboxT
+	t       testing.TB
 	cluster *testcluster.Cluster
 	server  *Server
 	http    *http.Client
@@ -53,18 +47,17 @@ type sandbox struct {
 	onClock atomic.Pointer[func()] // onClock runs whenever the gateway reads its clock.
 }
 
-func newSandbox(t sandboxT) *sandbox {
+func newSandbox(t testing.TB) *sandbox {
 	s := &sandbox{t: t, began: time.Now()}
-	c, err := testcluster.New(testcluster.Config{Dir: "/data", Tables: testcluster.Nodes(1), Groups: 1, Change: func(_ int, cfg *node.Config) {
+	c := testcluster.Start(t, testcluster.Config{Dir: "/data", Tables: testcluster.Nodes(1), Change: func(_ int, cfg *node.Config) {
 		cfg.FS, cfg.Now = vfs.NewCrashable(), func() int64 { return s.now().UnixNano() }
 	}})
-	s.check(err)
-	t.Cleanup(func() { s.check(c.Close()) })
 	s.cluster = c
 	own := client.Hosted(c.Nodes[0].Peer())
 	s.session = own.Session(client.SessionOptions{})
+	var err error
 	s.server, err = Serve(Config{
-		Listen: "127.0.0.1:0", Session: s.session, Ready: func() bool { return true }, Denied: c.Nodes[0].Denied,
+		Network: c.Network, Listen: "127.0.0.1:0", Session: s.session, Ready: func() bool { return true }, Denied: c.Nodes[0].Denied,
 		Clients: account.NewDirectory(nil, account.Users{Session: s.session}), Log: testcluster.Logger(),
 		Now: func() time.Time {
 			if f := s.onClock.Load(); f != nil {
@@ -75,7 +68,7 @@ func newSandbox(t sandboxT) *sandbox {
 	})
 	s.check(err)
 	t.Cleanup(func() { s.check(s.server.Close()) })
-	s.http = newHTTPClient(t)
+	s.http = bubble.Client(t)
 	s.pair, err = account.NewPair(account.Open, "tester", rights.Data())
 	s.check(err)
 	s.must("PUT", "", "", "")
@@ -157,6 +150,7 @@ func (s *sandbox) setVersioning(status string) {
 // beginUpload starts a multipart upload and returns its ID.
 func (s *sandbox) beginUpload(key string) string {
 	s.t.Helper()
+	time.Sleep(time.Millisecond) // Uploads are listed in the order of their start times.
 	var begun struct {
 		ID string `xml:"UploadId"`
 	}

@@ -95,10 +95,7 @@ type Config struct {
 	// "unknown"), the HTTP status and the start time.
 	Answered func(ctx context.Context, operation string, status int, began time.Time)
 
-	headerTimeout time.Duration // headerTimeout replaces the default header timeout unless it is 0.
-	stallTimeout  time.Duration // stallTimeout replaces limit.StallTimeout unless it is 0.
-	logInterval   time.Duration // logInterval replaces the default interval of access logs unless it is 0.
-	budget        *limit.Budget // budget replaces the default budget unless it is nil.
+	budget *limit.Budget // budget replaces the default budget unless it is nil.
 }
 
 func (c *Config) sites() sitehost.Sites {
@@ -163,12 +160,12 @@ func Serve(cfg Config) (*Server, error) {
 		return nil, &foci.Error{Kind: foci.Busy, Op: "s3", Where: cfg.Listen, Msg: "cannot listen on this address", Err: err, Fix: "choose a free address on this machine"}
 	}
 	s.addr, s.ended = l.Addr(), make(chan struct{})
-	l = limit.Listener{Listener: nowait.Listener{Listener: l}, Stall: cmp.Or(cfg.stallTimeout, limit.StallTimeout)}
+	l = limit.Listener{Listener: nowait.Listener{Listener: l}, Stall: limit.StallTimeout}
 	if cfg.TLS != nil {
 		l = tls.NewListener(l, cfg.TLS)
 	}
 	s.http = &http.Server{
-		Handler: s, ReadHeaderTimeout: cmp.Or(cfg.headerTimeout, headerTimeout), IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeader,
+		Handler: s, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeader,
 		ErrorLog: slog.NewLogLogger(s.cfg.Log.Handler(), slog.LevelDebug),
 		// Package http does not cancel a request whose body is unread when its connection closes.
 		BaseContext: func(net.Listener) context.Context { return s.running },
@@ -183,7 +180,7 @@ func Serve(cfg Config) (*Server, error) {
 	if cfg.KeepWarm > 0 {
 		s.tasks.Go(s.keepWarm)
 	}
-	s.accessLog = accesslog.New(accesslog.Config{Session: s.s, Denied: cfg.Denied, Log: s.cfg.Log, Counters: cfg.AccessLogs, Interval: cfg.logInterval})
+	s.accessLog = accesslog.New(accesslog.Config{Session: s.s, Denied: cfg.Denied, Log: s.cfg.Log, Counters: cfg.AccessLogs})
 	go func() {
 		defer close(s.ended)
 		if err := httpconns.Serve(s.http, l, s.budget.Conns); !errors.Is(err, http.ErrServerClosed) {

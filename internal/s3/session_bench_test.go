@@ -19,7 +19,7 @@ import (
 // of the kinds alternate, so that a change of the machine's load affects all kinds alike. The clients sign each
 // request and run in the same process.
 func BenchmarkSessions(b *testing.B) {
-	d := newDoorOn(b, replicated)
+	d := newBenchDoor(b)
 	const bucket = "bench-sessions"
 	d.bucket(bucket)
 	user := d.addUser("bench-"+account.NewSecret()[:8], "*=rw")
@@ -50,7 +50,7 @@ func BenchmarkSessions(b *testing.B) {
 // so that part of their cost slows both kinds.
 func BenchmarkSharedCluster(b *testing.B) {
 	counts, name := new(accesslog.Counters), "bench-"+account.NewSecret()[:8]
-	d := newDoorOn(b, replicated)
+	d := newBenchDoor(b)
 	buckets := [2]string{name + "-plain", name + "-teams"}
 	users := [2]holder{
 		d.addUser(buckets[0], buckets[0]+"=rw"),
@@ -64,7 +64,7 @@ func BenchmarkSharedCluster(b *testing.B) {
 		l := throttle.Limit{Requests: throttle.MaxRequests, Bytes: throttle.MaxBytes}
 		d.check(throttle.Store{Session: d.s.s}.Set(b.Context(), throttle.Subject{Kind: kind, Name: buckets[1]}, l))
 	}
-	d = newDoorOn(b, replicated, func(c *Config) { c.AccessLogs = counts }) // The old gateway may have cached that these settings do not exist.
+	d = d.another(func(c *Config) { c.AccessLogs = counts }) // The old gateway may have cached that these settings do not exist.
 	batch := d.batcher()
 	for kind := range users {
 		batch(b, users[kind], buckets[kind], http.MethodPut, noise(1<<10))

@@ -23,6 +23,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/s3/s3op"
 	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testprovider"
 )
@@ -107,7 +108,6 @@ type heir struct {
 // family is the state of the generated test.
 type family struct {
 	*door
-	clock skew
 	user  holder
 	keys  map[string]holder // keys maps rights to a named key with those rights.
 	token string            // token is a web identity token for the role.
@@ -161,7 +161,7 @@ func (f *family) drawGrants(t *rapid.T) {
 		Grantee:    rapid.SampledFrom([]string{"other", heirUser, iam.RolePrefix + heirRole, iam.AllUsers}).Draw(t, "grantee"),
 		Permission: rapid.SampledFrom([]string{iam.Read, iam.Write, iam.FullControl}).Draw(t, "permission"),
 	}}))
-	f.clock.expireCaches()
+	expireCaches()
 }
 
 // drawHeirs picks a named key, and issues sessions of every kind.
@@ -172,7 +172,7 @@ func (f *family) drawHeirs(t *rapid.T) map[string]heir {
 	all := map[string]heir{"user": {holder: f.user}, "key": {holder: f.keys[text], parent: "user", limit: &limit}}
 	ofKey, everything := modelStatements.Draw(t, "key's policy"), rights.Data()
 	f.setPolicy(heirKey, ofKey)
-	f.clock.expireCaches()
+	expireCaches()
 	all["narrowed key"] = heir{holder: f.keys[heirKey], parent: "user", policy: ofKey, limit: &everything}
 	all["role"], all["person"] = heir{holder: f.user.assume(roleARN(heirRole))}, heir{holder: f.granted(f.webIdentity(f.token))}
 	for _, parent := range []string{"user", "key", "narrowed key", "role", "person", "session of user", "session of key"} {
@@ -241,30 +241,32 @@ func (f *family) compare(t *rapid.T, heirs map[string]heir, exact bool) {
 func TestSessionNeverExceedsItsParent(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	f, provider := new(family), testprovider.Start(t)
-	f.door = newDoorWith(t, f.clock.apply)
-	f.want(f.do("PUT", "/"+heirBucket, "", "X-Amz-Object-Ownership: BucketOwnerPreferred"), 200, "")
-	f.want(f.do("PUT", "/heirs/a", "x"), 200, "")
-	f.want(f.do("PUT", "/heirs/b", "x", fmt.Sprintf("X-Amz-Grant-Full-Control: id=%s,id=role/%s", heirUser, heirRole)), 200, "")
-	f.user = f.addUser(heirUser, "")
-	f.keys = map[string]holder{}
-	for i, text := range keyRights {
-		f.keys[text] = f.addKey(heirUser, fmt.Sprint("app", i), text)
-	}
-	for _, name := range []string{heirUser, heirRole, heirKey} {
-		f.addPolicy(name, heirBucket, allowing("s3:*", "ARN"))
-	}
-	f.keys[heirKey] = f.addNarrowedKey(heirUser, heirKey)
-	f.addRole(heirRole, "", heirUser)
-	f.register(provider, "heirs", testprovider.Group("staff", heirRole))
-	f.token = provider.Token(testprovider.Claims{"groups": []string{"staff"}, "exp": time.Now().AddDate(1, 0, 0).Unix()})
-	rapid.Check(t, func(t *rapid.T) {
-		f.drawGrants(t)
-		heirs := f.drawHeirs(t)
-		f.compare(t, heirs, true)
-		if rapid.IntRange(0, 3).Draw(t, "change the grants") == 3 {
-			f.drawGrants(t)
-			f.compare(t, heirs, false)
+	bubble.Test(t, func(t *testing.T) {
+		f, provider := new(family), testprovider.Start(t)
+		f.door = newDoor(t)
+		f.want(f.do("PUT", "/"+heirBucket, "", "X-Amz-Object-Ownership: BucketOwnerPreferred"), 200, "")
+		f.want(f.do("PUT", "/heirs/a", "x"), 200, "")
+		f.want(f.do("PUT", "/heirs/b", "x", fmt.Sprintf("X-Amz-Grant-Full-Control: id=%s,id=role/%s", heirUser, heirRole)), 200, "")
+		f.user = f.addUser(heirUser, "")
+		f.keys = map[string]holder{}
+		for i, text := range keyRights {
+			f.keys[text] = f.addKey(heirUser, fmt.Sprint("app", i), text)
 		}
+		for _, name := range []string{heirUser, heirRole, heirKey} {
+			f.addPolicy(name, heirBucket, allowing("s3:*", "ARN"))
+		}
+		f.keys[heirKey] = f.addNarrowedKey(heirUser, heirKey)
+		f.addRole(heirRole, "", heirUser)
+		f.register(provider, "heirs", testprovider.Group("staff", heirRole))
+		f.token = provider.Token(testprovider.Claims{"groups": []string{"staff"}, "exp": time.Now().AddDate(1, 0, 0).Unix()})
+		checkInBubble(t, func(t *rapid.T) {
+			f.drawGrants(t)
+			heirs := f.drawHeirs(t)
+			f.compare(t, heirs, true)
+			if rapid.IntRange(0, 3).Draw(t, "change the grants") == 3 {
+				f.drawGrants(t)
+				f.compare(t, heirs, false)
+			}
+		})
 	})
 }

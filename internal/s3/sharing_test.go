@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/s3/s3xml"
-	"github.com/foci-store/foci/internal/testing/testmain"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -45,80 +45,85 @@ func (d *door) completeWith(n foci.Name, p client.Part) error {
 
 func TestUnusedPartsAreFreed(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
-	d.versioned("freed-parts")
-	const target = "/freed-parts/a"
-	unused := map[string]client.Part{}
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		d.versioned("freed-parts")
+		const target = "/freed-parts/a"
+		unused := map[string]client.Part{}
 
-	id := d.begun(target)
-	d.part(target, id, 1, "aborted")
-	unused["aborted"] = d.storedPart(id, 1)
-	d.want(d.do("DELETE", target+"?uploadId="+id, ""), 204, "")
+		id := d.begun(target)
+		d.part(target, id, 1, "aborted")
+		unused["aborted"] = d.storedPart(id, 1)
+		d.want(d.do("DELETE", target+"?uploadId="+id, ""), 204, "")
 
-	id = d.begun(target)
-	d.part(target, id, 1, "replaced")
-	unused["replaced"] = d.storedPart(id, 1)
-	kept := d.part(target, id, 1, "kept")
-	d.part(target, id, 2, "left out")
-	unused["left out"] = d.storedPart(id, 2)
-	d.want(d.do("POST", target+"?uploadId="+id, complete(kept)), 200, "")
+		id = d.begun(target)
+		d.part(target, id, 1, "replaced")
+		unused["replaced"] = d.storedPart(id, 1)
+		kept := d.part(target, id, 1, "kept")
+		d.part(target, id, 2, "left out")
+		unused["left out"] = d.storedPart(id, 2)
+		d.want(d.do("POST", target+"?uploadId="+id, complete(kept)), 200, "")
 
-	d.awaitCleanup()
-	for name, p := range unused {
-		if err := d.completeWith(foci.Name{Bucket: "freed-parts", Key: "a"}, p); foci.KindOf(err) != foci.Gone {
-			t.Errorf("completing the %s part: %v, want Gone", name, err)
+		d.awaitCleanup()
+		for name, p := range unused {
+			if err := d.completeWith(foci.Name{Bucket: "freed-parts", Key: "a"}, p); foci.KindOf(err) != foci.Gone {
+				t.Errorf("completing the %s part: %v, want Gone", name, err)
+			}
 		}
-	}
-	d.want(d.do("GET", target, ""), 200, "kept")
+		d.want(d.do("GET", target, ""), 200, "kept")
+	})
 }
 
 // A gateway may abort an upload that another gateway has just completed.
 func TestAbortKeepsCompletedContent(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
-	d.versioned("late-abort")
-	const target = "/late-abort/a"
-	id := d.begun(target)
-	d.part(target, id, 1, "completed")
-	if err := d.completeWith(foci.Name{Bucket: "late-abort", Key: "a"}, d.storedPart(id, 1)); err != nil {
-		t.Fatal(err)
-	}
-	d.want(d.do("DELETE", target+"?uploadId="+id, ""), 204, "")
-	d.awaitCleanup()
-	d.want(d.do("GET", target, ""), 200, "completed")
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		d.versioned("late-abort")
+		const target = "/late-abort/a"
+		id := d.begun(target)
+		d.part(target, id, 1, "completed")
+		if err := d.completeWith(foci.Name{Bucket: "late-abort", Key: "a"}, d.storedPart(id, 1)); err != nil {
+			t.Fatal(err)
+		}
+		d.want(d.do("DELETE", target+"?uploadId="+id, ""), 204, "")
+		d.awaitCleanup()
+		d.want(d.do("GET", target, ""), 200, "completed")
+	})
 }
 
 func TestCopiesShareChunks(t *testing.T) {
-	testmain.Slow(t)
 	t.Parallel()
-	d := newDoor(t)
-	d.versioned("shared")
-	const source = "X-Amz-Copy-Source: shared/source"
-	first, second := strings.Repeat("1", minPart), strings.Repeat("2", minPart)
-	id := d.begun("/shared/source")
-	parts := []string{d.part("/shared/source", id, 1, first), d.part("/shared/source", id, 2, second)}
-	original := d.storedPart(id, 2)
-	done := d.want(d.do("POST", "/shared/source?uploadId="+id, complete(parts...)), 200, "")
-	etag := parsed[s3xml.Completed](d, done).ETag
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		d.versioned("shared")
+		const source = "X-Amz-Copy-Source: shared/source"
+		first, second := strings.Repeat("1", minPart), strings.Repeat("2", minPart)
+		id := d.begun("/shared/source")
+		parts := []string{d.part("/shared/source", id, 1, first), d.part("/shared/source", id, 2, second)}
+		original := d.storedPart(id, 2)
+		done := d.want(d.do("POST", "/shared/source?uploadId="+id, complete(parts...)), 200, "")
+		etag := parsed[s3xml.Completed](d, done).ETag
 
-	if got := parsed[s3xml.Copied](d, d.want(d.do("PUT", "/shared/copy", "", source), 200, "")); got.ETag != etag {
-		t.Errorf("the copy has the ETag %s, want %s", got.ETag, etag)
-	}
-	summed := d.want(d.do("PUT", "/shared/summed", "", source, "X-Amz-Checksum-Algorithm: SHA256"), 200, "<ChecksumSHA256>")
-	if got := parsed[s3xml.Copied](d, summed); strings.Contains(got.ETag, "-") {
-		t.Errorf("the streamed copy has the ETag %s", got.ETag)
-	}
+		if got := parsed[s3xml.Copied](d, d.want(d.do("PUT", "/shared/copy", "", source), 200, "")); got.ETag != etag {
+			t.Errorf("the copy has the ETag %s, want %s", got.ETag, etag)
+		}
+		summed := d.want(d.do("PUT", "/shared/summed", "", source, "X-Amz-Checksum-Algorithm: SHA256"), 200, "<ChecksumSHA256>")
+		if got := parsed[s3xml.Copied](d, summed); strings.Contains(got.ETag, "-") {
+			t.Errorf("the streamed copy has the ETag %s", got.ETag)
+		}
 
-	id = d.begun("/shared/part")
-	span := fmt.Sprintf("X-Amz-Copy-Source-Range: bytes=%d-%d", minPart, 2*minPart-1)
-	part := parsed[s3xml.CopiedPart](d, d.want(d.do("PUT", "/shared/part?partNumber=2&uploadId="+id, "", source, span), 200, ""))
-	if a, b := chunksOf(t, original), chunksOf(t, d.storedPart(id, 2)); a != b {
-		t.Errorf("the copied part has the chunks %x, want %x", b, a)
-	}
-	d.want(d.do("DELETE", "/shared/source?versionId="+versionOf(done), ""), 204, "")
-	d.want(d.do("POST", "/shared/part?uploadId="+id, complete("<Part><PartNumber>2</PartNumber><ETag>"+part.ETag+"</ETag></Part>")), 200, "")
-	d.want(d.do("GET", "/shared/part", ""), 200, second)
-	d.want(d.do("GET", "/shared/copy", ""), 200, first+second)
+		id = d.begun("/shared/part")
+		span := fmt.Sprintf("X-Amz-Copy-Source-Range: bytes=%d-%d", minPart, 2*minPart-1)
+		part := parsed[s3xml.CopiedPart](d, d.want(d.do("PUT", "/shared/part?partNumber=2&uploadId="+id, "", source, span), 200, ""))
+		if a, b := chunksOf(t, original), chunksOf(t, d.storedPart(id, 2)); a != b {
+			t.Errorf("the copied part has the chunks %x, want %x", b, a)
+		}
+		d.want(d.do("DELETE", "/shared/source?versionId="+versionOf(done), ""), 204, "")
+		d.want(d.do("POST", "/shared/part?uploadId="+id, complete("<Part><PartNumber>2</PartNumber><ETag>"+part.ETag+"</ETag></Part>")), 200, "")
+		d.want(d.do("GET", "/shared/part", ""), 200, second)
+		d.want(d.do("GET", "/shared/copy", ""), 200, first+second)
+	})
 }
 
 // chunksOf returns the manifest in the text form of a part, which follows the format, the part number
@@ -138,15 +143,17 @@ func chunksOf(t testing.TB, p client.Part) string {
 
 func TestDeleteBucketFreesOpenUploads(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
-	d.versioned("removed-parts")
-	const target = "/removed-parts/a"
-	id := d.begun(target)
-	d.part(target, id, 1, "open")
-	p := d.storedPart(id, 1)
-	d.want(d.do("DELETE", "/removed-parts", ""), 204, "")
-	d.awaitCleanup()
-	if err := d.completeWith(foci.Name{Bucket: "removed-parts", Key: "a"}, p); foci.KindOf(err) != foci.Gone {
-		t.Errorf("completing the part: %v, want Gone", err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		d.versioned("removed-parts")
+		const target = "/removed-parts/a"
+		id := d.begun(target)
+		d.part(target, id, 1, "open")
+		p := d.storedPart(id, 1)
+		d.want(d.do("DELETE", "/removed-parts", ""), 204, "")
+		d.awaitCleanup()
+		if err := d.completeWith(foci.Name{Bucket: "removed-parts", Key: "a"}, p); foci.KindOf(err) != foci.Gone {
+			t.Errorf("completing the part: %v, want Gone", err)
+		}
+	})
 }

@@ -1,7 +1,6 @@
 package s3
 
 import (
-	"context"
 	"encoding/json"
 	"encoding/xml"
 	"errors"
@@ -12,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -25,6 +23,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/sigv4"
 	"github.com/foci-store/foci/internal/s3/sts"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testprovider"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -78,11 +77,9 @@ func (d *door) addRole(name, text string, users ...string) {
 	d.check(account.Roles{Session: d.s.s}.Add(d.t.Context(), account.Role{Name: name, Rights: text, Users: users}))
 }
 
-// register adds a provider until the test ends. A later provider may get the same port, and thus the same issuer.
 func (d *door) register(p *testprovider.Provider, name string, rules ...openid.Rule) {
 	d.t.Helper()
 	p.Register(d.t, d.s.s, name, rules...)
-	d.t.Cleanup(func() { d.check(openid.Store{Session: d.s.s}.Remove(context.Background(), name)) })
 }
 
 func roleARN(name string) string { return "RoleArn=arn:aws:iam::123456789012:role/" + name }
@@ -137,77 +134,76 @@ func (h holder) assume(parameters ...string) holder {
 	return h.granted(h.sts("AssumeRole", parameters...))
 }
 
-// skew moves the clocks of gateways.
-type skew struct{ atomic.Int64 }
-
-func (s *skew) apply(c *Config) {
-	c.Now = func() time.Time { return time.Now().Add(time.Duration(s.Load())) }
-}
-
 // expireCaches lets the gateways see the changes that were made so far.
-func (s *skew) expireCaches() { s.Add(int64(account.CacheTTL) + 1) }
+func expireCaches() { bubble.Sleep(account.CacheTTL) }
 
 // Programs pass the account from GetCallerIdentity as the expected owner of a bucket.
 func TestAccountOwnsAllBuckets(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
-	d.bucket("sts-owned")
-	const owner, sourceOwner, source = "X-Amz-Expected-Bucket-Owner: ", "X-Amz-Source-Expected-Bucket-Owner: ", "X-Amz-Copy-Source: sts-owned/a"
-	for account, status := range map[string]int{"000000000000": 200, "000000000001": 403} {
-		d.want(d.do("PUT", "/sts-owned/a", "text"), 200, "")
-		d.want(d.do("GET", "/sts-owned/a", "", owner+account), status, "")
-		d.want(d.do("PUT", "/sts-owned/b", "", source, sourceOwner+account), status, "")
-	}
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		d.bucket("sts-owned")
+		const owner, sourceOwner, source = "X-Amz-Expected-Bucket-Owner: ", "X-Amz-Source-Expected-Bucket-Owner: ", "X-Amz-Copy-Source: sts-owned/a"
+		for account, status := range map[string]int{"000000000000": 200, "000000000001": 403} {
+			d.want(d.do("PUT", "/sts-owned/a", "text"), 200, "")
+			d.want(d.do("GET", "/sts-owned/a", "", owner+account), status, "")
+			d.want(d.do("PUT", "/sts-owned/b", "", source, sourceOwner+account), status, "")
+		}
+	})
 }
 
 func TestSTSParametersAreHonoredOrRefused(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
-	h := d.addUser("sts-ann", "*=rw")
-	d.want(h.sts("GetCallerIdentity"), 200, "<UserId>sts-ann</UserId><Account>000000000000</Account><Arn>arn:aws:iam::000000000000:user/sts-ann</Arn>")
-	began := time.Now()
-	s := h.assume("Version=2011-06-15", "RoleSessionName=job-7", "DurationSeconds=7200", roleARN("self"), "Tags=", "PolicyArns=")
-	if s.expires.Before(began.Add(2*time.Hour-time.Second)) || s.expires.After(time.Now().Add(2*time.Hour)) {
-		t.Errorf("a session of two hours that began at %v expires at %v", began, s.expires)
-	}
-	d.want(s.sts("GetCallerIdentity"), 200, ":assumed-role/self/job-7</Arn>")
-	h.assume("RoleArn=arn:xxx:xxx:xxx:xxxx")
-	get := d.request("GET", "/?"+stsForm("AssumeRole"), "")
-	sigv4.SignSTS(get, h.pair.AccessKey, h.pair.SecretKey, nil, time.Now())
-	d.granted(d.send(get))
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		h := d.addUser("sts-ann", "*=rw")
+		d.want(h.sts("GetCallerIdentity"), 200, "<UserId>sts-ann</UserId><Account>000000000000</Account><Arn>arn:aws:iam::000000000000:user/sts-ann</Arn>")
+		began := time.Now()
+		s := h.assume("Version=2011-06-15", "RoleSessionName=job-7", "DurationSeconds=7200", roleARN("self"), "Tags=", "PolicyArns=")
+		if s.expires.Before(began.Add(2*time.Hour-time.Second)) || s.expires.After(time.Now().Add(2*time.Hour)) {
+			t.Errorf("a session of two hours that began at %v expires at %v", began, s.expires)
+		}
+		d.want(s.sts("GetCallerIdentity"), 200, ":assumed-role/self/job-7</Arn>")
+		h.assume("RoleArn=arn:xxx:xxx:xxx:xxxx")
+		get := d.request("GET", "/?"+stsForm("AssumeRole"), "")
+		sigv4.SignSTS(get, h.pair.AccessKey, h.pair.SecretKey, nil, time.Now())
+		d.granted(d.send(get))
 
-	for _, parameter := range []string{
-		"DurationSeconds=899", "DurationSeconds=0", "DurationSeconds=1h", "DurationSeconds=43201", "RoleSessionName=a b", "RoleArn=readers", "RoleArn=", "Policy=",
-		"PolicyArns.member.1.arn=arn:aws:iam::aws:policy/a", "Tags.member.1.Key=a", "TransitiveTagKeys.member.1=a", "ExternalId=ab", "SerialNumber=1", "TokenCode=1",
-		"SourceIdentity=ab", "ProvidedContexts.member.1.ProviderArn=a", "MinimumSessionTokenSize=4096", "policy={}", "WebIdentityToken=a", "Action=AssumeRole",
-	} {
-		d.expect(400, "<Error><Type>Sender</Type><Code>ValidationError</Code>", map[string]answer{parameter: h.sts("AssumeRole", parameter)})
-	}
-	d.expect(400, "InvalidAction", map[string]answer{"action": h.sts("GetSessionToken"), "version": h.sts("AssumeRole", "Version=2010-01-01")})
-	d.want(h.sts(""), 400, "MissingAction")
-	d.want(d.webIdentity(" "), 400, "WebIdentityToken is missing")
-	d.want(d.send(d.request("POST", "/", "Action=%zz", formType)), 400, "MalformedQueryString")
-	d.want(h.sts("AssumeRole", roleARN("missing")), 403, "AccessDenied")
+		for _, parameter := range []string{
+			"DurationSeconds=899", "DurationSeconds=0", "DurationSeconds=1h", "DurationSeconds=43201", "RoleSessionName=a b", "RoleArn=readers", "RoleArn=", "Policy=",
+			"PolicyArns.member.1.arn=arn:aws:iam::aws:policy/a", "Tags.member.1.Key=a", "TransitiveTagKeys.member.1=a", "ExternalId=ab", "SerialNumber=1", "TokenCode=1",
+			"SourceIdentity=ab", "ProvidedContexts.member.1.ProviderArn=a", "MinimumSessionTokenSize=4096", "policy={}", "WebIdentityToken=a", "Action=AssumeRole",
+		} {
+			d.expect(400, "<Error><Type>Sender</Type><Code>ValidationError</Code>", map[string]answer{parameter: h.sts("AssumeRole", parameter)})
+		}
+		d.expect(400, "InvalidAction", map[string]answer{"action": h.sts("GetSessionToken"), "version": h.sts("AssumeRole", "Version=2010-01-01")})
+		d.want(h.sts(""), 400, "MissingAction")
+		d.want(d.webIdentity(" "), 400, "WebIdentityToken is missing")
+		d.want(d.send(d.request("POST", "/", "Action=%zz", formType)), 400, "MalformedQueryString")
+		d.want(h.sts("AssumeRole", roleARN("missing")), 403, "AccessDenied")
+	})
 }
 
 func TestSignatureIsValidForOneService(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
-	body := stsForm("AssumeRole", "Policy="+policyOf("a", allowing("s3:GetObject", "ARN/*")))
-	d.want(d.send(d.request("POST", "/", body, formType)), 403, "MissingAuthenticationToken")
-	d.want(d.do("POST", "/", body, formType), 400, "belongs to &quot;sts&quot;")
-	d.want(d.send(d.request("GET", "/?Action=AssumeRole&"+d.queryV2("GET\n\n\nDATE\n/"), "")), 400, "signature version 4")
-	d.want(d.send(d.presign("GET", "/", "", "Action=AssumeRole")), 400, "IncompleteSignature")
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		body := stsForm("AssumeRole", "Policy="+policyOf("a", allowing("s3:GetObject", "ARN/*")))
+		d.want(d.send(d.request("POST", "/", body, formType)), 403, "MissingAuthenticationToken")
+		d.want(d.do("POST", "/", body, formType), 400, "belongs to &quot;sts&quot;")
+		d.want(d.send(d.request("GET", "/?Action=AssumeRole&"+d.queryV2("GET\n\n\nDATE\n/"), "")), 400, "signature version 4")
+		d.want(d.send(d.presign("GET", "/", "", "Action=AssumeRole")), 400, "IncompleteSignature")
 
-	r := d.request("GET", "/", "", "X-Amz-Content-Sha256: "+hexSHA256(""))
-	sigv4.SignSTS(r, d.pair.AccessKey, d.pair.SecretKey, nil, time.Now())
-	d.want(d.send(r), 400, "belongs to &quot;s3&quot;")
-	r.Header.Set("Authorization", strings.Replace(r.Header.Get("Authorization"), "/sts/", "/s3/", 1))
-	d.want(d.send(r), 403, "SignatureDoesNotMatch")
+		r := d.request("GET", "/", "", "X-Amz-Content-Sha256: "+hexSHA256(""))
+		sigv4.SignSTS(r, d.pair.AccessKey, d.pair.SecretKey, nil, time.Now())
+		d.want(d.send(r), 400, "belongs to &quot;s3&quot;")
+		r.Header.Set("Authorization", strings.Replace(r.Header.Get("Authorization"), "/sts/", "/s3/", 1))
+		d.want(d.send(r), 403, "SignatureDoesNotMatch")
 
-	r = d.request("POST", "/", stsForm("AssumeRole"), formType) // The policy was removed after signing.
-	sigv4.SignSTS(r, d.pair.AccessKey, d.pair.SecretKey, []byte(body), time.Now())
-	d.want(d.send(r), 403, "SignatureDoesNotMatch")
+		r = d.request("POST", "/", stsForm("AssumeRole"), formType) // The policy was removed after signing.
+		sigv4.SignSTS(r, d.pair.AccessKey, d.pair.SecretKey, []byte(body), time.Now())
+		d.want(d.send(r), 403, "SignatureDoesNotMatch")
+	})
 }
 
 // eachSignature uses a session's token in each place that can carry it.
@@ -226,47 +222,46 @@ func (h holder) eachSignature(bucket string) map[string]answer {
 
 func TestSessionTokens(t *testing.T) {
 	t.Parallel()
-	var clock skew
-	var log lockedText
-	d := newPrivateDoor(t, func(c *Config) {
-		clock.apply(c)
-		c.Log = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	})
-	const bucket = "tokens"
-	d.bucket(bucket)
-	d.want(d.do("PUT", "/tokens/a", "x"), 200, "")
-	clock.Store(int64(-10 * time.Minute))
-	s, other := d.with(d.pair).assume("DurationSeconds=900"), d.with(d.pair).assume()
-	d.expect(200, "", s.eachSignature(bucket))
-	if stored := d.do("HEAD", "/tokens/form", ""); strings.Contains(fmt.Sprint(stored.header), s.token) || d.onDisk(s.token) {
-		t.Error("the token was stored")
-	}
-
-	altered, borrowed, forged := s, s, holder{door: d.with(account.Pair{AccessKey: s.pair.AccessKey, SecretKey: "another secret"}).door, token: s.token}
-	altered.token, borrowed.token = s.token[:40]+s.token[41:]+"A", other.token
-	d.expect(400, "<Code>InvalidToken<", altered.eachSignature(bucket))
-	d.expect(400, "<Code>InvalidToken<", borrowed.eachSignature(bucket))
-	d.want(altered.sts("GetCallerIdentity"), 403, "InvalidClientTokenId")
-	d.want(s.door.do("GET", "/tokens/a", ""), 403, "no session token")
-	for kind, a := range forged.eachSignature(bucket) {
-		if a.status != 403 || strings.Contains(a.body, s.token) {
-			t.Errorf("%s with the wrong secret: %d %s", kind, a.status, a.body)
+	bubble.Test(t, func(t *testing.T) {
+		var log lockedText
+		d := newDoor(t, func(c *Config) {
+			c.Log = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+		})
+		const bucket = "tokens"
+		d.bucket(bucket)
+		d.want(d.do("PUT", "/tokens/a", "x"), 200, "")
+		s, other := d.with(d.pair).assume("DurationSeconds=900"), d.with(d.pair).assume()
+		d.expect(200, "", s.eachSignature(bucket))
+		if stored := d.do("HEAD", "/tokens/form", ""); strings.Contains(fmt.Sprint(stored.header), s.token) || d.onDisk(s.token) {
+			t.Error("the token was stored")
 		}
-	}
-	permanent := holder{door: d, token: s.token}.eachSignature(bucket)
-	d.want(permanent["form"], 200, "")
-	delete(permanent, "form")
-	d.expect(400, "access key is not temporary", permanent)
 
-	clock.Store(int64(6 * time.Minute)) // The URLs and forms themselves are still valid.
-	d.expect(400, "<Code>ExpiredToken<", s.eachSignature(bucket))
-	d.want(s.sts("AssumeRole"), 403, "<Code>ExpiredToken<")
-	d.unsigned("/tokens/a%3FX-Amz-Security-Token=" + s.token)
-	log.Lock()
-	defer log.Unlock()
-	if text := log.String(); !strings.Contains(text, "ExpiredToken") || strings.Contains(text, s.token[50:]) {
-		t.Errorf("the log lacks the refusal or has the token: %s", text)
-	}
+		altered, borrowed, forged := s, s, holder{door: d.with(account.Pair{AccessKey: s.pair.AccessKey, SecretKey: "another secret"}).door, token: s.token}
+		altered.token, borrowed.token = s.token[:40]+s.token[41:]+"A", other.token
+		d.expect(400, "<Code>InvalidToken<", altered.eachSignature(bucket))
+		d.expect(400, "<Code>InvalidToken<", borrowed.eachSignature(bucket))
+		d.want(altered.sts("GetCallerIdentity"), 403, "InvalidClientTokenId")
+		d.want(s.door.do("GET", "/tokens/a", ""), 403, "no session token")
+		for kind, a := range forged.eachSignature(bucket) {
+			if a.status != 403 || strings.Contains(a.body, s.token) {
+				t.Errorf("%s with the wrong secret: %d %s", kind, a.status, a.body)
+			}
+		}
+		permanent := holder{door: d, token: s.token}.eachSignature(bucket)
+		d.want(permanent["form"], 200, "")
+		delete(permanent, "form")
+		d.expect(400, "access key is not temporary", permanent)
+
+		bubble.Sleep(account.MinDuration + time.Second)
+		d.expect(400, "<Code>ExpiredToken<", s.eachSignature(bucket))
+		d.want(s.sts("AssumeRole"), 403, "<Code>ExpiredToken<")
+		d.unsigned("/tokens/a%3FX-Amz-Security-Token=" + s.token)
+		log.Lock()
+		defer log.Unlock()
+		if text := log.String(); !strings.Contains(text, "ExpiredToken") || strings.Contains(text, s.token[50:]) {
+			t.Errorf("the log lacks the refusal or has the token: %s", text)
+		}
+	})
 }
 
 func (d *door) reservedRecords() (all []string) {
@@ -279,89 +274,93 @@ func (d *door) reservedRecords() (all []string) {
 	return all
 }
 
-// The test is serial, because it lists all reserved records.
 func TestSessionsAreStatelessAndEndWithTheirParent(t *testing.T) {
-	var clock skew
-	d, second, provider := newDoorWith(t, clock.apply), newDoorWith(t, clock.apply), testprovider.Start(t)
-	ctx, u := t.Context(), users(t)
-	user := d.addUser("ends-ann", "*=r")
-	key := d.addKey("ends-ann", "app", "*=r")
-	d.addRole("ends-role", "*=r", "ends-ann")
-	d.addRole("ends-web", "*=r")
-	d.register(provider, "ends", testprovider.Group("staff", "ends-web"))
-	ofKey := key.assume()
-	testwait.Until(t, 2*time.Minute, "the key's use is recorded", func() error {
-		keys, err := u.Keys(ctx, "ends-ann")
-		if err == nil && keys[0].LastUsed.IsZero() {
-			return errors.New("the key is unused")
-		}
-		return err
-	})
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		second, provider := d.another(), testprovider.Start(t)
+		ctx, u := t.Context(), d.users()
+		user := d.addUser("ends-ann", "*=r")
+		key := d.addKey("ends-ann", "app", "*=r")
+		d.addRole("ends-role", "*=r", "ends-ann")
+		d.addRole("ends-web", "*=r")
+		d.register(provider, "ends", testprovider.Group("staff", "ends-web"))
+		ofKey := key.assume()
+		testwait.Until(t, 2*time.Minute, "the key's use is recorded", func() error {
+			keys, err := u.Keys(ctx, "ends-ann")
+			if err == nil && keys[0].LastUsed.IsZero() {
+				return errors.New("the key is unused")
+			}
+			return err
+		})
 
-	before := d.reservedRecords()
-	person := d.granted(d.webIdentity(provider.Token(testprovider.Claims{"groups": []string{"staff"}}) + "\r\n"))
-	live := map[string]holder{"user": user.assume(), "key": ofKey, "role": user.assume(roleARN("ends-role")), "person": person, "chained": person.assume()}
-	// A gateway may remove the leftovers of other tests in the meantime, so only new and changed records count.
-	if written := slices.DeleteFunc(d.reservedRecords(), func(r string) bool { return slices.Contains(before, r) }); len(written) > 0 {
-		t.Errorf("issuing credentials wrote the records %q", written)
-	}
-	var ended []string
-	check := func(err error, ends ...string) {
-		t.Helper()
-		d.check(err)
-		if ended = append(ended, ends...); ended != nil {
-			clock.expireCaches()
+		before := d.reservedRecords()
+		person := d.granted(d.webIdentity(provider.Token(testprovider.Claims{"groups": []string{"staff"}}) + "\r\n"))
+		live := map[string]holder{"user": user.assume(), "key": ofKey, "role": user.assume(roleARN("ends-role")), "person": person, "chained": person.assume()}
+		if written := slices.DeleteFunc(d.reservedRecords(), func(r string) bool { return slices.Contains(before, r) }); len(written) > 0 {
+			t.Errorf("issuing credentials wrote the records %q", written)
 		}
-		for name, s := range live {
-			if a := s.at(second).do("GET", "/", ""); (a.status == 403) != slices.Contains(ended, name) || a.status != 403 && a.status != 200 {
-				t.Errorf("after the end of %q, the session %s gets %d %s", ended, name, a.status, a.body)
+		var ended []string
+		check := func(err error, ends ...string) {
+			t.Helper()
+			d.check(err)
+			if ended = append(ended, ends...); ended != nil {
+				expireCaches()
+			}
+			for name, s := range live {
+				if a := s.at(second).do("GET", "/", ""); (a.status == 403) != slices.Contains(ended, name) || a.status != 403 && a.status != 200 {
+					t.Errorf("after the end of %q, the session %s gets %d %s", ended, name, a.status, a.body)
+				}
 			}
 		}
-	}
-	check(nil)
-	provider.SetDown(true)
-	check(u.RemoveKey(ctx, "ends-ann", "app"), "key")
-	roles := account.Roles{Session: d.s.s}
-	check(roles.Remove(ctx, "ends-web"), "person", "chained")
-	check(u.Remove(ctx, "ends-ann"), "user", "role")
-	d.addUser("ends-ann", "*=r")
-	d.addRole("ends-web", "*=r")
-	check(nil)
+		check(nil)
+		provider.SetDown(true)
+		check(u.RemoveKey(ctx, "ends-ann", "app"), "key")
+		roles := account.Roles{Session: d.s.s}
+		check(roles.Remove(ctx, "ends-web"), "person", "chained")
+		check(u.Remove(ctx, "ends-ann"), "user", "role")
+		d.addUser("ends-ann", "*=r")
+		d.addRole("ends-web", "*=r")
+		check(nil)
+	})
 }
 
 func TestSessionEndsWithTheSecretThatRequestedIt(t *testing.T) {
 	t.Parallel()
-	var clock skew
-	d := newDoorWith(t, clock.apply)
-	previous, current := d.addUser("rotates-ann", "*=r"), account.Pair{AccessKey: "rotates-ann", SecretKey: account.NewSecret()}
-	d.check(users(t).Renew(t.Context(), "rotates-ann", current.SecretKey, false))
-	ending, lasting := previous.assume(), d.with(current).assume()
-	d.check(users(t).Renew(t.Context(), "rotates-ann", account.NewSecret(), false))
-	clock.expireCaches()
-	d.want(ending.do("GET", "/", ""), 403, "secret key was replaced")
-	d.want(lasting.do("GET", "/", ""), 200, "")
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		previous, current := d.addUser("rotates-ann", "*=r"), account.Pair{AccessKey: "rotates-ann", SecretKey: account.NewSecret()}
+		d.check(d.users().Renew(t.Context(), "rotates-ann", current.SecretKey, false))
+		ending, lasting := previous.assume(), d.with(current).assume()
+		d.check(d.users().Renew(t.Context(), "rotates-ann", account.NewSecret(), false))
+		expireCaches()
+		d.want(ending.do("GET", "/", ""), 403, "secret key was replaced")
+		d.want(lasting.do("GET", "/", ""), 200, "")
+	})
 }
 
 func TestChainingCannotExtendOrWiden(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
-	d.bucket("chain")
-	user := d.addUser("chain-ann", "chain=rw")
-	d.addRole("chain-role", "*=rw", "chain-ann")
-	first := user.assume("DurationSeconds=900", "Policy="+policyOf("chain", allowing("s3:PutObject", "ARN/a/*")))
-	for _, s := range []holder{first.assume("DurationSeconds=3600"), first.assume("Policy=" + policyOf("chain", allowing("*", "*")))} {
-		d.want(s.do("PUT", "/chain/a/1", "x"), 200, "")
-		d.want(s.do("PUT", "/chain/b/1", "x"), 403, "session policy")
-		if s.expires.After(first.expires) {
-			t.Errorf("the second session expires at %v, and the first at %v", s.expires, first.expires)
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		d.bucket("chain")
+		user := d.addUser("chain-ann", "chain=rw")
+		d.addRole("chain-role", "*=rw", "chain-ann")
+		first := user.assume("DurationSeconds=900", "Policy="+policyOf("chain", allowing("s3:PutObject", "ARN/a/*")))
+		for _, s := range []holder{first.assume("DurationSeconds=3600"), first.assume("Policy=" + policyOf("chain", allowing("*", "*")))} {
+			d.want(s.do("PUT", "/chain/a/1", "x"), 200, "")
+			d.want(s.do("PUT", "/chain/b/1", "x"), 403, "session policy")
+			if s.expires.After(first.expires) {
+				t.Errorf("the second session expires at %v, and the first at %v", s.expires, first.expires)
+			}
 		}
-	}
-	d.want(first.sts("AssumeRole", roleARN("chain-role")), 403, "AccessDenied")
-	d.want(d.addKey("chain-ann", "app", "chain=r").sts("AssumeRole", roleARN("chain-role")), 403, "AccessDenied")
-	long := "Policy=" + policyOf("chain", allowing("*", "ARN/"+strings.Repeat("a", iam.MaxSessionPolicy-200)))
-	longest := user.assume(long).assume(long)
-	d.want(longest.sts("AssumeRole", long), 400, "PackedPolicyTooLarge")
-	d.want(longest.postForm("chain", map[string]string{"key": "a", "x-amz-security-token": longest.token}), 403, "session policy")
+		d.want(first.sts("AssumeRole", roleARN("chain-role")), 403, "AccessDenied")
+		d.want(d.addKey("chain-ann", "app", "chain=r").sts("AssumeRole", roleARN("chain-role")), 403, "AccessDenied")
+		long := "Policy=" + policyOf("chain", allowing("*", "ARN/"+strings.Repeat("a", iam.MaxSessionPolicy-200)))
+		longest := user.assume(long).assume(long)
+		d.want(longest.sts("AssumeRole", long), 400, "PackedPolicyTooLarge")
+		d.want(longest.postForm("chain", map[string]string{"key": "a", "x-amz-security-token": longest.token}), 403, "session policy")
+	})
 }
 
 func auditLines(t *testing.T, path string) (text string, all []audit.Entry) {
@@ -379,59 +378,61 @@ func auditLines(t *testing.T, path string) (text string, all []audit.Entry) {
 
 func TestRefusalsAndSessionsAreAudited(t *testing.T) {
 	t.Parallel()
-	dir, provider, down := t.TempDir(), testprovider.Start(t), testprovider.Start(t)
-	log := audit.New(audit.Config{Dir: dir})
-	d := newDoorWith(t, func(c *Config) { c.Audit = log })
-	d.addRole("audited", "audited=r")
-	d.register(provider, "audited", testprovider.Group("staff", "audited"))
-	d.register(down, "audited-down", testprovider.Group("staff", "audited"))
-	down.SetDown(true)
-	claims := testprovider.Claims{"sub": "17", "email": "ann@example.org", "email_verified": true, "groups": []string{"staff"}}
-	valid := provider.Token(claims)
-	s := d.granted(d.want(d.webIdentity(valid, roleARN("audited"), "RoleSessionName=laptop"), 200, "<SubjectFromWebIdentityToken>17<"))
-	secrets, codes := []string{valid, s.token[50:], s.pair.SecretKey}, []string(nil)
-	refused := func(a answer, status int, code, text string) {
-		t.Helper()
-		d.want(d.want(a, status, "<Code>"+code+"<"), status, text)
-		codes = append(codes, code)
-	}
-	refused(s.do("PUT", "/audited/a", ""), 403, "AccessDenied", "")
-	refused(d.webIdentity(provider.Token(testprovider.Claims{"sub": "ben"})), 403, "AccessDenied", "")
-	for _, bad := range provider.BadTokens(claims) {
-		code := "InvalidIdentityToken"
-		if bad.Name == "expired" {
-			code = "ExpiredTokenException"
+	bubble.Test(t, func(t *testing.T) {
+		dir, provider, down := t.TempDir(), testprovider.Start(t), testprovider.Start(t)
+		log := audit.New(audit.Config{Dir: dir})
+		d := newDoor(t, func(c *Config) { c.Audit = log })
+		d.addRole("audited", "audited=r")
+		d.register(provider, "audited", testprovider.Group("staff", "audited"))
+		d.register(down, "audited-down", testprovider.Group("staff", "audited"))
+		down.SetDown(true)
+		claims := testprovider.Claims{"sub": "17", "email": "ann@example.org", "email_verified": true, "groups": []string{"staff"}}
+		valid := provider.Token(claims)
+		s := d.granted(d.want(d.webIdentity(valid, roleARN("audited"), "RoleSessionName=laptop"), 200, "<SubjectFromWebIdentityToken>17<"))
+		secrets, codes := []string{valid, s.token[50:], s.pair.SecretKey}, []string(nil)
+		refused := func(a answer, status int, code, text string) {
+			t.Helper()
+			d.want(d.want(a, status, "<Code>"+code+"<"), status, text)
+			codes = append(codes, code)
 		}
-		refused(d.webIdentity(bad.Token), 400, code, bad.Reason)
-		secrets = append(secrets, bad.Token)
-	}
-	refused(d.webIdentity(down.Token(claims)), 400, "IDPCommunicationError", "")
-	refused(d.webIdentity(valid, roleARN("other")), 403, "AccessDenied", "")
-	refused(d.webIdentity(valid, "Policy="+policyOf("a", allowing("*", "ARN/"+strings.Repeat("a", iam.MaxSessionPolicy)))), 400, "PackedPolicyTooLarge", "the limit is 2048")
-	refused(d.webIdentity(valid, "Policy="+strings.Repeat("a", sts.MaxBody)), 400, "ValidationError", "larger than 65536 bytes")
-	refused(d.webIdentity(valid, "Policy="+policyOf("a", allowPublicRead)), 400, "MalformedPolicyDocument", "Principal")
-	s.token += "A"
-	refused(s.do("GET", "/", ""), 400, "InvalidToken", "")
-	refused(s.postForm("audited", map[string]string{"key": "a", "x-amz-security-token": s.token}), 400, "InvalidToken", "")
-	d.closeAudit(log)
+		refused(s.do("PUT", "/audited/a", ""), 403, "AccessDenied", "")
+		refused(d.webIdentity(provider.Token(testprovider.Claims{"sub": "ben"})), 403, "AccessDenied", "")
+		for _, bad := range provider.BadTokens(claims) {
+			code := "InvalidIdentityToken"
+			if bad.Name == "expired" {
+				code = "ExpiredTokenException"
+			}
+			refused(d.webIdentity(bad.Token), 400, code, bad.Reason)
+			secrets = append(secrets, bad.Token)
+		}
+		refused(d.webIdentity(down.Token(claims)), 400, "IDPCommunicationError", "")
+		refused(d.webIdentity(valid, roleARN("other")), 403, "AccessDenied", "")
+		refused(d.webIdentity(valid, "Policy="+policyOf("a", allowing("*", "ARN/"+strings.Repeat("a", iam.MaxSessionPolicy)))), 400, "PackedPolicyTooLarge", "the limit is 2048")
+		refused(d.webIdentity(valid, "Policy="+strings.Repeat("a", sts.MaxBody)), 400, "ValidationError", "larger than 65536 bytes")
+		refused(d.webIdentity(valid, "Policy="+policyOf("a", allowPublicRead)), 400, "MalformedPolicyDocument", "Principal")
+		s.token += "A"
+		refused(s.do("GET", "/", ""), 400, "InvalidToken", "")
+		refused(s.postForm("audited", map[string]string{"key": "a", "x-amz-security-token": s.token}), 400, "InvalidToken", "")
+		d.closeAudit(log)
 
-	denials, denied := auditLines(t, filepath.Join(dir, "denied.log"))
-	issues, issued := auditLines(t, filepath.Join(dir, "sessions.log"))
-	if !slices.EqualFunc(denied, codes, func(e audit.Entry, code string) bool { return e.Reason == code }) {
-		t.Fatalf("denied.log has\n%swant the reasons %q", denials, codes)
-	}
-	// Only the tokens with a valid signature count: the expired token, the early token, and three calls with the valid token.
-	if !strings.Contains(denials, `"sub=ben"`) || strings.Count(denials, `"groups=staff"`) != 5 || strings.Contains(issues, `"claims"`) {
-		t.Errorf("the audit log has the wrong claims:\n%s%s", denials, issues)
-	}
-	if e := denied[0]; e.Person != "ann@example.org" || e.AccessKey != s.pair.AccessKey || denied[1].Person != "ben" || denied[len(denied)-1].Claimed != s.pair.AccessKey {
-		t.Errorf("denied.log does not identify the requesters:\n%s", denials)
-	}
-	if len(issued) != 1 || issued[0].Person != "ann@example.org" || issued[0].Principal != denied[0].Principal ||
-		!strings.Contains(issues, `"subject":"17","roles":["audited"],"session":"laptop","access_key":"`+s.pair.AccessKey) {
-		t.Errorf("sessions.log has\n%s", issues)
-	}
-	if slices.ContainsFunc(secrets, func(secret string) bool { return strings.Contains(denials+issues, secret) }) {
-		t.Errorf("the audit log has a secret:\n%s%s", denials, issues)
-	}
+		denials, denied := auditLines(t, filepath.Join(dir, "denied.log"))
+		issues, issued := auditLines(t, filepath.Join(dir, "sessions.log"))
+		if !slices.EqualFunc(denied, codes, func(e audit.Entry, code string) bool { return e.Reason == code }) {
+			t.Fatalf("denied.log has\n%swant the reasons %q", denials, codes)
+		}
+		// Only the tokens with a valid signature count: the expired token, the early token, and three calls with the valid token.
+		if !strings.Contains(denials, `"sub=ben"`) || strings.Count(denials, `"groups=staff"`) != 5 || strings.Contains(issues, `"claims"`) {
+			t.Errorf("the audit log has the wrong claims:\n%s%s", denials, issues)
+		}
+		if e := denied[0]; e.Person != "ann@example.org" || e.AccessKey != s.pair.AccessKey || denied[1].Person != "ben" || denied[len(denied)-1].Claimed != s.pair.AccessKey {
+			t.Errorf("denied.log does not identify the requesters:\n%s", denials)
+		}
+		if len(issued) != 1 || issued[0].Person != "ann@example.org" || issued[0].Principal != denied[0].Principal ||
+			!strings.Contains(issues, `"subject":"17","roles":["audited"],"session":"laptop","access_key":"`+s.pair.AccessKey) {
+			t.Errorf("sessions.log has\n%s", issues)
+		}
+		if slices.ContainsFunc(secrets, func(secret string) bool { return strings.Contains(denials+issues, secret) }) {
+			t.Errorf("the audit log has a secret:\n%s%s", denials, issues)
+		}
+	})
 }

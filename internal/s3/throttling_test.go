@@ -12,81 +12,83 @@ import (
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/limit"
 	"github.com/foci-store/foci/internal/s3/throttle"
+	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
-// throttledDoor is a gateway whose clock moves only in [throttledDoor.limit].
+// throttledDoor is a gateway that counts its refusals.
 type throttledDoor struct {
 	*door
-	elapsed, refusals atomic.Int64
+	refusals atomic.Int64
 }
 
 func newThrottledDoor(t *testing.T) *throttledDoor {
-	d, start := new(throttledDoor), time.Now()
-	d.door = newPrivateDoor(t, func(c *Config) {
-		c.Now = func() time.Time { return start.Add(time.Duration(d.elapsed.Load())) }
+	d := new(throttledDoor)
+	d.door = newDoor(t, func(c *Config) {
 		c.WebsiteDomain = "sites.test"
-		c.Rates = limit.NewRates(c.Now, func(_, _ string) { d.refusals.Add(1) })
+		c.Rates = limit.NewRates(time.Now, func(_, _ string) { d.refusals.Add(1) })
 	})
 	return d
 }
 
-// limit sets a limit, and advances the clock until the caches have expired and all debts are paid.
+// limit sets a limit, and waits until the caches have expired and all debts are paid.
 func (d *throttledDoor) limit(kind throttle.Kind, name string, l throttle.Limit) {
 	d.t.Helper()
 	d.check(throttle.Store{Session: d.s.s}.Set(d.t.Context(), throttle.Subject{Kind: kind, Name: name}, l))
-	d.elapsed.Add(int64(30 * time.Second))
+	bubble.Sleep(30 * time.Second)
 }
 
 func TestRateLimits(t *testing.T) {
 	t.Parallel()
-	d := newThrottledDoor(t)
-	d.bucket("limited")
-	d.want(d.do("PUT", "/limited/a", "x"), 200, "")
-	alice, stranger := d.addUser("alice", "limited=rw"), d.addUser("stranger", "other=rw")
-	const deletion = "<Delete><Object><Key>b</Key></Object></Delete>"
+	bubble.Test(t, func(t *testing.T) {
+		d := newThrottledDoor(t)
+		d.bucket("limited")
+		d.want(d.do("PUT", "/limited/a", "x"), 200, "")
+		alice, stranger := d.addUser("alice", "limited=rw"), d.addUser("stranger", "other=rw")
+		const deletion = "<Delete><Object><Key>b</Key></Object></Delete>"
 
-	// A user shares one allowance with its keys and sessions, and refused requests are free.
-	key, session := d.addKey("alice", "app", "limited=r"), alice.assume()
-	d.limit(throttle.User, "alice", throttle.Limit{Requests: 3})
-	for range 4 {
-		d.want(d.with(account.Pair{AccessKey: "alice", SecretKey: "not the secret"}).do("GET", "/limited/a", ""), 403, "")
-		d.want(key.do("PUT", "/limited/a", "y"), 403, "")
-	}
-	for _, status := range []int{200, 503} {
-		for _, h := range []holder{alice, key, session} {
-			d.want(h.do("GET", "/limited/a", ""), status, "")
+		// A user shares one allowance with its keys and sessions, and refused requests are free.
+		key, session := d.addKey("alice", "app", "limited=r"), alice.assume()
+		d.limit(throttle.User, "alice", throttle.Limit{Requests: 3})
+		for range 4 {
+			d.want(d.with(account.Pair{AccessKey: "alice", SecretKey: "not the secret"}).do("GET", "/limited/a", ""), 403, "")
+			d.want(key.do("PUT", "/limited/a", "y"), 403, "")
 		}
-	}
-	d.want(alice.postForm("limited", map[string]string{"key": "form"}), 503, "SlowDown")
-	d.want(alice.do("POST", "/limited?delete", deletion), 503, "user alice has reached its limit on requests")
-	d.want(d.do("GET", "/limited/a", ""), 200, "")
-	if n := d.refusals.Load(); n != 5 {
-		t.Errorf("%d refusals were counted, want 5", n)
-	}
-
-	// Each holder of a role has its own allowance.
-	d.limit(throttle.User, "alice", throttle.Limit{})
-	d.check(account.Roles{Session: d.s.s}.Add(t.Context(), account.Role{Name: "readers", Rights: "limited=r", Users: []string{"alice", "stranger"}}))
-	d.limit(throttle.Role, "readers", throttle.Limit{Requests: 1})
-	for _, user := range []holder{alice, stranger} {
 		for _, status := range []int{200, 503} {
-			d.want(user.assume("RoleArn=arn:aws:iam::000000000000:role/readers").do("GET", "/limited/a", ""), status, "")
+			for _, h := range []holder{alice, key, session} {
+				d.want(h.do("GET", "/limited/a", ""), status, "")
+			}
 		}
-	}
+		d.want(alice.postForm("limited", map[string]string{"key": "form"}), 503, "SlowDown")
+		d.want(alice.do("POST", "/limited?delete", deletion), 503, "user alice has reached its limit on requests")
+		d.want(d.do("GET", "/limited/a", ""), 200, "")
+		if n := d.refusals.Load(); n != 5 {
+			t.Errorf("%d refusals were counted, want 5", n)
+		}
 
-	// Neither strangers nor anonymous readers lock the users out of a bucket.
-	d.putPolicy("limited", `{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"ARN/a"}`)
-	d.limit(throttle.Bucket, "limited", throttle.Limit{Requests: 1})
-	d.want(stranger.do("POST", "/limited?delete", deletion), 200, "AccessDenied")
-	d.want(d.unsigned("/limited/private"), 403, "")
-	d.want(d.unsigned("/limited/a"), 200, "")
-	d.want(d.unsigned("/limited/a"), 503, "SlowDown")
-	d.want(alice.do("GET", "/limited/a", ""), 200, "")
-	d.want(d.do("GET", "/limited/a", ""), 503, "bucket limited")
+		// Each holder of a role has its own allowance.
+		d.limit(throttle.User, "alice", throttle.Limit{})
+		d.check(account.Roles{Session: d.s.s}.Add(t.Context(), account.Role{Name: "readers", Rights: "limited=r", Users: []string{"alice", "stranger"}}))
+		d.limit(throttle.Role, "readers", throttle.Limit{Requests: 1})
+		for _, user := range []holder{alice, stranger} {
+			for _, status := range []int{200, 503} {
+				d.want(user.assume("RoleArn=arn:aws:iam::000000000000:role/readers").do("GET", "/limited/a", ""), status, "")
+			}
+		}
 
-	d.limitsCopySources(stranger)
-	d.limitsWebsites()
-	d.limitsBytes(alice)
+		// Neither strangers nor anonymous readers lock the users out of a bucket.
+		d.putPolicy("limited", `{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"ARN/a"}`)
+		d.limit(throttle.Bucket, "limited", throttle.Limit{Requests: 1})
+		d.want(stranger.do("POST", "/limited?delete", deletion), 200, "AccessDenied")
+		d.want(d.unsigned("/limited/private"), 403, "")
+		d.want(d.unsigned("/limited/a"), 200, "")
+		d.want(d.unsigned("/limited/a"), 503, "SlowDown")
+		d.want(alice.do("GET", "/limited/a", ""), 200, "")
+		d.want(d.do("GET", "/limited/a", ""), 503, "bucket limited")
+
+		d.limitsCopySources(stranger)
+		d.limitsWebsites()
+		d.limitsBytes(alice)
+	})
 }
 
 // limitsBytes checks that uploads, copies and downloads share one allowance.
@@ -135,7 +137,7 @@ func (d *throttledDoor) limitsWebsites() {
 
 // BenchmarkAdmission measures what the limits of a user and a bucket add to a small get, once they are cached.
 func BenchmarkAdmission(b *testing.B) {
-	d, name := newDoorWith(b, func(*Config) {}), "bench-"+account.NewSecret()[:8]
+	d, name := newBenchDoor(b), "bench-"+account.NewSecret()[:8]
 	d.bucket(name)
 	d.addUser(name, "*=rw")
 	for _, kind := range []throttle.Kind{throttle.User, throttle.Bucket} {

@@ -1,27 +1,20 @@
 package s3
 
 import (
-	"fmt"
 	"strconv"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/testing/testwait"
+	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
-// visitedDoor returns a server that has served a put to a new bucket, and a function that advances the server's stopped clock.
-func visitedDoor(t *testing.T, bucket string, keepWarm time.Duration) (*door, func(time.Duration)) {
-	start, passed := time.Now(), new(atomic.Int64)
-	d := newDoorWith(t, func(c *Config) {
-		c.KeepWarm = keepWarm
-		c.Now = func() time.Time { return start.Add(time.Duration(passed.Load())) }
-	})
+// visitedDoor returns a server that has served a put to a new bucket.
+func visitedDoor(t *testing.T, bucket string, keepWarm time.Duration) *door {
+	d := newDoor(t, func(c *Config) { c.KeepWarm = keepWarm })
 	d.bucket(bucket)
-	d.want(d.do("DELETE", "/"+bucket+"?policy", ""), 204, "") // With -count, an earlier run has left a policy.
 	d.want(d.do("PUT", "/"+bucket+"/k", "content"), 200, "")
-	return d, func(by time.Duration) { passed.Add(int64(by)) }
+	return d
 }
 
 // denyGetsElsewhere stores a policy through another server.
@@ -32,30 +25,29 @@ func (d *door) denyGetsElsewhere(bucket string) {
 
 func TestReturningVisitorPreloadsTheSettings(t *testing.T) {
 	t.Parallel()
-	const bucket = "warm-preload"
-	d, advance := visitedDoor(t, bucket, 0)
-	advance(2 * time.Second)
-	forger := *d
-	forger.pair.SecretKey = "wrong"
-	d.want(forger.do("GET", "/"+bucket+"/k", ""), 403, "SignatureDoesNotMatch") // Only the preload reads the policy.
-	d.denyGetsElsewhere(bucket)
-	d.want(d.do("GET", "/"+bucket+"/k", ""), 200, "content")
+	bubble.Test(t, func(t *testing.T) {
+		const bucket = "warm-preload"
+		d := visitedDoor(t, bucket, 0)
+		bubble.Sleep(2 * time.Second)
+		forger := *d
+		forger.pair.SecretKey = "wrong"
+		d.want(forger.do("GET", "/"+bucket+"/k", ""), 403, "SignatureDoesNotMatch") // Only the preload reads the policy.
+		d.denyGetsElsewhere(bucket)
+		d.want(d.do("GET", "/"+bucket+"/k", ""), 200, "content")
 
-	advance(time.Second + time.Nanosecond) // A preloaded record expires like any other.
-	d.want(d.do("GET", "/"+bucket+"/k", ""), 403, "AccessDenied")
+		bubble.Sleep(time.Second) // A preloaded record expires like any other.
+		d.want(d.do("GET", "/"+bucket+"/k", ""), 403, "AccessDenied")
+	})
 }
 
 func TestKeepWarmReadsSettingsBeforeTheyExpire(t *testing.T) {
 	t.Parallel()
-	const bucket = "warm-refresh"
-	d, advance := visitedDoor(t, bucket, time.Hour)
-	d.denyGetsElsewhere(bucket)
-	advance(refreshEvery)
-	testwait.Until(t, time.Minute, "the policy is refreshed", func() error {
-		if a := d.do("GET", "/"+bucket+"/k", ""); a.status != 403 {
-			return fmt.Errorf("the status is %d", a.status)
-		}
-		return nil
+	bubble.Test(t, func(t *testing.T) {
+		const bucket = "warm-refresh"
+		d := visitedDoor(t, bucket, time.Hour)
+		d.denyGetsElsewhere(bucket)
+		bubble.Sleep(refreshEvery)
+		d.want(d.do("GET", "/"+bucket+"/k", ""), 403, "AccessDenied")
 	})
 }
 

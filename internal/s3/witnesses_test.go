@@ -23,6 +23,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/throttle"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -53,13 +54,9 @@ func (d *fillableDisk) GetDiskUsage(string) (pebblevfs.DiskUsage, error) {
 func newOutage(t *testing.T, before ...func(*outage)) *outage {
 	o := &outage{disk: fillableDisk{FS: testcluster.Unsynced(vfs.OS())}}
 	o.disk.freeMiB.Store(1 << 20)
-	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(6), Groups: 3, Change: func(_ int, cfg *node.Config) {
+	c := testcluster.Start(t, testcluster.Config{Tables: testcluster.Nodes(6), Groups: 3, Change: func(_ int, cfg *node.Config) {
 		cfg.CompareEvery, cfg.FS = -1, &o.disk
 	}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { o.check(c.Close()) })
 	o.peer, o.doomed = c.Nodes[0].Peer(), []foci.NodeID{c.Nodes[4].ID(), c.Nodes[5].ID()}
 	for _, store := range before {
 		store(o)
@@ -159,124 +156,132 @@ func (o *outage) settle() {
 func (o *outage) stop() {
 	o.check(o.cluster.Stop(4))
 	o.check(o.cluster.Stop(5))
-	o.passed.Add(int64(time.Minute))
+	bubble.Sleep(time.Minute)
 }
 
 func TestRequestsSurviveRecordsWithoutAQuorum(t *testing.T) {
 	t.Parallel()
-	o, ctx := newOutage(t), t.Context()
-	plain := o.bucketLosing("plain", reserved.Marker, reserved.Policy, reserved.Limits, reserved.Versioning, reserved.Lifecycle)
-	denied := o.bucketLosing("denied", reserved.Policy)
-	o.putPolicy(denied, denyAllGets)
-	limited := o.bucketLosing("limited", reserved.Marker, reserved.Limits)
-	o.check(throttle.Store{Session: o.s.s}.Set(ctx, throttle.Subject{Kind: throttle.Bucket, Name: limited}, throttle.Limit{Requests: 1000}))
-	recreated := o.name("recreated", reserved.Marker, reserved.Policy)
-	o.bucket(recreated)
-	o.putPolicy(recreated, denyAllGets)
-	o.want(o.do("DELETE", "/"+recreated, ""), 204, "")
-	o.bucket(recreated)
+	bubble.Test(t, func(t *testing.T) {
+		o, ctx := newOutage(t), t.Context()
+		plain := o.bucketLosing("plain", reserved.Marker, reserved.Policy, reserved.Limits, reserved.Versioning, reserved.Lifecycle)
+		denied := o.bucketLosing("denied", reserved.Policy)
+		o.putPolicy(denied, denyAllGets)
+		limited := o.bucketLosing("limited", reserved.Marker, reserved.Limits)
+		o.check(throttle.Store{Session: o.s.s}.Set(ctx, throttle.Subject{Kind: throttle.Bucket, Name: limited}, throttle.Limit{Requests: 1000}))
+		recreated := o.name("recreated", reserved.Marker, reserved.Policy)
+		o.bucket(recreated)
+		o.putPolicy(recreated, denyAllGets)
+		o.want(o.do("DELETE", "/"+recreated, ""), 204, "")
+		o.bucket(recreated)
 
-	name := o.name("user", reserved.Users, reserved.UserLimits, reserved.AccessKeys, reserved.IdentityPolicies)
-	user := o.addPolicyUser(name, "*=rw", plain, `{"Effect":"Deny","Action":"s3:DeleteObject","Resource":"ARN/*"}`)
-	key := o.addKey(name, "key", "*=rw")
-	removed := o.addUser(o.name("removed", reserved.Users), "*=rw")
-	o.want(removed.do("GET", "/"+plain+"/k", ""), 200, "content") // The server loads the gateway key, whose place is random.
-	o.check(account.Users{Session: o.s.s}.Remove(ctx, removed.pair.AccessKey))
+		name := o.name("user", reserved.Users, reserved.UserLimits, reserved.AccessKeys, reserved.IdentityPolicies)
+		user := o.addPolicyUser(name, "*=rw", plain, `{"Effect":"Deny","Action":"s3:DeleteObject","Resource":"ARN/*"}`)
+		key := o.addKey(name, "key", "*=rw")
+		removed := o.addUser(o.name("removed", reserved.Users), "*=rw")
+		o.want(removed.do("GET", "/"+plain+"/k", ""), 200, "content") // The server loads the gateway key, whose place is random.
+		o.check(account.Users{Session: o.s.s}.Remove(ctx, removed.pair.AccessKey))
 
-	o.awaitTrust()
-	o.settle()
-	o.stop()
-	for _, h := range []holder{user, key} {
-		for _, bucket := range []string{plain, limited, recreated} {
-			o.want(h.do("PUT", "/"+bucket+"/k", "new"), 200, "")
-			o.want(h.do("GET", "/"+bucket+"/k", ""), 200, "new")
+		o.awaitTrust()
+		o.settle()
+		o.stop()
+		for _, h := range []holder{user, key} {
+			for _, bucket := range []string{plain, limited, recreated} {
+				o.want(h.do("PUT", "/"+bucket+"/k", "new"), 200, "")
+				o.want(h.do("GET", "/"+bucket+"/k", ""), 200, "new")
+			}
+			o.want(h.do("GET", "/"+denied+"/k", ""), 403, "explicit deny")
+			o.want(h.do("DELETE", "/"+plain+"/k", ""), 403, "explicit deny")
 		}
-		o.want(h.do("GET", "/"+denied+"/k", ""), 403, "explicit deny")
-		o.want(h.do("DELETE", "/"+plain+"/k", ""), 403, "explicit deny")
-	}
-	o.want(removed.do("GET", "/"+plain+"/k", ""), 403, "InvalidAccessKeyId")
+		o.want(removed.do("GET", "/"+plain+"/k", ""), 403, "InvalidAccessKeyId")
+	})
 }
 
 // The surviving replica has missed a change of the policy, which happened before or after the upgrade to a release with witnesses.
 func TestWitnessRejectsAnOutdatedReplica(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	var intact, early string
-	o, ctx := newOutage(t, func(o *outage) {
-		intact, early = o.name("intact", reserved.Policy), o.name("early", reserved.Policy)
-		for bucket, groups := range map[string][]foci.Group{intact: {1, 2, 3}, early: {2, 3}} {
-			storeUnwitnessed(t, o.peer, reserved.Name(reserved.Marker, bucket), "", 1, 2, 3)
-			storeUnwitnessed(t, o.peer, reserved.Name(reserved.Policy, bucket), policyOf(bucket, denyAllGets), groups...)
+	bubble.Test(t, func(t *testing.T) {
+		var intact, early string
+		o, ctx := newOutage(t, func(o *outage) {
+			intact, early = o.name("intact", reserved.Policy), o.name("early", reserved.Policy)
+			for bucket, groups := range map[string][]foci.Group{intact: {1, 2, 3}, early: {2, 3}} {
+				storeUnwitnessed(t, o.peer, reserved.Name(reserved.Marker, bucket), "", 1, 2, 3)
+				storeUnwitnessed(t, o.peer, reserved.Name(reserved.Policy, bucket), policyOf(bucket, denyAllGets), groups...)
+			}
+		}), t.Context()
+		policy := func(stem string) (string, foci.Name) {
+			bucket := o.name(stem, reserved.Policy)
+			o.bucket(bucket)
+			return bucket, reserved.Name(reserved.Policy, bucket)
 		}
-	}), t.Context()
-	policy := func(stem string) (string, foci.Name) {
-		bucket := o.name(stem, reserved.Policy)
-		o.bucket(bucket)
-		return bucket, reserved.Name(reserved.Policy, bucket)
-	}
-	o.awaitTrust()
+		o.awaitTrust()
 
-	added, addedPolicy := policy("added")
-	replaced, replacedPolicy := policy("replaced")
-	removed, removedPolicy := policy("removed")
-	o.storeOn(replacedPolicy, record.OpPut, policyOf(replaced, allowPublicRead), 1, 2, 3)
-	o.storeOn(removedPolicy, record.OpPut, policyOf(removed, allowPublicRead), 1, 2, 3)
-	o.storeOn(addedPolicy, record.OpPut, policyOf(added, denyAllGets), 2, 3)
-	o.storeOn(replacedPolicy, record.OpPut, policyOf(replaced, denyAllGets), 2, 3)
-	o.storeOn(removedPolicy, record.OpRemove, "", 2, 3)
-	o.stop()
+		added, addedPolicy := policy("added")
+		replaced, replacedPolicy := policy("replaced")
+		removed, removedPolicy := policy("removed")
+		o.storeOn(replacedPolicy, record.OpPut, policyOf(replaced, allowPublicRead), 1, 2, 3)
+		o.storeOn(removedPolicy, record.OpPut, policyOf(removed, allowPublicRead), 1, 2, 3)
+		o.storeOn(addedPolicy, record.OpPut, policyOf(added, denyAllGets), 2, 3)
+		o.storeOn(replacedPolicy, record.OpPut, policyOf(replaced, denyAllGets), 2, 3)
+		o.storeOn(removedPolicy, record.OpRemove, "", 2, 3)
+		o.stop()
 
-	if p, err := o.s.catalog.Policy(ctx, intact); p == nil {
-		t.Errorf("a policy from before the upgrade is unreadable: %v", err)
-	}
-	impatient := o.s.s.With(client.SessionOptions{Timeout: time.Second})
-	for bucket, want := range map[string]string{
-		early: policyOf(early, denyAllGets), added: policyOf(added, denyAllGets), replaced: policyOf(replaced, denyAllGets), removed: "",
-	} {
-		// The read succeeds only if a background read has repaired the replica.
-		reader := catalog.New(peer.With(impatient, peer.Options{Witnesses: true}), time.Now)
-		if got, err := reader.Read(ctx, bucket, catalog.Policy); err == nil && string(got) != want {
-			t.Errorf("bucket %s has the outdated policy %q", bucket, got)
+		if p, err := o.s.catalog.Policy(ctx, intact); p == nil {
+			t.Errorf("a policy from before the upgrade is unreadable: %v", err)
 		}
-	}
+		impatient := o.s.s.With(client.SessionOptions{Timeout: time.Second})
+		for bucket, want := range map[string]string{
+			early: policyOf(early, denyAllGets), added: policyOf(added, denyAllGets), replaced: policyOf(replaced, denyAllGets), removed: "",
+		} {
+			// The read succeeds only if a background read has repaired the replica.
+			reader := catalog.New(peer.With(impatient, peer.Options{Witnesses: true}), time.Now)
+			if got, err := reader.Read(ctx, bucket, catalog.Policy); err == nil && string(got) != want {
+				t.Errorf("bucket %s has the outdated policy %q", bucket, got)
+			}
+		}
 
-	n := reserved.Name(reserved.Policy, intact)
-	for i := 0; o.isLost(n) || !o.isLost(reserved.Name(reserved.Witnesses, n.Key)); i++ {
-		n = reserved.Name(reserved.Policy, fmt.Sprint("unwitnessed", i))
-	}
-	_, putErr := impatient.Put(ctx, n, strings.NewReader("{}"), 2, client.PutOptions{})
-	if _, err := o.s.s.Stat(ctx, n); putErr == nil || foci.KindOf(err) != foci.NotFound {
-		t.Errorf("a record was stored without its witness: %v, %v", putErr, err)
-	}
+		n := reserved.Name(reserved.Policy, intact)
+		for i := 0; o.isLost(n) || !o.isLost(reserved.Name(reserved.Witnesses, n.Key)); i++ {
+			n = reserved.Name(reserved.Policy, fmt.Sprint("unwitnessed", i))
+		}
+		_, putErr := impatient.Put(ctx, n, strings.NewReader("{}"), 2, client.PutOptions{})
+		if _, err := o.s.s.Stat(ctx, n); putErr == nil || foci.KindOf(err) != foci.NotFound {
+			t.Errorf("a record was stored without its witness: %v, %v", putErr, err)
+		}
+	})
 }
 
 func TestOnlyUnusedWitnessesAreRemoved(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	o, ctx := newOutage(t), t.Context()
-	o.awaitTrust()
-	const witnesses = reserved.Witnesses + reserved.UserLimits
-	o.storeOn(reserved.Name(witnesses, "crashed"), record.OpPut, "", 1, 2, 3)
-	o.storeOn(reserved.Name(reserved.UserLimits, "unfinished"), record.OpPut, "{}", 3)
-	o.storeOn(reserved.Name(reserved.UserLimits, "removed"), record.OpRemove, "", 1, 2, 3)
-	for _, age := range []time.Duration{0, witness.Grace + time.Minute} {
-		o.passed.Store(int64(age))
-		o.check(o.s.catalog.CheckWitnesses(ctx))
-		for name, want := range map[string]bool{"crashed": age == 0, "unfinished": true, "removed": true} {
-			if got := o.hasRecord(witnesses, name); got != want {
-				t.Errorf("after %v, the existence of the witness of %s is %v", age, name, got)
+	bubble.Test(t, func(t *testing.T) {
+		o, ctx := newOutage(t), t.Context()
+		o.awaitTrust()
+		const witnesses = reserved.Witnesses + reserved.UserLimits
+		o.storeOn(reserved.Name(witnesses, "crashed"), record.OpPut, "", 1, 2, 3)
+		o.storeOn(reserved.Name(reserved.UserLimits, "unfinished"), record.OpPut, "{}", 3)
+		o.storeOn(reserved.Name(reserved.UserLimits, "removed"), record.OpRemove, "", 1, 2, 3)
+		for _, age := range []time.Duration{0, witness.Grace + time.Minute} {
+			o.passed.Store(int64(age))
+			o.check(o.s.catalog.CheckWitnesses(ctx))
+			for name, want := range map[string]bool{"crashed": age == 0, "unfinished": true, "removed": true} {
+				if got := o.hasRecord(witnesses, name); got != want {
+					t.Errorf("after %v, the existence of the witness of %s is %v", age, name, got)
+				}
 			}
 		}
-	}
+	})
 }
 
 func TestWitnessesOnFullDisks(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	o := newOutage(t)
-	o.bucket("full")
-	o.putPolicy("full", denyAllGets)
-	o.disk.freeMiB.Store(21)
-	o.want(o.do("PUT", "/another", ""), 507, "")
-	o.want(o.do("DELETE", "/full", ""), 204, "")
+	bubble.Test(t, func(t *testing.T) {
+		o := newOutage(t)
+		o.bucket("full")
+		o.putPolicy("full", denyAllGets)
+		o.disk.freeMiB.Store(21)
+		o.want(o.do("PUT", "/another", ""), 507, "")
+		o.want(o.do("DELETE", "/full", ""), 204, "")
+	})
 }

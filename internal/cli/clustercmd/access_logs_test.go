@@ -29,7 +29,7 @@ const (
 // logRequest logs a request as a new gateway does, and returns the gateway's logger.
 func logRequest(session *client.Session, counts *accesslog.Counters) *accesslog.Logger {
 	l := accesslog.New(accesslog.Config{Session: session, Log: slog.New(slog.DiscardHandler), Counters: counts, Interval: time.Nanosecond})
-	r := request.New(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/photos", nil), time.Minute)
+	r := request.New(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/photos", nil))
 	r.Bucket, r.Key = "photos", strings.Repeat("k", 1000)
 	l.Record(&r, false, time.Now(), nil)
 	return l

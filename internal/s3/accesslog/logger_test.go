@@ -100,7 +100,7 @@ func withRig(t *testing.T, test func(*rig)) {
 }
 
 func newRequest(bucket, key string) *request.Request {
-	r := request.New(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/"+bucket, nil), time.Minute)
+	r := request.New(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/"+bucket, nil))
 	r.Bucket, r.Key = bucket, key
 	return &r
 }

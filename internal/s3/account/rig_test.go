@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/openid"
 	"github.com/foci-store/foci/internal/testing/authtest"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -31,19 +32,19 @@ type rig struct {
 
 func startRig(t testing.TB, changes ...func(*node.Config)) *rig {
 	key := auth.Key{1}
-	c := must(testcluster.New(testcluster.Config{
-		Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1,
+	c := testcluster.Start(t, testcluster.Config{
+		Tables: testcluster.Nodes(1),
 		Change: func(_ int, cfg *node.Config) {
 			cfg.Auth = auth.WithKey(key)
 			for _, change := range changes {
 				change(cfg)
 			}
 		},
-	}))(t)
-	t.Cleanup(func() { check(t, c.Close()) })
-	cl := must(client.Dial(t.Context(), client.Config{Remotes: c.Addrs, Credential: authtest.File(t, authtest.Authority(t, key), "tester", "admin")}))(t)
+	})
+	credential := authtest.File(t, authtest.Authority(t, key), "tester", "admin")
+	cl := must(client.Dial(t.Context(), client.Config{Network: c.Network, Remotes: c.Addrs, Credential: credential}))(t)
 	t.Cleanup(func() { check(t, cl.Close()) })
-	s := cl.Session(client.SessionOptions{Timeout: 2 * time.Minute})
+	s := cl.Session(client.SessionOptions{})
 	return (&rig{Users: Users{Session: s}, key: key, roles: Roles{s}, providers: openid.Store{Session: s}, now: time.Now()}).server(t, key)
 }
 
@@ -56,7 +57,6 @@ func (r *rig) server(t testing.TB, keys ...auth.Key) *rig {
 
 func TestAccounts(t *testing.T) {
 	t.Parallel()
-	shared := startRig(t)
 	for name, test := range map[string]func(*testing.T, *rig){
 		"key rights": testKeyRights, "key expiry": testKeyExpiry, "key limits": testKeyLimits, "key use": testKeyUse,
 		"removed user": testRemovedUser, "old release": testOldRelease, "login": testAuthenticate, "lost cluster key": testLostClusterKey,
@@ -71,9 +71,8 @@ func TestAccounts(t *testing.T) {
 		"role is not inherited": testRoleIsNotInherited, "policy of a removed role": testPolicyOfRemovedRole,
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := shared.server(t, shared.key)
-			r.now = time.Now()
-			test(t, r)
+			t.Parallel()
+			bubble.Test(t, func(t *testing.T) { test(t, startRig(t)) })
 		})
 	}
 }

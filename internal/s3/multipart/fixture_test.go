@@ -45,17 +45,13 @@ type fixture struct {
 
 func newFixture(t *testing.T, header http.Header) *fixture {
 	f := &fixture{t: t, header: header, cleaner: upload.NewCleaner(t.Context(), testcluster.Logger())}
-	c, err := testcluster.New(testcluster.Config{
-		Dir: "/data", Tables: testcluster.Nodes(1), Groups: 1, Change: func(_ int, cfg *node.Config) { cfg.FS = vfs.NewCrashable() },
+	c := testcluster.Start(t, testcluster.Config{
+		Dir: "/data", Tables: testcluster.Nodes(1), Change: func(_ int, cfg *node.Config) { cfg.FS = vfs.NewCrashable() },
 	})
-	f.check(err)
-	t.Cleanup(func() {
-		f.cleaner.Wait()
-		f.check(c.Close())
-	})
+	t.Cleanup(f.cleaner.Wait)
 	f.session = client.Hosted(c.Nodes[0].Peer()).Session(client.SessionOptions{CustomerSealed: true})
 	f.catalog = catalog.New(f.session, time.Now)
-	_, err = f.session.RegisterBucket(t.Context(), testObject.Bucket)
+	_, err := f.session.RegisterBucket(t.Context(), testObject.Bucket)
 	f.check(err)
 
 	h, w := f.request("POST", "uploads", "")
@@ -80,7 +76,7 @@ func (f *fixture) request(method, query, body string) (Handlers, *httptest.Respo
 	claim, err := sigv4.Anonymous(sent)
 	f.check(err)
 	w := httptest.NewRecorder()
-	r := request.New(w, sent, limit.StallTimeout)
+	r := request.New(w, sent)
 	r.Now, r.Log, r.Origin.Secure = time.Now, testcluster.Logger(), true
 	r.Bucket, r.Key, r.Query, r.Claim, r.Client = testObject.Bucket, testObject.Key, sent.URL.Query(), claim, new(account.Client)
 	f.check(r.Route(s3op.Object))

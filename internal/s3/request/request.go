@@ -73,13 +73,13 @@ type Deletion struct {
 	Fault          *s3err.Fault // Fault is nil after a success.
 }
 
-// New wraps a received request and gives it an ID. Reading the body fails if the client stalls for the given time.
-func New(w http.ResponseWriter, sent *http.Request, stall time.Duration) Request {
+// New wraps a received request and gives it an ID. Reading the body fails if the client stalls for [limit.StallTimeout].
+func New(w http.ResponseWriter, sent *http.Request) Request {
 	// Replace the Body only in a copy of the request. If package http does not see its own Body, it does
 	// not know that the client awaits 100 Continue, and it waits for the body before it sends a
 	// refusal.
 	r := Request{HTTP: sent.WithContext(sent.Context()), Sent: sent, ID: NewID()}
-	r.Body = limit.NewBody(w, sent, stall)
+	r.Body = limit.NewBody(w, sent, limit.StallTimeout)
 	r.HTTP.Body, r.W = r.Body, limit.NewWriter(&spellingWriter{w, http.Header{}}, sent, r.Body)
 	return r
 }
