@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/s3/bucketadmin"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -23,20 +24,31 @@ import (
 const bucketMarkup = `"><script>alert(1)</script>`
 
 // bucketTest has two administrators, who use different clients, and a reader.
-type bucketTest struct{ admin, other, reader *fixture }
+type bucketTest struct {
+	cluster              *testCluster
+	admin, other, reader *fixture
+}
+
+func withThreeConsoles(test func(bucketTest, *testing.T)) consoleTest {
+	return func(t *testing.T, c *testCluster, admin *fixture) {
+		test(bucketTest{c, admin, c.console(t, "*=rw,admin"), c.console(t, "*=r")}, t)
+	}
+}
 
 func TestBucketAdmin(t *testing.T) {
 	t.Parallel()
-	c := newClusterWith(t, testcluster.Config{Tables: testcluster.Nodes(1), Groups: 1})
-	b := bucketTest{c.console(t, "*=rw,admin"), c.console(t, "*=rw,admin"), c.console(t, "*=r")}
-	t.Run("create", b.create)
-	t.Run("invalid settings", b.invalidSettings)
-	t.Run("concurrent changes", b.concurrentChanges)
-	t.Run("confirmations", b.confirmations)
-	t.Run("lifecycle", b.lifecycle)
-	t.Run("remove", b.remove)
-	t.Run("read-only", b.readOnly)
-	t.Run("file systems", func(t *testing.T) { b.fileSystems(t, c) })
+	bubble.Run(t, "create with manual groups", func(t *testing.T) {
+		bucketTest{admin: newManualCluster(t, 1).console(t, "*=rw,admin")}.create(t)
+	})
+	runOnConsoles(t, 1, map[string]consoleTest{
+		"invalid settings":   withThreeConsoles(bucketTest.invalidSettings),
+		"concurrent changes": withThreeConsoles(bucketTest.concurrentChanges),
+		"confirmations":      withThreeConsoles(bucketTest.confirmations),
+		"lifecycle":          withThreeConsoles(bucketTest.lifecycle),
+		"remove":             withThreeConsoles(bucketTest.remove),
+		"read-only":          withThreeConsoles(bucketTest.readOnly),
+		"file systems":       withThreeConsoles(bucketTest.fileSystems),
+	})
 }
 
 // bucketValues returns a copy of base with the given pairs of name and value.
@@ -99,7 +111,8 @@ func (b bucketTest) put(t *testing.T, name foci.Name, content string) {
 func (b bucketTest) has(t *testing.T, want client.Bucket) {
 	t.Helper()
 	got := b.admin.client.Bucket(want.Name)
-	if got.Groups = nil; !reflect.DeepEqual(got, want) {
+	got.Groups, got.Automatic = nil, want.Automatic
+	if !reflect.DeepEqual(got, want) {
 		t.Fatalf("got %+v with quota %+v and lock %+v, want %+v", got, got.Quota, got.ObjectLock, want)
 	}
 }
@@ -267,7 +280,8 @@ func (b bucketTest) readOnly(t *testing.T) {
 	}
 }
 
-func (b bucketTest) fileSystems(t *testing.T, c *testCluster) {
+func (b bucketTest) fileSystems(t *testing.T) {
+	c := b.cluster
 	b.reader.await(t, "/filesystems", "No file systems")
 	for _, name := range []string{"home", "private"} {
 		if err := volume.Create(t.Context(), b.other.client, name, volume.CreateOptions{Quota: &client.Quota{Bytes: 1 << 30}}); err != nil {

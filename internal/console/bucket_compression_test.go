@@ -13,12 +13,11 @@ import (
 
 func TestBucketCompression(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1)
-	admin := c.console(t, "*=rw,admin")
-	b := bucketTest{admin: admin, other: admin, reader: c.console(t, "*=r")}
-	t.Run("settings", b.compressionSettings)
-	t.Run("stored size", b.storedSize)
-	t.Run("default", b.compressionDefault)
+	runOnConsoles(t, 1, map[string]consoleTest{
+		"settings":    withThreeConsoles(bucketTest.compressionSettings),
+		"stored size": withThreeConsoles(bucketTest.storedSize),
+		"default":     withThreeConsoles(bucketTest.compressionDefault),
+	})
 }
 
 func (b bucketTest) wantCompression(t *testing.T, bucket string, want client.Compression) {

@@ -15,16 +15,11 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/testing/authtest"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
-	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
-
-func TestMain(m *testing.M) {
-	testmain.Parallel()
-	m.Run()
-}
 
 // patience limits every wait for a condition.
 const patience = time.Minute
@@ -34,26 +29,49 @@ var clusterKey = auth.Key{1}
 // testCluster is a cluster of real nodes that requires credentials.
 type testCluster struct{ *testcluster.Cluster }
 
-// newCluster starts n nodes in up to three groups.
-func newCluster(t testing.TB, n int) *testCluster {
+// newCluster starts n machines with one disk each.
+func newCluster(t *testing.T, n int) *testCluster {
+	t.Helper()
+	return newClusterWith(t, testcluster.Config{Tables: testcluster.Nodes(n)})
+}
+
+// newManualCluster starts n nodes in up to three manual groups.
+func newManualCluster(t *testing.T, n int) *testCluster {
 	t.Helper()
 	return newClusterWith(t, testcluster.Config{Tables: testcluster.Nodes(n), Groups: min(n, 3)})
 }
 
-func newClusterWith(t testing.TB, cfg testcluster.Config) *testCluster {
+func newClusterWith(t *testing.T, cfg testcluster.Config) *testCluster {
 	t.Helper()
+	return &testCluster{testcluster.Start(t, withKey(cfg))}
+}
+
+// withKey makes the nodes require credentials.
+func withKey(cfg testcluster.Config) testcluster.Config {
 	change := cfg.Change
-	cfg.Dir, cfg.Change = t.TempDir(), func(i int, nc *node.Config) {
-		if nc.Auth = auth.WithKey(clusterKey); change != nil {
+	cfg.Change = func(i int, nc *node.Config) {
+		nc.Auth = auth.WithKey(clusterKey)
+		if change != nil {
 			change(i, nc)
 		}
 	}
-	c, err := testcluster.New(cfg)
-	if err != nil {
-		t.Fatal(err)
+	return cfg
+}
+
+// consoleTest is a test of an administrator's console.
+type consoleTest func(*testing.T, *testCluster, *fixture)
+
+// runOnConsoles runs subtests in parallel. Each gets its own bubble, and a new cluster of the given size.
+func runOnConsoles(t *testing.T, nodes int, tests map[string]consoleTest) {
+	for name, test := range tests {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			bubble.Test(t, func(t *testing.T) {
+				c := newCluster(t, nodes)
+				test(t, c, c.console(t, "*=rw,admin"))
+			})
+		})
 	}
-	t.Cleanup(func() { _ = c.Close() })
-	return &testCluster{c}
 }
 
 // config returns the configuration of a console whose credential has the given rights.
@@ -70,6 +88,7 @@ func (c *testCluster) configWith(t testing.TB, allowed string, cfg client.Config
 		t.Fatal(err)
 	}
 	cfg.Remotes, cfg.Credential = c.Addrs, authtest.File(t, authtest.Authority(t, clusterKey), "tester", allowed)
+	cfg.Network = c.Network
 	cl, err := client.Dial(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -91,7 +110,7 @@ type fixture struct {
 // console starts a console whose credential has the given rights, such as "*=rw,admin" or "*=r".
 func (c *testCluster) console(t testing.TB, allowed string) *fixture {
 	t.Helper()
-	return open(t, c.config(t, allowed), &http.Transport{})
+	return open(t, c.config(t, allowed), bubble.Transport(t))
 }
 
 func open(t testing.TB, cfg Config, transport *http.Transport) *fixture {
@@ -182,7 +201,7 @@ func (f *fixture) confirm(t testing.TB, path string, form url.Values) response {
 
 // reloadPause slows down the reloads of a page. Most pages change only when the monitor polls, which happens at most
 // once a second, so faster reloads would only use CPU time.
-const reloadPause = 40 * time.Millisecond
+const reloadPause = 250 * time.Millisecond
 
 // await loads a page until it contains all texts.
 func (f *fixture) await(t testing.TB, path string, texts ...string) (r response) {
@@ -191,7 +210,7 @@ func (f *fixture) await(t testing.TB, path string, texts ...string) (r response)
 		r = f.get(t, path)
 		err := r.contains(texts)
 		if err != nil {
-			pause(t.Context(), reloadPause, nil)
+			time.Sleep(reloadPause)
 		}
 		return err
 	})
@@ -207,7 +226,7 @@ func (f *fixture) awaitWithout(t testing.TB, outdated, path string, texts ...str
 		if !strings.Contains(r.Body, outdated) {
 			return nil
 		}
-		pause(t.Context(), reloadPause, nil)
+		time.Sleep(reloadPause)
 		return fmt.Errorf("the response contains %q:\n%s", outdated, r.Body)
 	})
 }

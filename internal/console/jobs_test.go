@@ -9,40 +9,43 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
 func TestJobsPage(t *testing.T) {
 	t.Parallel()
-	c, ctx := newCluster(t, 1), t.Context()
-	admin, reader := c.console(t, "*=rw,admin"), c.console(t, "*=r")
-	admin.await(t, "/jobs", "No jobs")
+	bubble.Test(t, func(t *testing.T) {
+		c, ctx := newCluster(t, 1), t.Context()
+		admin, reader := c.console(t, "*=rw,admin"), c.console(t, "*=r")
+		admin.await(t, "/jobs", "No jobs")
 
-	const markup = `"><script>`
-	store := job.Store{Session: admin.session}
-	if _, err := store.Session.RegisterBucket(ctx, "photos"); err != nil {
-		t.Fatal(err)
-	}
-	j, err := store.Create(ctx, job.Job{Name: "m" + markup, Kind: job.FileSystemMirror, Interval: time.Minute, Bucket: "photos", Destination: "far"}, nil)
-	old := time.Now().Add(-time.Hour)
-	state := job.State{Start: 1, Node: "n1", Saved: time.Now().Add(time.Hour), Through: old, Counts: job.Counts{Failing: 1}, FailingSince: old}
-	failures := []job.Failure{{Key: "k" + markup, Reason: "refused\u202e" + markup, Failed: old}}
-	if err := errors.Join(err, store.SaveFailures(ctx, j.ID, client.Fence{}, failures), store.SaveState(ctx, j.ID, client.Fence{}, &state)); err != nil {
-		t.Fatal(err)
-	}
-	admin.await(t, "/jobs", "stuck</span>", "1 key cannot be delivered", `refused\u202e`).wantNot(t, markup, "\u202e")
-	admin.await(t, "/", "stuck job", "foci jobs show").wantNot(t, markup)
-	j, err = store.Create(ctx, job.Job{Name: "daily", Kind: job.Backup, Interval: time.Minute, Destination: "far", Spec: []byte(`{"repository":"dest://far/b","keep":{"daily":7}}`)}, nil)
-	state = job.State{Start: 1, Saved: old, Memo: []byte(`{"backup":"id","began":"2020-01-01T00:00:00Z","complete":"2020-01-01T00:00:00Z"}`)}
-	if err := errors.Join(err, store.SaveState(ctx, j.ID, client.Fence{}, &state)); err != nil {
-		t.Fatal(err)
-	}
-	admin.await(t, "/jobs", "late</span>", "the newest backup is", "Backs up the whole cluster", "keeps 7 daily")
-	admin.await(t, "/", "schedule daily (late)")
-	for _, path := range []string{"/jobs", backupFormPath, alertFormPath, newFileSystemPath} {
-		reader.get(t, path).want(t, http.StatusOK, "needs administrator rights")
-	}
-	for _, path := range []string{backupFormPath, alertFormPath, newFileSystemPath, "/jobs/run", "/jobs/test", "/jobs/remove"} {
-		reader.post(t, path, url.Values{"job": {j.Name}, "id": {j.ID}}).want(t, http.StatusForbidden)
-	}
-	admin.post(t, "/jobs/run", url.Values{"job": {j.Name}, "id": {"another job's ID"}}).want(t, http.StatusConflict, "someone else has changed the job")
+		const markup = `"><script>`
+		store := job.Store{Session: admin.session}
+		if _, err := store.Session.RegisterBucket(ctx, "photos"); err != nil {
+			t.Fatal(err)
+		}
+		j, err := store.Create(ctx, job.Job{Name: "m" + markup, Kind: job.FileSystemMirror, Interval: time.Minute, Bucket: "photos", Destination: "far"}, nil)
+		old := time.Now().Add(-time.Hour)
+		state := job.State{Start: 1, Node: "n1", Saved: time.Now().Add(time.Hour), Through: old, Counts: job.Counts{Failing: 1}, FailingSince: old}
+		failures := []job.Failure{{Key: "k" + markup, Reason: "refused\u202e" + markup, Failed: old}}
+		if err := errors.Join(err, store.SaveFailures(ctx, j.ID, client.Fence{}, failures), store.SaveState(ctx, j.ID, client.Fence{}, &state)); err != nil {
+			t.Fatal(err)
+		}
+		admin.await(t, "/jobs", "stuck</span>", "1 key cannot be delivered", `refused\u202e`).wantNot(t, markup, "\u202e")
+		admin.await(t, "/", "stuck job", "foci jobs show").wantNot(t, markup)
+		j, err = store.Create(ctx, job.Job{Name: "daily", Kind: job.Backup, Interval: time.Minute, Destination: "far", Spec: []byte(`{"repository":"dest://far/b","keep":{"daily":7}}`)}, nil)
+		state = job.State{Start: 1, Saved: old, Memo: []byte(`{"backup":"id","began":"2020-01-01T00:00:00Z","complete":"2020-01-01T00:00:00Z"}`)}
+		if err := errors.Join(err, store.SaveState(ctx, j.ID, client.Fence{}, &state)); err != nil {
+			t.Fatal(err)
+		}
+		admin.await(t, "/jobs", "late</span>", "the newest backup is", "Backs up the whole cluster", "keeps 7 daily")
+		admin.await(t, "/", "schedule daily (late)")
+		for _, path := range []string{"/jobs", backupFormPath, alertFormPath, newFileSystemPath} {
+			reader.get(t, path).want(t, http.StatusOK, "needs administrator rights")
+		}
+		for _, path := range []string{backupFormPath, alertFormPath, newFileSystemPath, "/jobs/run", "/jobs/test", "/jobs/remove"} {
+			reader.post(t, path, url.Values{"job": {j.Name}, "id": {j.ID}}).want(t, http.StatusForbidden)
+		}
+		admin.post(t, "/jobs/run", url.Values{"job": {j.Name}, "id": {"another job's ID"}}).want(t, http.StatusConflict, "someone else has changed the job")
+	})
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -76,56 +77,59 @@ func statusRequests(t *testing.T, c *client.Client) (n uint64) {
 }
 
 func TestTabsShareOnePoll(t *testing.T) {
-	testmain.Slow(t)
 	t.Parallel()
-	f := newCluster(t, 1).console(t, "*=r")
-	began, before := time.Now(), statusRequests(t, f.client)
-	loads := testmain.Size(3, 10)
-	var tabs []liveStream
-	for range 10 {
-		f.await(t, "/", "1 of 1")
-		tabs = append(tabs, f.subscribe(t, "overview-live"))
-		tabs[len(tabs)-1].until(t, "Overview")
-		for range loads {
-			f.get(t, "/").want(t, http.StatusOK)
+	bubble.Test(t, func(t *testing.T) {
+		f := newCluster(t, 1).console(t, "*=r")
+		began, before := time.Now(), statusRequests(t, f.client)
+		loads := testmain.Size(3, 10)
+		var tabs []liveStream
+		for range 10 {
+			f.await(t, "/", "1 of 1")
+			tabs = append(tabs, f.subscribe(t, "overview-live"))
+			tabs[len(tabs)-1].until(t, "Overview")
+			for range loads {
+				f.get(t, "/").want(t, http.StatusOK)
+			}
 		}
-	}
-	// One tab causes a poll of the node each second and of the layout every other second. The constant
-	// covers the first polls and the network probe. The limit grows with the time, not with the tabs.
-	served, limit := statusRequests(t, f.client)-before, 10+uint64(2*time.Since(began).Seconds())
-	if served < 2 || served > limit {
-		t.Errorf("10 tabs and %d page loads caused %d status requests, want 2 to %d", 10*loads, served, limit)
-	}
-	for i, tab := range tabs[maxStreams:] {
-		if rest, err := io.ReadAll(tab); err != nil || !strings.Contains(string(rest), "event: yield") {
-			t.Errorf("tab %d does not give its connection back: %q, %v", maxStreams+i, rest, err)
+		// One tab causes a poll of the node each second and of the layout every other second. The constant
+		// covers the first polls and the network probe. The limit grows with the time, not with the tabs.
+		served, limit := statusRequests(t, f.client)-before, 10+uint64(2*time.Since(began).Seconds())
+		if served < 2 || served > limit {
+			t.Errorf("10 tabs and %d page loads caused %d status requests, want 2 to %d", 10*loads, served, limit)
 		}
-	}
-	f.get(t, "/live?fragment=unknown").want(t, http.StatusBadRequest, "no fragment named")
+		for i, tab := range tabs[maxStreams:] {
+			if rest, err := io.ReadAll(tab); err != nil || !strings.Contains(string(rest), "event: yield") {
+				t.Errorf("tab %d does not give its connection back: %q, %v", maxStreams+i, rest, err)
+			}
+		}
+		f.get(t, "/live?fragment=unknown").want(t, http.StatusBadRequest, "no fragment named")
 
-	if err := f.server.Close(); err != nil {
-		t.Error(err)
-	}
-	if _, err := io.ReadAll(tabs[0]); err != nil {
-		t.Errorf("Close broke a stream instead of ending it: %v", err)
-	}
+		if err := f.server.Close(); err != nil {
+			t.Error(err)
+		}
+		if _, err := io.ReadAll(tabs[0]); err != nil {
+			t.Errorf("Close broke a stream instead of ending it: %v", err)
+		}
+	})
 }
 
 func TestSourcePollsOnlyWhileItIsRead(t *testing.T) {
 	t.Parallel()
-	m := &monitor{}
-	m.ctx, m.cancel = context.WithCancel(t.Context())
-	var unread, read atomic.Int64
-	newSource(m, time.Millisecond, func(context.Context) (int64, error) { return unread.Add(1), nil })
-	s := newSource(m, time.Millisecond, func(context.Context) (int64, error) {
-		if n := read.Add(1); n <= 20 {
-			return n, nil
+	bubble.Test(t, func(t *testing.T) {
+		m := &monitor{}
+		m.ctx, m.cancel = context.WithCancel(t.Context())
+		var unread, read atomic.Int64
+		newSource(m, time.Second, func(context.Context) (int64, error) { return unread.Add(1), nil })
+		s := newSource(m, time.Second, func(context.Context) (int64, error) {
+			if n := read.Add(1); n <= 20 {
+				return n, nil
+			}
+			return 0, io.EOF
+		})
+		testwait.True(t, patience, "a failed poll", func() bool { return s.get(t.Context()).Err != nil })
+		m.close()
+		if got := s.peek().Value; got != 20 || unread.Load() != 0 {
+			t.Errorf("the last good value is %d, and the unread source was polled %d times", got, unread.Load())
 		}
-		return 0, io.EOF
 	})
-	testwait.True(t, patience, "a failed poll", func() bool { return s.get(t.Context()).Err != nil })
-	m.close()
-	if got := s.peek().Value; got != 20 || unread.Load() != 0 {
-		t.Errorf("the last good value is %d, and the unread source was polled %d times", got, unread.Load())
-	}
 }

@@ -6,28 +6,31 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func TestNodePageShowsHealing(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := newCluster(t, 4) // The nodes n1 and n4 share group 1.
-	f, id := c.console(t, "*=rw,admin"), c.Layout.Nodes[3].ID
-	admin, page := f.client.Admin(), "/nodes/node?id="+id.String()
-	if err := admin.StartMaintenance(t.Context(), time.Hour, client.MaintenanceOptions{Node: id}); err != nil {
-		t.Fatal(err)
-	}
-	f.await(t, page, "Maintenance")
+	bubble.Test(t, func(t *testing.T) {
+		c := newManualCluster(t, 4) // The nodes n1 and n4 share group 1.
+		f, id := c.console(t, "*=rw,admin"), c.Layout.Nodes[3].ID
+		admin, page := f.client.Admin(), "/nodes/node?id="+id.String()
+		if err := admin.StartMaintenance(t.Context(), time.Hour, client.MaintenanceOptions{Node: id}); err != nil {
+			t.Fatal(err)
+		}
+		f.await(t, page, "Maintenance")
 
-	if err := c.Stop(3); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := admin.SetHealing(t.Context(), client.HealingChange{NodeDelay: new(layout.MinHealingDelay), Margin: new(1)}); err != nil {
-		t.Fatal(err)
-	}
-	if err := admin.EndMaintenance(t.Context(), client.MaintenanceOptions{}); err != nil {
-		t.Fatal(err)
-	}
-	f.awaitWithout(t, "Maintenance<", page, "Vacant", "Healing has moved its data", "op=remove-disk")
+		if err := c.Stop(3); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := admin.SetHealing(t.Context(), client.HealingChange{NodeDelay: new(layout.MinHealingDelay), Margin: new(1)}); err != nil {
+			t.Fatal(err)
+		}
+		if err := admin.EndMaintenance(t.Context(), client.MaintenanceOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		f.awaitWithout(t, "Maintenance<", page, "Vacant", "Healing has moved its data", "op=remove-disk")
+	})
 }

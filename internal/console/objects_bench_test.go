@@ -10,14 +10,21 @@ import (
 	"runtime/metrics"
 	"testing"
 	"time"
+
+	"github.com/foci-store/foci/internal/testing/testcluster"
 )
+
+// newBenchCluster is like newCluster in real time.
+func newBenchCluster(b *testing.B, n int) *testCluster {
+	return &testCluster{testcluster.StartInRealTime(b, withKey(testcluster.Config{Tables: testcluster.Nodes(n)}))}
+}
 
 var folderKeys = flag.Int("keys", 1_000_000, "number of keys in the bucket of BenchmarkFolder")
 
 // BenchmarkFolder opens folders of a large bucket on three nodes. Half of the keys are in one folder, and
 // the others are spread over 1,000 folders. Besides the mean, it reports the slowest page.
 func BenchmarkFolder(b *testing.B) {
-	f := newCluster(b, 3).console(b, "*=rw")
+	f := newBenchCluster(b, 3).console(b, "*=rw")
 	f.putObjects(b, *folderKeys, "x", func(i int) objectRef {
 		if i%2 == 0 {
 			return refOf("large", fmt.Sprintf("flat/%08d", i))
@@ -49,7 +56,7 @@ func BenchmarkFolder(b *testing.B) {
 // BenchmarkUpload uploads files of two sizes, and reports the largest live heap during each upload. The heap
 // includes that of the node, which runs in the same process.
 func BenchmarkUpload(b *testing.B) {
-	f := newCluster(b, 1).console(b, "*=rw")
+	f := newBenchCluster(b, 1).console(b, "*=rw")
 	for _, size := range []int64{256 << 20, 2 << 30} {
 		b.Run(fmt.Sprintf("%dMiB", size>>20), func(b *testing.B) {
 			b.SetBytes(size)

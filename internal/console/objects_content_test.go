@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"mime"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -40,11 +39,11 @@ func testUpload(t *testing.T, _ *testCluster, f *fixture) {
 	f.upload(t, "POST", uploadURL(refOf("uploads", strings.Repeat("k", foci.MaxKeyLen+1))), strings.NewReader(large), uploadFailed, "bytes long")
 }
 
-func testTruncatedUpload(t *testing.T, _ *testCluster, f *fixture) {
+func testTruncatedUpload(t *testing.T, c *testCluster, f *fixture) {
 	o := refOf("truncated", "a")
 	f.putObject(t, o, "kept")
 	for _, sent := range []int{0, 10, 2 * foci.MaxPayload} {
-		conn, err := net.Dial("tcp", f.server.listener.Addr().String())
+		conn, err := c.Network.Dial(t.Context(), "tcp", f.server.listener.Addr().String())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -52,7 +51,7 @@ func testTruncatedUpload(t *testing.T, _ *testCluster, f *fixture) {
 		g := f.site.guard
 		_, err = fmt.Fprintf(conn, "POST %s&replace=1 HTTP/1.1\r\nHost: localhost\r\nCookie: %s=%s\r\n%s: %s\r\nContent-Length: %d\r\n\r\n%s",
 			g.prefix+uploadURL(o), sessionCookie, g.session, csrfHeader, g.csrf, sent+1, strings.Repeat("x", sent))
-		if err != nil || conn.(*net.TCPConn).CloseWrite() != nil {
+		if err != nil || conn.(interface{ CloseWrite() error }).CloseWrite() != nil {
 			t.Fatal("cannot send the request:", err)
 		}
 		resp, err := http.ReadResponse(bufio.NewReader(conn), nil)

@@ -26,35 +26,28 @@ import (
 
 func TestObjectBrowser(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1)
-	f := c.console(t, "*=rw,admin")
-	for _, test := range []struct {
-		name string
-		run  func(*testing.T, *testCluster, *fixture)
-	}{
-		{"awkward keys", testAwkwardKeys},
-		{"bad addresses", testBadObjectAddresses},
-		{"paging", testFolderPaging},
-		{"versions", testObjectVersions},
-		{"many versions", testManyObjectVersions},
-		{"delete", testDeleteObject},
-		{"selection", testSelection},
-		{"tags and holds", testTagsAndHolds},
-		{"share", testShareObject},
-		{"change during confirmation", testChangeDuringConfirmation},
-		{"suspended versioning", testSuspendedVersioning},
-		{"object lock", testLockedObject},
-		{"limited rights", testLimitedObjectRights},
-		{"upload", testUpload},
-		{"truncated upload", testTruncatedUpload},
-		{"ranges", testDownloadRanges},
-		{"failed download", testFailedDownload},
-		{"stored scripts", testStoredScripts},
-		{"export", testExport},
-		{"encryption and appends", testSpecialObjects},
-	} {
-		t.Run(test.name, func(t *testing.T) { test.run(t, c, f) })
-	}
+	runOnConsoles(t, 1, map[string]consoleTest{
+		"awkward keys":               testAwkwardKeys,
+		"bad addresses":              testBadObjectAddresses,
+		"paging":                     testFolderPaging,
+		"versions":                   testObjectVersions,
+		"many versions":              testManyObjectVersions,
+		"delete":                     testDeleteObject,
+		"selection":                  testSelection,
+		"tags and holds":             testTagsAndHolds,
+		"share":                      testShareObject,
+		"change during confirmation": testChangeDuringConfirmation,
+		"suspended versioning":       testSuspendedVersioning,
+		"object lock":                testLockedObject,
+		"limited rights":             testLimitedObjectRights,
+		"upload":                     testUpload,
+		"truncated upload":           testTruncatedUpload,
+		"ranges":                     testDownloadRanges,
+		"failed download":            testFailedDownload,
+		"stored scripts":             testStoredScripts,
+		"export":                     testExport,
+		"encryption and appends":     testSpecialObjects,
+	})
 }
 
 func refOf(bucket, key string) objectRef { return objectRef{Name: foci.Name{Bucket: bucket, Key: key}} }

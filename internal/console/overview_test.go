@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -17,59 +18,63 @@ import (
 func TestOverviewFollowsFailures(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := newCluster(t, 4) // Group 1 has the nodes n1 and n4.
-	f := c.console(t, "*=rw")
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		c := newManualCluster(t, 4) // Group 1 has the nodes n1 and n4.
+		f := c.console(t, "*=rw")
+		check := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	tab := f.subscribe(t, "overview-live")
-	tab.until(t, "All data is available", "<strong>1</strong> more node may fail", "4 of 4", "4 of 4 disks in service")
+		tab := f.subscribe(t, "overview-live")
+		tab.until(t, "All data is available", "<strong>1</strong> more node may fail", "4 of 4", "4 of 4 disks in service")
 
-	_, err := f.session.Put(t.Context(), foci.Name{Bucket: "docs", Key: "a"}, strings.NewReader(strings.Repeat("x", 3<<10)), 3<<10, client.PutOptions{})
-	check(err)
-	tab.until(t, `<span class="value">3 KiB</span>`, "Disk writes", "<meter", "with 3 replicas")
-	reader := c.console(t, "docs=r")
-	reader.await(t, "/", "<meter")
+		_, err := f.session.Put(t.Context(), foci.Name{Bucket: "docs", Key: "a"}, strings.NewReader(strings.Repeat("x", 3<<10)), 3<<10, client.PutOptions{})
+		check(err)
+		tab.until(t, `<span class="value">3 KiB</span>`, "Disk writes", "<meter", "with 3 replicas")
+		reader := c.console(t, "docs=r")
+		reader.await(t, "/", "<meter")
 
-	check(c.Stop(3))
-	tab.until(t, "redundancy is reduced", "<strong>0</strong> more nodes may fail", "1 of 2 disks", "silent node", "start the node")
-	reader.awaitWithout(t, "<meter", "/", "3 of 4", "All data is available", "needs the right to read all buckets")
+		check(c.Stop(3))
+		tab.until(t, "redundancy is reduced", "<strong>0</strong> more nodes may fail", "1 of 2 disks", "silent node", "start the node")
+		reader.awaitWithout(t, "<meter", "/", "3 of 4", "All data is available", "needs the right to read all buckets")
 
-	check(c.Stop(1))
-	tab.until(t, "Reads and writes fail in the default groups", "no further failure")
-	check(c.Stop(0))
-	check(c.Stop(2))
-	tab.until(t, "0 of 4")
-	f.await(t, "/", "cannot reach any node")
+		check(c.Stop(1))
+		tab.until(t, "Reads and writes fail in the default groups", "no further failure")
+		check(c.Stop(0))
+		check(c.Stop(2))
+		tab.until(t, "0 of 4")
+		f.await(t, "/", "cannot reach any node")
 
-	for i := range c.Nodes {
-		check(c.Start(i))
-	}
-	tab.until(t, "4 of 4", "<strong>1</strong> more node may fail")
+		for i := range c.Nodes {
+			check(c.Start(i))
+		}
+		tab.until(t, "4 of 4", "<strong>1</strong> more node may fail")
+	})
 }
 
 // Another client creates the bucket, so the console must fetch the new layout on its own.
 func TestOverviewJudgesBucketsWithTheirOwnGroups(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := newCluster(t, 3)
-	f, admin := c.console(t, "docs=r"), c.config(t, "*=rw,admin").Client
-	if err := admin.CreateBucket(t.Context(), "single", client.BucketOptions{Groups: []foci.Group{3}}); err != nil {
-		t.Fatal(err)
-	}
-	f.await(t, "/", "the weakest bucket is single", "<strong>0</strong> more nodes may fail", "Your credential cannot write")
-	if err := admin.SetBucket(t.Context(), "single", client.BucketSettings{LowRedundancyAccepted: new(true)}); err != nil {
-		t.Fatal(err)
-	}
-	f.await(t, "/", "accepted risk")
-	c.console(t, "*=r,docs=w").await(t, "/", "All data is available").wantNot(t, "Your credential cannot write")
-	if err := c.Stop(2); err != nil {
-		t.Fatal(err)
-	}
-	f.await(t, "/", "Reads and writes fail in bucket single")
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		f, admin := c.console(t, "docs=r"), c.config(t, "*=rw,admin").Client
+		if err := admin.CreateBucket(t.Context(), "single", client.BucketOptions{Groups: []foci.Group{3}}); err != nil {
+			t.Fatal(err)
+		}
+		f.await(t, "/", "the weakest bucket is single", "<strong>0</strong> more nodes may fail", "Your credential cannot write")
+		if err := admin.SetBucket(t.Context(), "single", client.BucketSettings{LowRedundancyAccepted: new(true)}); err != nil {
+			t.Fatal(err)
+		}
+		f.await(t, "/", "accepted risk")
+		c.console(t, "*=r,docs=w").await(t, "/", "All data is available").wantNot(t, "Your credential cannot write")
+		if err := c.Stop(2); err != nil {
+			t.Fatal(err)
+		}
+		f.await(t, "/", "Reads and writes fail in bucket single")
+	})
 }
 
 func TestDisksThatRefuseWritesDoNotCount(t *testing.T) {
@@ -179,7 +184,7 @@ func TestFlappingNodesDoNotCauseConstantProbes(t *testing.T) {
 // files. The metric first-ms is the time of the first visit, for which the console must poll the cluster.
 // All nodes run in this process, so the machine must be idle.
 func BenchmarkOverview(b *testing.B) {
-	f := newCluster(b, 30).console(b, "*=rw,admin")
+	f := newBenchCluster(b, 30).console(b, "*=rw,admin")
 	testwait.Until(b, patience, "the nodes to finish connecting", func() error {
 		began := time.Now()
 		all, err := f.client.Mesh(b.Context())

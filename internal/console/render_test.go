@@ -11,37 +11,39 @@ import (
 	"unicode"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
 func TestRendering(t *testing.T) {
 	t.Parallel()
-	cfg := newCluster(t, 1).config(t, "*=r")
-	cfg.Context = "<b>a\u202eb\n</b>"
-	f := open(t, cfg, &http.Transport{})
-	rt, ui := f.site.router, f.site.ui
-	rt.page("/denied", func(http.ResponseWriter, *http.Request) error {
-		return foci.Errorf(foci.Denied, "may not read <script> href=\"/x\" \u202e\x1b")
-	})
-	rt.action("/remove", func(w http.ResponseWriter, r *http.Request) error {
-		if ok, err := ui.confirmed(w, r, confirmation{Title: "Remove it?", Button: "Remove", Type: "docs"}); !ok {
-			return err
-		}
-		return ui.redirect(w, r, "/", "Removed "+r.FormValue("key")+r.FormValue("field"))
-	})
-	rt.stream("GET /broken", func(w http.ResponseWriter, _ *http.Request) error {
-		_, _ = io.WriteString(w, "half")
-		return errors.Join(http.NewResponseController(w).Flush(), foci.Corrupt)
-	})
+	bubble.Test(t, func(t *testing.T) {
+		cfg := newCluster(t, 1).config(t, "*=r")
+		cfg.Context = "<b>a\u202eb\n</b>"
+		f := open(t, cfg, bubble.Transport(t))
+		rt, ui := f.site.router, f.site.ui
+		rt.page("/denied", func(http.ResponseWriter, *http.Request) error {
+			return foci.Errorf(foci.Denied, "may not read <script> href=\"/x\" \u202e\x1b")
+		})
+		rt.action("/remove", func(w http.ResponseWriter, r *http.Request) error {
+			if ok, err := ui.confirmed(w, r, confirmation{Title: "Remove it?", Button: "Remove", Type: "docs"}); !ok {
+				return err
+			}
+			return ui.redirect(w, r, "/", "Removed "+r.FormValue("key")+r.FormValue("field"))
+		})
+		rt.stream("GET /broken", func(w http.ResponseWriter, _ *http.Request) error {
+			_, _ = io.WriteString(w, "half")
+			return errors.Join(http.NewResponseController(w).Flush(), foci.Corrupt)
+		})
 
-	t.Run("unknown page", func(t *testing.T) {
+		// An unknown page has the navigation.
 		f.send(t, "GET", f.url("/nowhere"), nil).want(t, http.StatusNotFound, "no page at this address", `href="`+rt.guard.prefix+`/mesh"`, `href="/static/console.css"`)
-	})
-	t.Run("names are text", func(t *testing.T) {
+
+		// Names are text.
 		r := f.get(t, "/denied")
 		r.want(t, http.StatusOK, "does not allow this", `&lt;script&gt; href=&#34;/x&#34; \u202e\x1b`, `<bdi class="name">&lt;b&gt;a\u202eb\n&lt;/b&gt;</bdi>`)
 		r.wantNot(t, "\u202e", "\x1b", "<b>")
-	})
-	t.Run("confirmation and notice", func(t *testing.T) {
+
+		// An action asks for a confirmation, and leaves a notice.
 		const path = "/remove?key=a%0Ab"
 		f.post(t, path, url.Values{"field": {`"/`}}).want(t, http.StatusOK, "Remove it?", `action="`+path+`"`, `name="field" value="&#34;/"`)
 		f.post(t, path, url.Values{"typed": {"docs"}}).want(t, http.StatusOK, "Remove it?")
@@ -49,8 +51,8 @@ func TestRendering(t *testing.T) {
 		f.confirm(t, path, url.Values{"typed": {"docs"}, "field": {"<"}}).want(t, http.StatusSeeOther)
 		f.get(t, "/").want(t, http.StatusOK, "Removed a\nb&lt;")
 		f.get(t, "/").wantNot(t, "Removed")
-	})
-	t.Run("a broken download does not look complete", func(t *testing.T) {
+
+		// A broken download does not look complete.
 		resp, err := f.http.Get(f.url("/broken"))
 		if err != nil {
 			t.Fatal(err)

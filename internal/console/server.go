@@ -59,6 +59,9 @@ type Server struct {
 
 // Start listens at cfg.Listen and serves the console until Close is called.
 func Start(cfg Config) (*Server, error) {
+	if err := CheckListen(cfg.Listen, cfg.Certificate != nil); err != nil {
+		return nil, err
+	}
 	l, err := listen(peer.Of(cfg.Client).Network(), cfg.Listen, cfg.Certificate)
 	if err != nil {
 		return nil, err
@@ -104,9 +107,6 @@ func CheckListen(addr string, withTLS bool) error {
 }
 
 func listen(n network.Network, addr string, cert *tls.Certificate) (net.Listener, error) {
-	if err := CheckListen(addr, cert != nil); err != nil {
-		return nil, err
-	}
 	if port, ok := strings.CutPrefix(strings.ToLower(addr), "localhost:"); ok {
 		addr = "127.0.0.1:" + port // The resolver could map the name to another address.
 	}

@@ -12,44 +12,48 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 func TestTransactionsPage(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3)
-	f := c.console(t, "*=rw")
-	object := foci.Name{Bucket: "docs", Key: "<script>x</script>"}
-	put := func(ctx context.Context) error {
-		_, err := f.client.Session(client.SessionOptions{Ack: foci.All, Timeout: 2 * patience}).Put(ctx, object, strings.NewReader("x"), 1, client.PutOptions{})
-		return err
-	}
-	f.await(t, "/transactions", "No request is waiting", "Requests by process")
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		f := c.console(t, "*=rw")
+		object := foci.Name{Bucket: "docs", Key: "<script>x</script>"}
+		put := func(ctx context.Context) error {
+			_, err := f.client.Session(client.SessionOptions{Ack: foci.All, Timeout: 2 * patience}).Put(ctx, object, strings.NewReader("x"), 1, client.PutOptions{})
+			return err
+		}
+		f.await(t, "/transactions", "No request is waiting", "Requests by process")
 
-	t.Run("a write's waterfall", func(t *testing.T) {
+		// A traced write has a waterfall.
 		id := foci.TraceID(2).Note()
 		if err := put(client.WithTrace(t.Context(), id)); err != nil {
 			t.Fatal(err)
 		}
 		// These rows appear only if the waterfall understands the steps that clients and nodes record.
 		f.await(t, "/transactions/trace?id="+id.String(), `<tr class="answered">`, `<tr class="stored">`, " to n3, class reg, group 3")
-	})
-	t.Run("a forwarded write", func(t *testing.T) { showsForwardedWrite(t, c) })
-	t.Run("a read-only credential traces a read", func(t *testing.T) {
+
+		// A forwarded write has a waterfall too.
+		showsForwardedWrite(t, c)
+
+		// A read-only credential traces a read.
 		reader := c.console(t, "*=r")
 		for _, name := range []string{"docs/" + object.Key, exampleObject} {
 			r := reader.post(t, "/transactions/trace", url.Values{"object": {name}})
 			r.want(t, http.StatusSeeOther)
 			reader.await(t, r.Header.Get("Location"), `<tr class="answered">`).wantNot(t, "<script>x")
 		}
-	})
-	t.Run("bad input", func(t *testing.T) {
+
+		// Bad input is refused.
 		f.post(t, "/transactions/trace", url.Values{"object": {"docs"}}).want(t, http.StatusBadRequest, "BUCKET/KEY")
 		f.get(t, "/transactions/trace").want(t, http.StatusBadRequest, "16 hexadecimal digits")
 		f.get(t, "/transactions/trace?id=xyz").want(t, http.StatusBadRequest, "16 hexadecimal digits")
 		f.get(t, "/transactions/trace?id=0123456789abcdef").want(t, http.StatusOK, "No process remembers this trace")
-	})
-	t.Run("a write waits for a node", func(t *testing.T) {
+
+		// A write waits for a node.
 		if err := c.Stop(2); err != nil {
 			t.Fatal(err)
 		}
@@ -67,7 +71,7 @@ func TestTransactionsPage(t *testing.T) {
 }
 
 func showsForwardedWrite(t *testing.T, c *testCluster) {
-	f := open(t, c.configWith(t, "*=rw", client.Config{Forward: foci.ForwardAlways, Stall: patience}), &http.Transport{})
+	f := open(t, c.configWith(t, "*=rw", client.Config{Forward: foci.ForwardAlways, Stall: patience}), bubble.Transport(t))
 	own, id := peer.Of(f.client), foci.TraceID(4).Note()
 	testwait.True(t, patience, "the console is linked to every node", func() bool {
 		return own.Paths().IsUp(c.Nodes[0].ID()) && own.Paths().IsUp(c.Nodes[1].ID()) && own.Paths().IsUp(c.Nodes[2].ID())

@@ -17,6 +17,7 @@ import (
 	"github.com/foci-store/foci/internal/remote/openid"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
 const homePolicy = `{"Version": "2012-10-17", "Statement": [
@@ -52,29 +53,34 @@ func noError(t testing.TB, err error) {
 // TestAccessPages runs its steps in order, because the later steps use the policy home.
 func TestAccessPages(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1)
-	f := c.console(t, "*=rw,admin")
-	t.Run("policies", func(t *testing.T) { testIdentityPolicies(t, f) })
-	t.Run("users", func(t *testing.T) { testUserRestrictions(t, f) })
-	t.Run("explain", func(t *testing.T) { testExplain(t, f) })
-	t.Run("roles", func(t *testing.T) { testRoles(t, f) })
-	t.Run("providers", func(t *testing.T) { testProviders(t, f) })
-	t.Run("bucket policy", func(t *testing.T) {
-		noError(t, f.client.CreateBucket(t.Context(), "site", client.BucketOptions{}))
-		const page, text = "/buckets/policy?bucket=site", `{"Statement":{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::site/*"}}`
-		form := formOf("version", versionUnread, "text", text)
-		c.console(t, "*=rw").post(t, page, form).want(t, http.StatusForbidden, "needs the admin right")
-		f.get(t, page).want(t, http.StatusOK, "The bucket has no policy")
-		f.post(t, page, form).want(t, http.StatusSeeOther)
-		f.get(t, "/buckets/public?bucket=site").want(t, http.StatusOK, `data-status="public"`)
-		f.get(t, "/users/explain?user=ann&operation=GetObject&resource=site/a").want(t, http.StatusOK, "Allowed", "the policy of bucket site", "<mark>")
-		f.get(t, page).wantNot(t, "Warning:")
-		denial := strings.Replace(text, "Allow", "Deny", 1)
-		f.post(t, page, formOf("version", versionUnread, "text", denial)).want(t, http.StatusSeeOther)
-		f.get(t, page).want(t, http.StatusOK, "line 1, column 14", "add s3:GetObjectVersion")
-		f.post(t, "/buckets/policy?bucket=absent", form).want(t, http.StatusNotFound)
-		f.post(t, "/buckets/policy?bucket="+reserved.Bucket, form).want(t, http.StatusBadRequest)
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		f := c.console(t, "*=rw,admin")
+		// Each step uses the policies, users and roles of the steps before it.
+		testIdentityPolicies(t, f)
+		testUserRestrictions(t, f)
+		testExplain(t, f)
+		testRoles(t, f)
+		testProviders(t, f)
+		testBucketPolicy(t, c, f)
 	})
+}
+
+func testBucketPolicy(t *testing.T, c *testCluster, f *fixture) {
+	noError(t, f.client.CreateBucket(t.Context(), "site", client.BucketOptions{}))
+	const page, text = "/buckets/policy?bucket=site", `{"Statement":{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::site/*"}}`
+	form := formOf("version", versionUnread, "text", text)
+	c.console(t, "*=rw").post(t, page, form).want(t, http.StatusForbidden, "needs the admin right")
+	f.get(t, page).want(t, http.StatusOK, "The bucket has no policy")
+	f.post(t, page, form).want(t, http.StatusSeeOther)
+	f.get(t, "/buckets/public?bucket=site").want(t, http.StatusOK, `data-status="public"`)
+	f.get(t, "/users/explain?user=ann&operation=GetObject&resource=site/a").want(t, http.StatusOK, "Allowed", "the policy of bucket site", "<mark>")
+	f.get(t, page).wantNot(t, "Warning:")
+	denial := strings.Replace(text, "Allow", "Deny", 1)
+	f.post(t, page, formOf("version", versionUnread, "text", denial)).want(t, http.StatusSeeOther)
+	f.get(t, page).want(t, http.StatusOK, "line 1, column 14", "add s3:GetObjectVersion")
+	f.post(t, "/buckets/policy?bucket=absent", form).want(t, http.StatusNotFound)
+	f.post(t, "/buckets/policy?bucket="+reserved.Bucket, form).want(t, http.StatusBadRequest)
 }
 
 func testIdentityPolicies(t *testing.T, f *fixture) {

@@ -71,23 +71,16 @@ func wantUser(t *testing.T, f *fixture, name, allowed string, secrets ...string)
 
 func TestUserPages(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1)
-	f := c.console(t, "*=rw,admin")
-	f.get(t, "/users").want(t, http.StatusOK, "No users yet")
-	for _, test := range []struct {
-		name string
-		run  func(*testing.T, *testCluster, *fixture)
-	}{
-		{"add, change and rotate", testUserKeys},
-		{"remove and add again", testUserRemoval},
-		{"bad input", testUserBadInput},
-		{"without the right", testUsersWithoutAdmin},
-	} {
-		t.Run(test.name, func(t *testing.T) { test.run(t, c, f) })
-	}
+	runOnConsoles(t, 1, map[string]consoleTest{
+		"add, change and rotate": testUserKeys,
+		"remove and add again":   testUserRemoval,
+		"bad input":              testUserBadInput,
+		"without the right":      testUsersWithoutAdmin,
+	})
 }
 
 func testUserKeys(t *testing.T, _ *testCluster, f *fixture) {
+	f.get(t, "/users").want(t, http.StatusOK, "No users yet")
 	add := url.Values{"name": {"alice"}, "all": {"r"}, "bucket": {"photos", ""}, "access": {"rw", "r"}}
 	first := takeSecret(t, f, f.post(t, "/users/new", add))
 	f.post(t, "/users/new", add).want(t, http.StatusConflict, "already exists")

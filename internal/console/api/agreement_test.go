@@ -12,6 +12,7 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/operate/declare"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -116,25 +117,27 @@ func TestRandomChangesAgreeWithApply(t *testing.T) {
 	for seed := range testmain.Size[uint64](1, 8) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
-			all := menus(emptyStore(t))
-			w := twins{newRig(t, dial(t, startCluster(t, 1), 0)), dial(t, startCluster(t, 1), 0)}
-			random, succeeded := rand.New(rand.NewPCG(seed, 1)), map[bool]int{}
-			steps := testmain.Size(60, 300)
-			for range steps {
-				got, errPlan := w.step(random, all[random.IntN(len(all))])
-				if (got.status < 300) != (errPlan == nil) || got.status >= 500 {
-					t.Fatalf("%s: the API returns %d %s, and the plan returns %v", got.request, got.status, got.text, errPlan)
+			bubble.Test(t, func(t *testing.T) {
+				all := menus(emptyStore(t))
+				w := twins{newRig(t, dial(t, startCluster(t, 1), 0)), dial(t, startCluster(t, 1), 0)}
+				random, succeeded := rand.New(rand.NewPCG(seed, 1)), map[bool]int{}
+				steps := testmain.Size(60, 300)
+				for range steps {
+					got, errPlan := w.step(random, all[random.IntN(len(all))])
+					if (got.status < 300) != (errPlan == nil) || got.status >= 500 {
+						t.Fatalf("%s: the API returns %d %s, and the plan returns %v", got.request, got.status, got.text, errPlan)
+					}
+					succeeded[errPlan == nil]++
+					a, errA := must(declare.Export(t.Context(), w.caller.Client)).YAML()
+					b, errB := must(declare.Export(t.Context(), w.applied)).YAML()
+					if err := errors.Join(errA, errB); err != nil || a != b {
+						t.Fatalf("%s: the exports differ: %v\nthrough the API:\n%s\nthrough plans:\n%s", got.request, err, a, b)
+					}
 				}
-				succeeded[errPlan == nil]++
-				a, errA := must(declare.Export(t.Context(), w.caller.Client)).YAML()
-				b, errB := must(declare.Export(t.Context(), w.applied)).YAML()
-				if err := errors.Join(errA, errB); err != nil || a != b {
-					t.Fatalf("%s: the exports differ: %v\nthrough the API:\n%s\nthrough plans:\n%s", got.request, err, a, b)
+				if succeeded[true] < steps/3 || succeeded[false] == 0 {
+					t.Errorf("%d changes succeeded and %d failed, want enough of both", succeeded[true], succeeded[false])
 				}
-			}
-			if succeeded[true] < steps/3 || succeeded[false] == 0 {
-				t.Errorf("%d changes succeeded and %d failed, want enough of both", succeeded[true], succeeded[false])
-			}
+			})
 		})
 	}
 }

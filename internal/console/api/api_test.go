@@ -13,6 +13,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/operate/declare"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -111,49 +112,53 @@ func TestNoRouteAcceptsSecretReferences(t *testing.T) {
 
 func TestSettingsNameNoLocalPaths(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, dial(t, startCluster(t, 1), 0))
-	dir := t.TempDir()
-	path, url := string(must(json.Marshal(dir))), string(must(json.Marshal("file://"+dir)))
-	const provider = `{"name":"corp","issuer":"https://127.0.0.1/corp","client_id":"foci",`
-	for _, value := range []string{path, url} {
-		r.do("POST", "backups", `{"name":"local","repository":`+value+`}`).want(400, `"field":"repository"`)
-		r.do("POST", "destinations", `{"name":"local","kind":"s3","address":`+value+`}`).want(400)
-		r.do("POST", "destinations", `{"name":"local","kind":"s3","address":"https://127.0.0.1","ca":`+value+`}`).want(400)
-		for _, field := range []string{"ca", "jwks", "internal_url"} {
-			r.do("POST", "providers", provider+`"`+field+`":`+value+`}`).want(400)
+	bubble.Test(t, func(t *testing.T) {
+		r := newRig(t, dial(t, startCluster(t, 1), 0))
+		dir := t.TempDir()
+		path, url := string(must(json.Marshal(dir))), string(must(json.Marshal("file://"+dir)))
+		const provider = `{"name":"corp","issuer":"https://127.0.0.1/corp","client_id":"foci",`
+		for _, value := range []string{path, url} {
+			r.do("POST", "backups", `{"name":"local","repository":`+value+`}`).want(400, `"field":"repository"`)
+			r.do("POST", "destinations", `{"name":"local","kind":"s3","address":`+value+`}`).want(400)
+			r.do("POST", "destinations", `{"name":"local","kind":"s3","address":"https://127.0.0.1","ca":`+value+`}`).want(400)
+			for _, field := range []string{"ca", "jwks", "internal_url"} {
+				r.do("POST", "providers", provider+`"`+field+`":`+value+`}`).want(400)
+			}
 		}
-	}
+	})
 }
 
 func TestSecretsAndConsent(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, dial(t, startCluster(t, 1), 0))
-	ann := r.create("users", "\ufeff"+`{"name":"ann"}`)
-	key := r.create("users/ann/keys", `{"name":"app"}`)
-	bob := r.create("users", `{"name":"bob","secret":"hidden-secret-1"}`)
-	if ann.field("secret") == "" || key.field("secret") == "" || bob.field("secret") != "" {
-		t.Fatalf("want only the generated secrets: %s%s%s", ann.text, key.text, bob.text)
-	}
-	// Creating bob must not drop the digest of ann's secret, so sending the same secret again changes nothing.
-	r.do("PATCH", "users/ann", `{"secret":"`+ann.field("secret")+`"}`).want(200, ann.field("version"))
-	risky := r.do("PATCH", "users/ann", `{"secret":"hidden-secret-2"}`).want(409, `"risks_not_accepted"`, "stop working")
-	r.get("users/ann").want(200, ann.field("version"))
-	r.do("PATCH", "users/ann?accept_risks=true", `{"secret":"hidden-secret-2"}`).want(200)
-	r.do("PATCH", "users/ann", `{}`, ann.header.Get("ETag")).want(412)
-	r.do("PATCH", "users/ann", `{}`, "").want(412)
-	r.do("PATCH", "users/ann", `{}`, "*").want(200)
-	r.do("PATCH", "users/ann", `{"secret":"none"}`).want(400, `"field":"secret"`)
-	r.do("PATCH", "users/ann", `{"policies":["missing"]}`).want(400, `"field":"policies"`)
-	r.do("POST", "users/ann/keys", `{"name":"other","policies":["missing"]}`).want(400, `"field":"policies"`)
-	r.do("POST", "users/ann/keys", `{"name":"app"}`).want(409)
-	r.do("POST", "users/nobody/keys", `{"name":"app"}`).want(404)
-	r.do("DELETE", "users/ann/keys/app", "", "other").want(412)
-	seen := risky.text + r.get("users").text + r.get("users/ann/keys").text + r.get("users/ann/keys/app").text + strings.Join(r.audit, "\n")
-	for _, secret := range []string{"hidden", ann.field("secret"), key.field("secret")} {
-		if strings.Contains(seen, secret) {
-			t.Errorf("the secret %s appears again: %s", secret, seen)
+	bubble.Test(t, func(t *testing.T) {
+		r := newRig(t, dial(t, startCluster(t, 1), 0))
+		ann := r.create("users", "\ufeff"+`{"name":"ann"}`)
+		key := r.create("users/ann/keys", `{"name":"app"}`)
+		bob := r.create("users", `{"name":"bob","secret":"hidden-secret-1"}`)
+		if ann.field("secret") == "" || key.field("secret") == "" || bob.field("secret") != "" {
+			t.Fatalf("want only the generated secrets: %s%s%s", ann.text, key.text, bob.text)
 		}
-	}
+		// Creating bob must not drop the digest of ann's secret, so sending the same secret again changes nothing.
+		r.do("PATCH", "users/ann", `{"secret":"`+ann.field("secret")+`"}`).want(200, ann.field("version"))
+		risky := r.do("PATCH", "users/ann", `{"secret":"hidden-secret-2"}`).want(409, `"risks_not_accepted"`, "stop working")
+		r.get("users/ann").want(200, ann.field("version"))
+		r.do("PATCH", "users/ann?accept_risks=true", `{"secret":"hidden-secret-2"}`).want(200)
+		r.do("PATCH", "users/ann", `{}`, ann.header.Get("ETag")).want(412)
+		r.do("PATCH", "users/ann", `{}`, "").want(412)
+		r.do("PATCH", "users/ann", `{}`, "*").want(200)
+		r.do("PATCH", "users/ann", `{"secret":"none"}`).want(400, `"field":"secret"`)
+		r.do("PATCH", "users/ann", `{"policies":["missing"]}`).want(400, `"field":"policies"`)
+		r.do("POST", "users/ann/keys", `{"name":"other","policies":["missing"]}`).want(400, `"field":"policies"`)
+		r.do("POST", "users/ann/keys", `{"name":"app"}`).want(409)
+		r.do("POST", "users/nobody/keys", `{"name":"app"}`).want(404)
+		r.do("DELETE", "users/ann/keys/app", "", "other").want(412)
+		seen := risky.text + r.get("users").text + r.get("users/ann/keys").text + r.get("users/ann/keys/app").text + strings.Join(r.audit, "\n")
+		for _, secret := range []string{"hidden", ann.field("secret"), key.field("secret")} {
+			if strings.Contains(seen, secret) {
+				t.Errorf("the secret %s appears again: %s", secret, seen)
+			}
+		}
+	})
 }
 
 // names reads every page of a list, and returns the given field of each item.
@@ -171,58 +176,62 @@ func (r *rig) names(path, field string) (all []string) {
 
 func TestPagesAndBuckets(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, dial(t, startCluster(t, 1), 0))
-	want := []string{"aaa", "bbb", "ccc", "ddd", "first"}
-	for _, name := range want {
-		r.create("users", `{"name":"`+name+`"}`)
-		r.create("users/aaa/keys", `{"name":"`+name+`"}`)
-		r.create("roles", `{"name":"`+name+`"}`)
-		r.create("policies", `{"name":"`+name+`","document":`+readDocs+`}`)
-		if name != "first" {
-			r.create("buckets", `{"name":"`+name+`"}`)
+	bubble.Test(t, func(t *testing.T) {
+		r := newRig(t, dial(t, startCluster(t, 1), 0))
+		want := []string{"aaa", "bbb", "ccc", "ddd", "first"}
+		for _, name := range want {
+			r.create("users", `{"name":"`+name+`"}`)
+			r.create("users/aaa/keys", `{"name":"`+name+`"}`)
+			r.create("roles", `{"name":"`+name+`"}`)
+			r.create("policies", `{"name":"`+name+`","document":`+readDocs+`}`)
+			if name != "first" {
+				r.create("buckets", `{"name":"`+name+`"}`)
+			}
 		}
-	}
-	r.create("users", `{"name":"abc"}`)
-	r.do("DELETE", "users/abc", "").want(204) // The record of a removed user stays, and must not shorten a page.
-	for path, field := range map[string]string{"users": "name", "users/aaa/keys": "name", "roles": "name", "policies": "name", "buckets": "name", "usage": "bucket"} {
-		if got := r.names(path, field); !slices.Equal(got, want) {
-			t.Errorf("%s: got %v, want %v", path, got, want)
+		r.create("users", `{"name":"abc"}`)
+		r.do("DELETE", "users/abc", "").want(204) // The record of a removed user stays, and must not shorten a page.
+		for path, field := range map[string]string{"users": "name", "users/aaa/keys": "name", "roles": "name", "policies": "name", "buckets": "name", "usage": "bucket"} {
+			if got := r.names(path, field); !slices.Equal(got, want) {
+				t.Errorf("%s: got %v, want %v", path, got, want)
+			}
 		}
-	}
-	r.get("buckets/first/usage").want(200, `"objects":1,"bytes":3`)
-	r.do("DELETE", "buckets/first?accept_risks=true", "").want(409)
-	for _, path := range []string{"buckets/a*", "buckets/foci.s3", "buckets/foci.s3/usage", "buckets/nothing/usage", "users/a%2Fb", "policies/a%20b", "policies/read-only"} {
-		r.do("GET", path, "").want(404)
-	}
-	r.do("POST", "buckets", `{"name":"foci.s3"}`).want(400)
+		r.get("buckets/first/usage").want(200, `"objects":1,"bytes":3`)
+		r.do("DELETE", "buckets/first?accept_risks=true", "").want(409)
+		for _, path := range []string{"buckets/a*", "buckets/foci.s3", "buckets/foci.s3/usage", "buckets/nothing/usage", "users/a%2Fb", "policies/a%20b", "policies/read-only"} {
+			r.do("GET", path, "").want(404)
+		}
+		r.do("POST", "buckets", `{"name":"foci.s3"}`).want(400)
+	})
 }
 
 func TestConcurrentConditionalChanges(t *testing.T) {
 	t.Parallel()
-	cluster := startCluster(t, 3)
-	rigs := []*rig{newRig(t, dial(t, cluster, 0)), newRig(t, dial(t, cluster, 2))}
-	rigs[0].create("users", `{"name":"ann"}`)
-	rigs[0].create("buckets", `{"name":"docs"}`)
-	changes := [][2]string{
-		{"buckets/docs", `{"quota":{"objects":%d}}`}, // The layout holds a quota.
-		{"buckets/docs", `{"tags":{"round":"%d"}}`},
-		{"users/ann", `{"secret":"secret-number-%d"}`},
-	}
-	for round := range testmain.Size(1, 20) * len(changes) {
-		path, body := changes[round%len(changes)][0], changes[round%len(changes)][1]
-		version := rigs[round%2].get(path).field("version")
-		var got [2]*reply
-		var both sync.WaitGroup
-		for i, r := range rigs {
-			both.Go(func() { got[i] = r.do("PATCH", path+"?accept_risks=true", fmt.Sprintf(body, 2*round+i+1), version) })
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startCluster(t, 3)
+		rigs := []*rig{newRig(t, dial(t, cluster, 0)), newRig(t, dial(t, cluster, 2))}
+		rigs[0].create("users", `{"name":"ann"}`)
+		rigs[0].create("buckets", `{"name":"docs"}`)
+		changes := [][2]string{
+			{"buckets/docs", `{"quota":{"objects":%d}}`}, // The layout holds a quota.
+			{"buckets/docs", `{"tags":{"round":"%d"}}`},
+			{"users/ann", `{"secret":"secret-number-%d"}`},
 		}
-		both.Wait()
-		winner := slices.IndexFunc(got[:], func(r *reply) bool { return r.status == 200 })
-		if winner < 0 || got[1-winner].status != 412 {
-			t.Fatalf("%s: want one success and one 412:\n%s%s", path, got[0].text, got[1].text)
+		for round := range testmain.Size(1, 20) * len(changes) {
+			path, body := changes[round%len(changes)][0], changes[round%len(changes)][1]
+			version := rigs[round%2].get(path).field("version")
+			var got [2]*reply
+			var both sync.WaitGroup
+			for i, r := range rigs {
+				both.Go(func() { got[i] = r.do("PATCH", path+"?accept_risks=true", fmt.Sprintf(body, 2*round+i+1), version) })
+			}
+			both.Wait()
+			winner := slices.IndexFunc(got[:], func(r *reply) bool { return r.status == 200 })
+			if winner < 0 || got[1-winner].status != 412 {
+				t.Fatalf("%s: want one success and one 412:\n%s%s", path, got[0].text, got[1].text)
+			}
+			rigs[1-winner].get(path).want(200, got[winner].field("version"))
 		}
-		rigs[1-winner].get(path).want(200, got[winner].field("version"))
-	}
+	})
 }
 
 func TestWithoutFlags(t *testing.T) {
@@ -269,15 +278,17 @@ func FuzzBody(f *testing.F) {
 
 func TestReadOnlyCallerGetsNoWebhookPath(t *testing.T) {
 	t.Parallel()
-	r, server := newRig(t, dial(t, startCluster(t, 1), 0)), emptyStore(t)
-	r.create("destinations", `{"name":"chat","kind":"webhook","address":"`+server+`/hidden?token=hidden","secret":"a-signing-key-of-a-test"}`).want(201, "/hidden")
-	r.create("alerts", `{"name":"chat"}`)
-	r.caller.ReadOnly = true
-	seen := r.get("destinations/chat").want(200, `"`+server+`"`).text
-	for _, path := range []string{"destinations", "alerts", "status", "findings"} {
-		seen += r.get(path).text
-	}
-	if strings.Contains(seen, "hidden") {
-		t.Errorf("a response has the URL's path or query: %s", seen)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		r, server := newRig(t, dial(t, startCluster(t, 1), 0)), emptyStore(t)
+		r.create("destinations", `{"name":"chat","kind":"webhook","address":"`+server+`/hidden?token=hidden","secret":"a-signing-key-of-a-test"}`).want(201, "/hidden")
+		r.create("alerts", `{"name":"chat"}`)
+		r.caller.ReadOnly = true
+		seen := r.get("destinations/chat").want(200, `"`+server+`"`).text
+		for _, path := range []string{"destinations", "alerts", "status", "findings"} {
+			seen += r.get(path).text
+		}
+		if strings.Contains(seen, "hidden") {
+			t.Errorf("a response has the URL's path or query: %s", seen)
+		}
+	})
 }

@@ -14,31 +14,34 @@ import (
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/s3/bucketadmin"
+	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
 func TestAReusedNameHasNoHiddenPast(t *testing.T) {
 	t.Parallel()
-	cl := dial(t, startCluster(t, 3), 0)
-	r, s := newRig(t, cl), cl.Session(client.SessionOptions{})
-	r.create("users", `{"name":"ann","rights":"docs=rw"}`)
-	r.create("policies", `{"name":"read","document":`+readDocs+`}`)
-	for name, create := range map[string]func(){
-		"docs": func() { r.create("buckets", `{"name":"docs"}`).want(201, "user ann, policy read") },
-		"logs": func() {
-			if err := bucketadmin.Create(t.Context(), cl, "logs", &bucketadmin.Creation{BucketOptions: client.BucketOptions{Erasure: client.ErasureOff}}); err != nil {
-				t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		cl := dial(t, startCluster(t, 3), 0)
+		r, s := newRig(t, cl), cl.Session(client.SessionOptions{})
+		r.create("users", `{"name":"ann","rights":"docs=rw"}`)
+		r.create("policies", `{"name":"read","document":`+readDocs+`}`)
+		for name, create := range map[string]func(){
+			"docs": func() { r.create("buckets", `{"name":"docs"}`).want(201, "user ann, policy read") },
+			"logs": func() {
+				if err := bucketadmin.Create(t.Context(), cl, "logs", &bucketadmin.Creation{BucketOptions: client.BucketOptions{Erasure: client.ErasureOff}}); err != nil {
+					t.Fatal(err)
+				}
+			},
+		} {
+			r.create("buckets", `{"name":"`+name+`","groups":[1]}`)
+			must(s.Remove(t.Context(), foci.Name{Bucket: name, Key: "a"})) // The tombstone keeps the name on its group.
+			r.do("DELETE", "buckets/"+name, "").want(204)
+			create()
+			if groups := cl.Bucket(name).Groups; len(groups) != 3 {
+				t.Errorf("the new bucket %s has the groups %v", name, groups)
 			}
-		},
-	} {
-		r.create("buckets", `{"name":"`+name+`","groups":[1]}`)
-		must(s.Remove(t.Context(), foci.Name{Bucket: name, Key: "a"})) // The tombstone keeps the name on its group.
-		r.do("DELETE", "buckets/"+name, "").want(204)
-		create()
-		if groups := cl.Bucket(name).Groups; len(groups) != 3 {
-			t.Errorf("the new bucket %s has the groups %v", name, groups)
 		}
-	}
-	r.do("DELETE", "buckets/docs?dry_run=true", "").want(200, "user ann")
+		r.do("DELETE", "buckets/docs?dry_run=true", "").want(200, "user ann")
+	})
 }
 
 func TestATemporaryRefusalInvitesARetry(t *testing.T) {

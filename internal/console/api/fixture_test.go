@@ -17,16 +17,10 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/testing/authtest"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
-	"github.com/foci-store/foci/internal/testing/testmain"
-	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
-
-func TestMain(m *testing.M) {
-	testmain.Parallel()
-	m.Run()
-}
 
 // patience limits every wait for a condition.
 const patience = 2 * time.Minute
@@ -45,24 +39,18 @@ func must[T any](v T, err error) T {
 
 func startCluster(t *testing.T, nodes int) *testcluster.Cluster {
 	t.Helper()
-	c := must(testcluster.New(testcluster.Config{
-		Dir: t.TempDir(), Tables: testcluster.Nodes(nodes), Groups: nodes,
-		Change: func(_ int, c *node.Config) { c.Auth = auth.WithKey(clusterKey) },
-	}))
-	t.Cleanup(func() { _ = c.Close() })
-	return c
+	return testcluster.Start(t, testcluster.Config{
+		Tables: testcluster.Nodes(nodes), Change: func(_ int, c *node.Config) { c.Auth = auth.WithKey(clusterKey) },
+	})
 }
 
-// dial connects an administrator to a node, and waits until the cluster accepts writes. It leaves one object in the bucket "first".
+// dial connects an administrator to a node. It leaves one object in the bucket "first".
 func dial(t *testing.T, c *testcluster.Cluster, node int) *client.Client {
 	t.Helper()
 	credential := authtest.File(t, authtest.Authority(t, clusterKey), "tester", "*=rw,admin")
-	cl := must(client.Dial(t.Context(), client.Config{Remotes: c.Addrs[node : node+1], Credential: credential, Timeout: patience}))
+	cl := must(client.Dial(t.Context(), client.Config{Network: c.Network, Remotes: c.Addrs[node : node+1], Credential: credential}))
 	t.Cleanup(func() { _ = cl.Close() })
-	testwait.Until(t, patience, "a quorum", func() error {
-		_, err := cl.Session(client.SessionOptions{}).Put(t.Context(), foci.Name{Bucket: "first", Key: "a"}, strings.NewReader("abc"), 3, client.PutOptions{})
-		return err
-	})
+	must(cl.Session(client.SessionOptions{}).Put(t.Context(), foci.Name{Bucket: "first", Key: "a"}, strings.NewReader("abc"), 3, client.PutOptions{}))
 	return cl
 }
 
@@ -104,6 +92,7 @@ type reply struct {
 // do sends a request to a path below Prefix. ifMatch holds the values of the header If-Match.
 func (r *rig) do(method, path, body string, ifMatch ...string) *reply {
 	r.t.Helper()
+	time.Sleep(time.Microsecond) // A version includes the time at which a secret was set, so no two requests may share a time.
 	request, w := httptest.NewRequestWithContext(r.t.Context(), method, Prefix+path, strings.NewReader(body)), httptest.NewRecorder()
 	request.Header["If-Match"] = ifMatch
 	Serve(w, request, r.caller)
@@ -168,7 +157,7 @@ func (r *reply) field(name string) string {
 // emptyStore returns the address of a minimal S3 store that has the empty bucket backups.
 func emptyStore(t *testing.T) string {
 	var objects sync.Map
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s := bubble.Server(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		stored, exists := objects.Load(r.URL.Path)
 		w.Header().Set("ETag", `"stored"`)
 		switch {
@@ -196,7 +185,6 @@ func emptyStore(t *testing.T) string {
 			w.WriteHeader(http.StatusNotFound)
 		}
 	}))
-	t.Cleanup(s.Close)
 	return s.URL
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
 // published is the OpenAPI document as a client sees it.
@@ -225,49 +226,51 @@ func (r *rig) checkChanges(s sample) {
 // TestEveryRouteMatchesOpenAPI creates, reads, changes and removes each kind of resource. The rig validates all responses.
 func TestEveryRouteMatchesOpenAPI(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, dial(t, startCluster(t, 1), 0))
-	all := samples(emptyStore(t))
-	for _, s := range all {
-		body := `{"name":"` + s.name + `",` + s.settings + `}`
-		r.preview("POST", s.section, body).want(200, `"action":"create"`)
-		r.do("POST", "preview/"+s.section+"?dry_run=false", body).want(400, `"field":"dry_run"`)
-		r.do("GET", s.section+"/"+s.name, "").want(404)
-		r.create(s.section, body)
-		r.do("POST", s.section, body).want(409)
-		r.checkChanges(s)
-	}
-	// The creation of a mirror needs a real store, so the test stores the job itself.
-	r.preview("POST", "mirrors", `{"name":"copy","bucket":"docs","destination":"offsite"}`)
-	mirror := job.Job{Name: "copy", Kind: job.Mirror, Bucket: "docs", Destination: "offsite", Paused: true, Spec: []byte(`{"id":"0123456789abcdef","bucket":"copy"}`)}
-	must(job.Store{Session: r.caller.Client.Session(client.SessionOptions{})}.Create(t.Context(), mirror, func([]job.Job) error { return nil }))
-	r.checkChanges(sample{section: "mirrors", name: "copy", change: `"bytes_per_second":"1MiB"`})
-
-	r.preview("POST", "users/ann/keys", `{"name":"app"}`)
-	r.create("users/ann/keys", `{"name":"app","rights":"docs=r","expires":"30d","policies":["home"]}`)
-	for _, path := range []string{"users/ann/keys", "users/ann/keys/app", "status", "findings", "usage", "buckets/docs/usage", "openapi.json"} {
-		r.get(path)
-	}
-	r.checkTenantRoutes()
-	r.preview("DELETE", "users/ann/keys/app", "")
-	r.do("DELETE", "users/ann/keys/app", "").want(204)
-	for _, path := range []string{"policies/home", "users/ann", "roles/staff", "destinations/hook", "destinations/offsite", "buckets/logs", "buckets/docs"} {
-		r.do("DELETE", path, "").want(409, "cannot be removed, because")
-	}
-	r.preview("DELETE", "mirrors/copy", "")
-	r.do("DELETE", "mirrors/copy", "").want(204)
-	r.do("PATCH", "buckets/docs?accept_risks=true", `{"notifications":[]}`).want(200)
-	for _, s := range slices.Backward(all) {
-		path := s.section + "/" + s.name
-		r.preview("DELETE", path, "").want(200, `"action":"remove"`)
-		r.do("DELETE", path, "", r.get(path).field("version")).want(204)
-		r.do("DELETE", path, "").want(404)
-	}
-	for _, route := range Routes() {
-		if !r.succeeded[route.Method+" "+route.Path] {
-			t.Errorf("the test has no successful call of %s %s", route.Method, route.Path)
+	bubble.Test(t, func(t *testing.T) {
+		r := newRig(t, dial(t, startCluster(t, 1), 0))
+		all := samples(emptyStore(t))
+		for _, s := range all {
+			body := `{"name":"` + s.name + `",` + s.settings + `}`
+			r.preview("POST", s.section, body).want(200, `"action":"create"`)
+			r.do("POST", "preview/"+s.section+"?dry_run=false", body).want(400, `"field":"dry_run"`)
+			r.do("GET", s.section+"/"+s.name, "").want(404)
+			r.create(s.section, body)
+			r.do("POST", s.section, body).want(409)
+			r.checkChanges(s)
 		}
-	}
-	if log := strings.Join(r.audit, "\n"); strings.Contains(log, "hidden") || !slices.Contains(r.audit, "key.create ann/app [expires policies rights] <nil>") {
-		t.Errorf("the audit log has a secret, or lacks a change:\n%s", log)
-	}
+		// The creation of a mirror needs a real store, so the test stores the job itself.
+		r.preview("POST", "mirrors", `{"name":"copy","bucket":"docs","destination":"offsite"}`)
+		mirror := job.Job{Name: "copy", Kind: job.Mirror, Bucket: "docs", Destination: "offsite", Paused: true, Spec: []byte(`{"id":"0123456789abcdef","bucket":"copy"}`)}
+		must(job.Store{Session: r.caller.Client.Session(client.SessionOptions{})}.Create(t.Context(), mirror, func([]job.Job) error { return nil }))
+		r.checkChanges(sample{section: "mirrors", name: "copy", change: `"bytes_per_second":"1MiB"`})
+
+		r.preview("POST", "users/ann/keys", `{"name":"app"}`)
+		r.create("users/ann/keys", `{"name":"app","rights":"docs=r","expires":"30d","policies":["home"]}`)
+		for _, path := range []string{"users/ann/keys", "users/ann/keys/app", "status", "findings", "usage", "buckets/docs/usage", "openapi.json"} {
+			r.get(path)
+		}
+		r.checkTenantRoutes()
+		r.preview("DELETE", "users/ann/keys/app", "")
+		r.do("DELETE", "users/ann/keys/app", "").want(204)
+		for _, path := range []string{"policies/home", "users/ann", "roles/staff", "destinations/hook", "destinations/offsite", "buckets/logs", "buckets/docs"} {
+			r.do("DELETE", path, "").want(409, "cannot be removed, because")
+		}
+		r.preview("DELETE", "mirrors/copy", "")
+		r.do("DELETE", "mirrors/copy", "").want(204)
+		r.do("PATCH", "buckets/docs?accept_risks=true", `{"notifications":[]}`).want(200)
+		for _, s := range slices.Backward(all) {
+			path := s.section + "/" + s.name
+			r.preview("DELETE", path, "").want(200, `"action":"remove"`)
+			r.do("DELETE", path, "", r.get(path).field("version")).want(204)
+			r.do("DELETE", path, "").want(404)
+		}
+		for _, route := range Routes() {
+			if !r.succeeded[route.Method+" "+route.Path] {
+				t.Errorf("the test has no successful call of %s %s", route.Method, route.Path)
+			}
+		}
+		if log := strings.Join(r.audit, "\n"); strings.Contains(log, "hidden") || !slices.Contains(r.audit, "key.create ann/app [expires policies rights] <nil>") {
+			t.Errorf("the audit log has a secret, or lacks a change:\n%s", log)
+		}
+	})
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+
+	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
 // checkTenantRoutes uses the routes that manage the resources of [samples] beyond their settings.
@@ -42,21 +44,23 @@ func (r *rig) checkTenantRoutes() {
 
 func TestConcurrentAttachmentsKeepEachOther(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, dial(t, startCluster(t, 1), 0))
-	for i := range 5 {
-		r.create("policies", fmt.Sprintf(`{"name":"p%d","document":%s}`, i, readDocs))
-	}
-	r.create("users", `{"name":"ann","policies":["p0"]}`)
-	var replies [5]*reply
-	var running sync.WaitGroup
-	running.Go(func() { replies[0] = r.do("DELETE", "users/ann/policies/p0", "") })
-	for i := 1; i < len(replies); i++ {
-		running.Go(func() { replies[i] = r.do("POST", "users/ann/policies", fmt.Sprintf(`{"name":"p%d"}`, i)) })
-	}
-	running.Wait()
-	replies[0].want(204)
-	for _, got := range replies[1:] {
-		got.want(201)
-	}
-	r.get("users/ann").want(200, `"policies":["p1","p2","p3","p4"]`)
+	bubble.Test(t, func(t *testing.T) {
+		r := newRig(t, dial(t, startCluster(t, 1), 0))
+		for i := range 5 {
+			r.create("policies", fmt.Sprintf(`{"name":"p%d","document":%s}`, i, readDocs))
+		}
+		r.create("users", `{"name":"ann","policies":["p0"]}`)
+		var replies [5]*reply
+		var running sync.WaitGroup
+		running.Go(func() { replies[0] = r.do("DELETE", "users/ann/policies/p0", "") })
+		for i := 1; i < len(replies); i++ {
+			running.Go(func() { replies[i] = r.do("POST", "users/ann/policies", fmt.Sprintf(`{"name":"p%d"}`, i)) })
+		}
+		running.Wait()
+		replies[0].want(204)
+		for _, got := range replies[1:] {
+			got.want(201)
+		}
+		r.get("users/ann").want(200, `"policies":["p1","p2","p3","p4"]`)
+	})
 }

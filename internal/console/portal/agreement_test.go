@@ -24,6 +24,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/s3/s3xml"
 	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -54,9 +55,9 @@ func (a *attempt) s3(method, path, body string, header ...string) (allowed bool,
 	for i := 0; i < len(header); i += 2 {
 		r.Header.Set(header[i], header[i+1])
 	}
-	sigv4.Sign(r, a.pair.AccessKey, a.pair.SecretKey, "", a.site.now())
+	sigv4.Sign(r, a.pair.AccessKey, a.pair.SecretKey, "", time.Now())
 	r.Close = true
-	resp := must(http.DefaultTransport.RoundTrip(r))
+	resp := must(bubble.Transport(a.t).RoundTrip(r))
 	defer resp.Body.Close()
 	text = string(must(io.ReadAll(resp.Body)))
 	if resp.StatusCode >= 300 && resp.StatusCode != http.StatusForbidden && !strings.Contains(text, "NoSuchKey") {
@@ -228,7 +229,7 @@ func drawPolicy(t *rapid.T, principals ...any) []byte {
 func agreedPeople(t *testing.T, s *site) (all []*attempt) {
 	ctx, policies := t.Context(), account.Policies{Session: s.admin}
 	gateway := must(s3.Serve(s3.Config{
-		Listen: "127.0.0.1:0", Session: s.admin, Ready: func() bool { return true }, Now: s.now, Denied: func(rights.Principal) error { return nil },
+		Network: s.Network, Listen: "127.0.0.1:0", Session: s.admin, Ready: func() bool { return true }, Denied: func(rights.Principal) error { return nil },
 		Clients: account.NewDirectory(auth.FixedKeys(clusterKey), s.users),
 	}))
 	t.Cleanup(func() { gateway.Close() })
@@ -260,35 +261,38 @@ func agreedPeople(t *testing.T, s *site) (all []*attempt) {
 func TestConsoleAgreesWithS3(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	s := newSite(t, 1, nil)
-	ctx, people, buckets := t.Context(), agreedPeople(t, s), catalog.New(s.admin, time.Now)
-	outcomes := map[bool]int{}
-	rapid.Check(t, func(rt *rapid.T) {
-		texts := [][]byte{drawPolicy(rt), drawPolicy(rt), drawPolicy(rt, "*", map[string]string{"AWS": "ann"}, map[string]string{"AWS": "bob"})}
-		must(account.Policies{Session: s.admin}.Set(ctx, "of-user", texts[0]))
-		must(account.Policies{Session: s.admin}.Set(ctx, "of-key", texts[1]))
-		check(t, buckets.Store(ctx, "agreed", catalog.Policy, texts[2]))
-		s.expireCaches()
-		for _, act := range rapid.Permutation(agreedActions).Draw(rt, "actions")[:10] {
-			a := people[rapid.IntRange(0, len(people)-1).Draw(rt, "person")]
-			a.key = rapid.SampledFrom([]string{"ann/a", "bob/a", "ann/b", "top"}).Draw(rt, "key")
-			a.folder = a.key[:strings.LastIndex(a.key, "/")+1]
-			attributes := objmeta.Attributes{
-				Tags: rapid.SampledFrom([]string{"color=purple", ""}).Draw(rt, "tags"),
-				ACL:  rapid.SampledFrom([]string{"", iam.Private, url.Values{iam.Read: {"ann"}}.Encode()}).Draw(rt, "acl"),
+	bubble.Test(t, func(t *testing.T) {
+		s := newSite(t, 1, nil)
+		ctx, people, buckets := t.Context(), agreedPeople(t, s), catalog.New(s.admin, time.Now)
+		outcomes := map[bool]int{}
+		// Rapid would ask a *testing.T for its deadline, which panics in a bubble.
+		rapid.Check(struct{ testing.TB }{t}, func(rt *rapid.T) {
+			texts := [][]byte{drawPolicy(rt), drawPolicy(rt), drawPolicy(rt, "*", map[string]string{"AWS": "ann"}, map[string]string{"AWS": "bob"})}
+			must(account.Policies{Session: s.admin}.Set(ctx, "of-user", texts[0]))
+			must(account.Policies{Session: s.admin}.Set(ctx, "of-key", texts[1]))
+			check(t, buckets.Store(ctx, "agreed", catalog.Policy, texts[2]))
+			s.expireCaches()
+			for _, act := range rapid.Permutation(agreedActions).Draw(rt, "actions")[:10] {
+				a := people[rapid.IntRange(0, len(people)-1).Draw(rt, "person")]
+				a.key = rapid.SampledFrom([]string{"ann/a", "bob/a", "ann/b", "top"}).Draw(rt, "key")
+				a.folder = a.key[:strings.LastIndex(a.key, "/")+1]
+				attributes := objmeta.Attributes{
+					Tags: rapid.SampledFrom([]string{"color=purple", ""}).Draw(rt, "tags"),
+					ACL:  rapid.SampledFrom([]string{"", iam.Private, url.Values{iam.Read: {"ann"}}.Encode()}).Draw(rt, "acl"),
+				}
+				var allowed []bool
+				for _, try := range []func(*attempt) bool{act.s3, act.console} {
+					put := must(s.admin.Put(ctx, foci.Name{Bucket: "agreed", Key: a.key}, strings.NewReader("the-content"), 11, client.PutOptions{Meta: attributes.Encode}))
+					a.version = string(put.VersionID)
+					allowed = append(allowed, try(a))
+				}
+				if outcomes[allowed[0]]++; len(slices.Compact(slices.Clone(allowed))) > 1 {
+					rt.Fatalf("%s of %s by %s: S3 and the console allow %v under %s", act.name, a.key, a.pair.AccessKey, allowed, fmt.Sprintf("%s", texts))
+				}
 			}
-			var allowed []bool
-			for _, try := range []func(*attempt) bool{act.s3, act.console} {
-				put := must(s.admin.Put(ctx, foci.Name{Bucket: "agreed", Key: a.key}, strings.NewReader("the-content"), 11, client.PutOptions{Meta: attributes.Encode}))
-				a.version = string(put.VersionID)
-				allowed = append(allowed, try(a))
-			}
-			if outcomes[allowed[0]]++; len(slices.Compact(slices.Clone(allowed))) > 1 {
-				rt.Fatalf("%s of %s by %s: S3 and the console allow %v under %s", act.name, a.key, a.pair.AccessKey, allowed, fmt.Sprintf("%s", texts))
-			}
+		})
+		if t.Logf("allowed and denied: %v", outcomes); len(outcomes) < 2 {
+			t.Error("all actions had the same outcome")
 		}
 	})
-	if t.Logf("allowed and denied: %v", outcomes); len(outcomes) < 2 {
-		t.Error("all actions had the same outcome")
-	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"net/http"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -18,7 +19,7 @@ import (
 )
 
 func (s *Server) authorizer() access.Authorizer {
-	return access.Authorizer{Catalog: s.catalog, Now: s.cfg.Now}
+	return access.Authorizer{Catalog: s.catalog, Now: time.Now}
 }
 
 // decide fails with Denied unless S3 would allow a request to the person. The request gets the browser's address and scheme,

@@ -76,7 +76,7 @@ func (b *personBuckets) Stat(ctx context.Context, name string) (client.Bucket, e
 		return client.Bucket{}, err
 	}
 	p, seen := peer.Of(b.native.Session.Client()), peer.Of(b.visit.view.own.Client()).Layout()
-	if err := p.AwaitLayout(ctx, seen.Epoch, p.Now()+b.visit.cfg.Timeout); err != nil {
+	if err := p.AwaitLayout(ctx, seen.Epoch, p.Now()+requestTimeout); err != nil {
 		return client.Bucket{}, err
 	}
 	return b.native.Stat(ctx, name)
@@ -107,7 +107,7 @@ func (b *personBuckets) Create(ctx context.Context, name string, c *bucketadmin.
 		return nil
 	}
 	// Undo the creation, so that the person can try again. The first error is the one to report.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), b.visit.cfg.Timeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 	defer cancel()
 	if tried && s.Client().HasBucket(name) {
 		_ = s.Client().RemoveBucket(ctx, name, client.BucketOptions{Why: c.Why})

@@ -106,11 +106,11 @@ func (v *visit) cookieText(kind cookieKind) string {
 
 // readCookie is like [cookies.open] for the request's cookie.
 func (v *visit) readCookie(kind cookieKind, value any) bool {
-	return v.cookies.open(kind, v.cookieText(kind), v.cfg.Now(), value)
+	return v.cookies.open(kind, v.cookieText(kind), time.Now(), value)
 }
 
 func (v *visit) setCookie(w http.ResponseWriter, kind cookieKind, value any, lifetime time.Duration) error {
-	text, err := v.cookies.seal(kind, value, v.cfg.Now(), lifetime)
+	text, err := v.cookies.seal(kind, value, time.Now(), lifetime)
 	if err == nil {
 		v.sendCookie(w, kind, text, lifetime)
 	}

@@ -20,6 +20,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -28,6 +29,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -35,7 +37,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testmain.Parallel()
 	setRapidChecks()
 	m.Run()
 }
@@ -67,8 +68,7 @@ type site struct {
 	users    account.Users
 	log      *audit.Log
 	auditDir string
-	ahead    atomic.Int64 // ahead is how far the clock of the portals is ahead.
-	denied   sync.Map     // denied holds the principals in the deny list of the portals.
+	denied   sync.Map // denied holds the principals in the deny list of the portals.
 	browsers atomic.Int32
 }
 
@@ -77,18 +77,14 @@ func newSite(t *testing.T, nodes int, change func(*node.Config)) *site {
 	s := &site{auditDir: t.TempDir()}
 	s.log = audit.New(audit.Config{Dir: s.auditDir})
 	t.Cleanup(s.log.Close)
-	s.Cluster = must(testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(nodes), Groups: nodes, Change: func(_ int, c *node.Config) {
+	s.Cluster = testcluster.Start(t, testcluster.Config{Tables: testcluster.Nodes(nodes), Change: func(_ int, c *node.Config) {
 		if c.Auth, c.Audit = auth.WithKey(clusterKey), s.log; change != nil {
 			change(c)
 		}
-	}}))
-	t.Cleanup(func() { _ = s.Close() })
-	s.admin = client.Hosted(s.Nodes[0].Peer()).Session(client.SessionOptions{Timeout: patience})
+	}})
+	s.admin = client.Hosted(s.Nodes[0].Peer()).Session(client.SessionOptions{})
 	s.users = account.Users{Session: s.admin}
-	testwait.Until(t, patience, "a quorum", func() error {
-		_, err := s.admin.Put(t.Context(), foci.Name{Bucket: "first", Key: "a"}, strings.NewReader(""), 0, client.PutOptions{})
-		return err
-	})
+	s.put(t, "first", "a", "")
 	s.portals = [2]*Server{s.start(t, 0, nil), s.start(t, nodes-1, nil)}
 	return s
 }
@@ -97,8 +93,8 @@ func newSite(t *testing.T, nodes int, change func(*node.Config)) *site {
 func (s *site) start(t *testing.T, node int, change func(*Config)) *Server {
 	t.Helper()
 	cfg := Config{
-		Listen: "127.0.0.1:0", Lifetime: time.Hour, Timeout: patience, TrustedProxies: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")},
-		Peer: s.Nodes[node].Peer(), Auth: auth.WithKey(clusterKey), Audit: s.log, Now: s.now,
+		Listen: "127.0.0.1:0", Lifetime: time.Hour, TrustedProxies: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")},
+		Peer: s.Nodes[node].Peer(), Auth: auth.WithKey(clusterKey), Audit: s.log,
 		Denied: func(p rights.Principal) error {
 			if _, denied := s.denied.Load(p); denied {
 				return foci.Errorf(foci.Denied, "%s is denied by this node", p)
@@ -114,10 +110,8 @@ func (s *site) start(t *testing.T, node int, change func(*Config)) *Server {
 	return p
 }
 
-func (s *site) now() time.Time { return time.Now().Add(time.Duration(s.ahead.Load())) }
-
-// expireCaches lets two seconds pass for the portals, so that they must see all earlier changes in the cluster.
-func (s *site) expireCaches() { s.ahead.Add(int64(2 * time.Second)) }
+// expireCaches lets two seconds pass, so that the portals must see all earlier changes in the cluster.
+func (s *site) expireCaches() { bubble.Sleep(2 * time.Second) }
 
 func secretOf(user string) string { return "the-secret-of-" + user }
 
@@ -170,8 +164,8 @@ func (s *site) browser(t *testing.T) *browser {
 	b := &browser{t: t, origin: publicOrigin, portal: s.portals[0], header: http.Header{
 		"X-Forwarded-Proto": {"https"}, "X-Forwarded-For": {fmt.Sprintf("192.0.%d.%d", 2+n/256, n%256)},
 	}}
-	dial := func(context.Context, string, string) (net.Conn, error) {
-		return net.Dial("tcp", b.portal.Addr().String())
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return s.Network.Dial(ctx, "tcp", b.portal.Addr().String())
 	}
 	b.http = &http.Client{
 		Jar: must(cookiejar.New(nil)), Transport: &http.Transport{DisableKeepAlives: true, DialContext: dial, DialTLSContext: dial},
@@ -363,14 +357,14 @@ func (r response) find(pattern string) string {
 	return m[1]
 }
 
-// siteTest is a test that can share a site with other tests.
+// siteTest is a test that needs a site.
 type siteTest struct {
 	name string
 	run  func(*testing.T, *site)
 }
 
-// TestPortal runs groups of tests in parallel, each on its own site. A group has several nodes only if its tests move
-// between the portals of different nodes, because each session connects to the nodes with TLS.
+// A site has several nodes only if its test moves between the portals of different nodes, because each session connects
+// to the nodes with TLS.
 func TestPortal(t *testing.T) {
 	t.Parallel()
 	runSlow(t, "sessions", onSite(testmain.Size(2, 3), []siteTest{
@@ -381,8 +375,8 @@ func TestPortal(t *testing.T) {
 		{"OwnKeys", testOwnKeys},
 		{"Administrator", testAdministrator},
 		{"ViewLimits", testViewLimits},
-		{"Expiry", testExpiry},
 	}))
+	runSlow(t, "expiry", onSite(1, []siteTest{{"Session", testExpiry}}))
 	t.Run("logins", onSite(1, []siteTest{
 		{"Cookies", testCookies},
 		{"WrongSecrets", testWrongSecrets},
@@ -421,19 +415,22 @@ func runSlow(t *testing.T, name string, test func(*testing.T)) {
 	})
 }
 
-// onSite returns a test that runs tests on one site. They run one after another, because they share the site's clock.
+// onSite returns a test that runs tests in parallel, each on a new site in its own bubble.
 func onSite(nodes int, tests []siteTest) func(*testing.T) {
 	return func(t *testing.T) {
 		t.Parallel()
-		s := newSite(t, nodes, nil)
 		for _, test := range tests {
 			t.Run(test.name, func(t *testing.T) {
-				s.expireCaches()
-				test.run(t, s)
+				t.Parallel()
+				bubble.Test(t, func(t *testing.T) {
+					s := newSite(t, nodes, nil)
+					test.run(t, s)
+					synctest.Wait() // The audit log writes in the background.
+					if text := s.audited(); strings.Contains(text, "the-secret-of-") {
+						t.Errorf("the audit log has a secret:\n%s", text)
+					}
+				})
 			})
-		}
-		if text := s.audited(); strings.Contains(text, "the-secret-of-") {
-			t.Errorf("the audit log has a secret:\n%s", text)
 		}
 	}
 }

@@ -74,7 +74,7 @@ func (v *visit) showLogin(w http.ResponseWriter) {
 func (v *visit) renderLogin(w http.ResponseWriter, status int, page console.LoginPage) {
 	err := errNoLayout
 	if v.cfg.Peer.Layout() != nil {
-		page.Providers, err = v.directory.LoginProviders(v.r.Context(), v.cfg.Now())
+		page.Providers, err = v.directory.LoginProviders(v.r.Context(), time.Now())
 	}
 	if err != nil && page.Problem == "" {
 		page.Problem = clusterDown
@@ -155,7 +155,7 @@ func (v *visit) attempt(w http.ResponseWriter, login string, verify func(context
 	if v.readCookie(deviceCookie, &known) && known.Login == login {
 		source = known.ID
 	}
-	if wait := v.failures.take(source, v.cfg.Now()); wait > 0 {
+	if wait := v.failures.take(source, time.Now()); wait > 0 {
 		return limitedError(wait)
 	}
 	ctx, cancel := context.WithTimeout(v.r.Context(), loginTimeout)
@@ -169,7 +169,7 @@ func (v *visit) attempt(w http.ResponseWriter, login string, verify func(context
 	if err := v.cfg.Denied(c.Principal()); err != nil {
 		return err
 	}
-	if wait := v.logins.take(string(c.Principal())+"/"+c.Identity.Key, v.cfg.Now()); wait > 0 {
+	if wait := v.logins.take(string(c.Principal())+"/"+c.Identity.Key, time.Now()); wait > 0 {
 		return limitedError(wait)
 	}
 	if err := v.startSession(w); err != nil {
@@ -181,9 +181,9 @@ func (v *visit) attempt(w http.ResponseWriter, login string, verify func(context
 // startSession gives the visit's client a new session. No part of the session comes from the browser.
 func (v *visit) startSession(w http.ResponseWriter) error {
 	id := v.client.FullIdentity()
-	sess := &session{ID: rand.Text(), CSRF: rand.Text(), Expires: v.cfg.Now().Add(v.cfg.Lifetime).Truncate(time.Second), Identity: id}
+	sess := &session{ID: rand.Text(), CSRF: rand.Text(), Expires: time.Now().Add(v.cfg.Lifetime).Truncate(time.Second), Identity: id}
 	if id.Key != "" {
-		sess.NamedKey, sess.Began = v.field("access_key"), v.cfg.Now().Unix()
+		sess.NamedKey, sess.Began = v.field("access_key"), time.Now().Unix()
 	}
 	if err := v.setCookie(w, sessionCookie, sess, v.cfg.Lifetime); err != nil {
 		return err
@@ -212,7 +212,7 @@ func (v *visit) logInWithKey(w http.ResponseWriter) {
 	if err == nil {
 		key, secret := v.field("access_key"), v.field("secret_key")
 		err = v.attempt(w, loginID("key", key), func(ctx context.Context) (*account.Client, error) {
-			c, err := v.directory.Authenticate(ctx, key, secret, v.cfg.Now())
+			c, err := v.directory.Authenticate(ctx, key, secret, time.Now())
 			if foci.KindOf(err) == foci.Denied {
 				claimed = v.claimedBy(ctx, key)
 			}
@@ -231,7 +231,7 @@ func (v *visit) logInWithKey(w http.ResponseWriter) {
 // claimedBy returns the owner of an access key for the audit log, or "". The typed text is never logged, because it
 // could be a secret in the wrong field.
 func (v *visit) claimedBy(ctx context.Context, key string) string {
-	c, err := v.directory.Find(ctx, key, v.cfg.Now())
+	c, err := v.directory.Find(ctx, key, time.Now())
 	if err != nil {
 		return ""
 	}
@@ -255,7 +255,7 @@ func (v *visit) beginLogin(w http.ResponseWriter) {
 	defer cancel()
 	p, to, err := pendingLogin{Next: next}, "", errNoLayout
 	if v.cfg.Peer.Layout() != nil {
-		p.Login, to, err = v.directory.BeginLogin(ctx, v.r.URL.Query().Get("provider"), v.origin+callbackPath, v.cfg.Now())
+		p.Login, to, err = v.directory.BeginLogin(ctx, v.r.URL.Query().Get("provider"), v.origin+callbackPath, time.Now())
 	}
 	if err == nil {
 		err = v.keepPending(w, p)
@@ -275,7 +275,7 @@ func (v *visit) finishLogin(w http.ResponseWriter) {
 		return
 	}
 	err := v.attempt(w, loginID("provider", p.Login.Provider), func(ctx context.Context) (*account.Client, error) {
-		return v.directory.FinishLogin(ctx, p.Login, v.r.URL.Query(), v.cfg.Now())
+		return v.directory.FinishLogin(ctx, p.Login, v.r.URL.Query(), time.Now())
 	})
 	if err != nil {
 		e := v.entry("console.login")

@@ -14,13 +14,13 @@ import (
 	"github.com/foci-store/foci/internal/remote/openid"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/catalog"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testprovider"
 )
 
 func testWrongSecrets(t *testing.T, s *site) {
 	s.addUser(t, "wanda", "")
-	frozen := s.now()
-	p := s.start(t, 0, func(c *Config) { c.Now = func() time.Time { return frozen } })
+	p := s.portals[0]
 	known, stranger := s.browser(t).at(p).login("wanda"), s.browser(t).at(p)
 	known.post("/logout").wantRedirect("/login")
 	stranger.header = known.header // Both are behind the same NAT.
@@ -45,7 +45,7 @@ func testWrongSecrets(t *testing.T, s *site) {
 
 	// Temporary credentials can have a session policy, which the console could not enforce.
 	d := account.NewDirectory(p.cookies.keys, s.users)
-	creds := must(d.Issue(t.Context(), must(d.Authenticate(t.Context(), "wanda", secretOf("wanda"), frozen)), account.SessionRequest{}, frozen))
+	creds := must(d.Issue(t.Context(), must(d.Authenticate(t.Context(), "wanda", secretOf("wanda"), time.Now())), account.SessionRequest{}, time.Now()))
 	s.browser(t).tryLogin(creds.AccessKey, creds.SecretKey).want(http.StatusUnauthorized)
 }
 
@@ -136,8 +136,7 @@ func testTransport(t *testing.T, s *site) {
 	s.browser(t).get("/login", "X-Forwarded-Proto", "http").want(http.StatusForbidden)
 	s.browser(t).get("/login", "X-Forwarded-For", "unknown").want(http.StatusBadRequest)
 
-	lender := httptest.NewTLSServer(nil) // Its certificate is valid for example.com.
-	lender.Close()
+	lender := bubble.TLSServer(t, nil) // Its certificate is valid for example.com.
 	cert := lender.TLS.Certificates[0]
 	cert.Leaf = lender.Certificate()
 	both := s.start(t, 0, func(c *Config) {

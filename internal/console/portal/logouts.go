@@ -102,20 +102,20 @@ func (l *logouts) put(ctx context.Context, key string) (existed bool, err error)
 }
 
 // run stores the delayed records and removes the expired records, until ctx ends.
-func (l *logouts) run(ctx context.Context, now func() time.Time, log *slog.Logger) {
+func (l *logouts) run(ctx context.Context, log *slog.Logger) {
 	tick := time.NewTicker(retryInterval)
 	defer tick.Stop()
-	for tidied := now(); ; {
+	for tidied := time.Now(); ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
 		}
 		l.retry(ctx)
-		if now().Sub(tidied) < tidyInterval || l.peer.Layout() == nil {
+		if time.Since(tidied) < tidyInterval || l.peer.Layout() == nil {
 			continue
 		}
-		tidied = now()
+		tidied = time.Now()
 		if err := l.tidy(ctx, tidied); err != nil && ctx.Err() == nil {
 			log.Warn("cannot remove the records of expired console sessions; will retry", "err", err)
 		}

@@ -3,6 +3,7 @@ package portal
 import (
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/foci-store/foci/internal/console"
 	"github.com/foci-store/foci/internal/s3/request"
@@ -42,7 +43,7 @@ func (s *Server) admit(w http.ResponseWriter, r *http.Request) *visit {
 func (s *Server) sender(r *http.Request) request.Request {
 	sent := r.WithContext(r.Context())
 	sent.TLS = tlsState(r)
-	return request.Request{HTTP: sent, Sent: sent, Now: s.cfg.Now}
+	return request.Request{HTTP: sent, Sent: sent, Now: time.Now}
 }
 
 func (s *Server) allowsHost(host string) bool {

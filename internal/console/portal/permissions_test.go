@@ -96,7 +96,7 @@ func testPolicyPageRights(t *testing.T, s *site) {
 		check(t, s.users.Create(ctx, c.user, account.Access{Rights: must(rights.Parse(c.rights)), Policies: strings.Fields(c.policy)}, secretOf(c.user)))
 		pair := account.Pair{AccessKey: c.user, SecretKey: secretOf(c.user)}
 		if c.limitedKey {
-			pair = must(s.users.AddKey(ctx, c.user, account.KeySpec{Name: "app", Expires: s.now().Add(time.Hour)}, account.NewSecret()))
+			pair = must(s.users.AddKey(ctx, c.user, account.KeySpec{Name: "app", Expires: time.Now().Add(time.Hour)}, account.NewSecret()))
 		}
 		s.expireCaches()
 		b := s.browser(t).loginWith(pair.AccessKey, pair.SecretKey)
@@ -176,7 +176,7 @@ func testOperatorDetails(t *testing.T, s *site) {
 	b, admin := s.browser(t).login("pia"), s.browser(t).login("opal")
 	for page, details := range map[string][]string{
 		"/buckets":                        {"Disk per byte", "May still fail"},
-		"/buckets/settings?bucket=plain":  {"Groups", "replica", "History"},
+		"/buckets/settings?bucket=plain":  {"Replicas", "replica", "History"},
 		"/buckets/settings?bucket=absent": {"foci bucket ls"},
 	} {
 		check(t, admin.get(page).contains(details))

@@ -37,7 +37,8 @@ import (
 )
 
 const (
-	defaultTimeout = 20 * time.Second
+	// requestTimeout limits each request to the cluster that the portal sends itself.
+	requestTimeout = 20 * time.Second
 	closeGrace     = time.Second // closeGrace is how long running requests get when the portal or their view closes.
 )
 
@@ -55,8 +56,6 @@ type Config struct {
 	TrustedProxies []netip.Prefix
 	// Lifetime is the time from a login to the end of its session.
 	Lifetime time.Duration
-	// Timeout limits each request to the cluster that the portal sends itself. The default is 20 seconds.
-	Timeout time.Duration
 	// S3 is the default address in share links, or nil. A wildcard host stands for the host that the browser uses.
 	S3 *url.URL
 
@@ -74,9 +73,8 @@ type Config struct {
 	// Traffic counts the transfers of each user and bucket. It may be nil.
 	Traffic *traffic.Counters
 
-	Audit *audit.Log       // Audit may be nil.
-	Log   *slog.Logger     // Log may be nil.
-	Now   func() time.Time // Now is the clock. The default is [time.Now].
+	Audit *audit.Log   // Audit may be nil.
+	Log   *slog.Logger // Log may be nil.
 }
 
 // Server is a running portal.
@@ -108,10 +106,6 @@ type Server struct {
 // Start listens at cfg.Listen and serves the portal until Close is called.
 func Start(cfg Config) (*Server, error) {
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
-	cfg.Timeout = cmp.Or(cfg.Timeout, defaultTimeout)
-	if cfg.Now == nil {
-		cfg.Now = time.Now
-	}
 	own, err := cfg.Auth.For("", foci.NodeID{}, foci.RoleTransport)
 	if err != nil {
 		return nil, err
@@ -123,10 +117,10 @@ func Start(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, &foci.Error{Kind: foci.Busy, Op: "console", Where: cfg.Listen, Msg: "cannot listen on this address", Err: err, Fix: "choose a free address on this machine"}
 	}
-	session := client.Hosted(cfg.Peer).Session(client.SessionOptions{Timeout: cfg.Timeout})
+	session := client.Hosted(cfg.Peer).Session(client.SessionOptions{Timeout: requestTimeout})
 	s := &Server{
 		cfg: cfg, issuer: own.Certificates(), cookies: cookies{own.Keys()}, addr: l.Addr(),
-		users: account.Users{Session: session}, catalog: catalog.New(session, cfg.Now), logouts: newLogouts(cfg.Peer, session),
+		users: account.Users{Session: session}, catalog: catalog.New(session, time.Now), logouts: newLogouts(cfg.Peer, session),
 		failures: newLimiter(failureBurst, failureInterval), logins: newLimiter(loginBurst, loginInterval), newKeys: newLimiter(keyBurst, keyInterval),
 	}
 	s.tokens = ttlcache.New[*apitoken.Set](1, reserved.CacheTime)
@@ -134,13 +128,13 @@ func Start(cfg Config) (*Server, error) {
 	s.files = fsexport.NewPool(session.Client(), cfg.Log)
 	s.catalog.ReadExportsWith(s.files)
 	logs := accesslog.Config{Session: session, Denied: cfg.Denied, Log: cfg.Log, Counters: cfg.AccessLogs}
-	s.meter = console.NewMeter(s.catalog, cmp.Or(cfg.Rates, limit.NewRates(cfg.Now, nil)), logs, cfg.Traffic)
+	s.meter = console.NewMeter(s.catalog, cmp.Or(cfg.Rates, limit.NewRates(time.Now, nil)), logs, cfg.Traffic)
 	s.directory = account.NewDirectory(own.Keys(), s.users)
 	s.directory.Log = cfg.Log
 	s.running, s.stop = context.WithCancel(context.Background())
 	s.http = console.NewHTTPServer(http.HandlerFunc(s.serve), cfg.Log)
 	s.http.ConnContext = withConn
-	s.tasks.Go(func() { s.logouts.run(s.running, cfg.Now, cfg.Log) })
+	s.tasks.Go(func() { s.logouts.run(s.running, cfg.Log) })
 	s.tasks.Go(func() {
 		maxConns := int(memory.Size(512, 2048))
 		if err := httpconns.Serve(s.http, acceptTLS(l, cfg.Certificate), maxConns); !errors.Is(err, http.ErrServerClosed) {

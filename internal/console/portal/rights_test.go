@@ -18,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testprovider"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -214,7 +215,7 @@ func testAdministrator(t *testing.T, s *site) {
 func testKeyOfAdministrator(t *testing.T, s *site) {
 	s.versioned(t, "keyed-bucket")
 	s.addUser(t, "kira", "*=rw,admin")
-	key := must(s.users.AddKey(t.Context(), "kira", account.KeySpec{Name: "backup", Expires: s.now().Add(time.Hour)}, account.NewSecret()))
+	key := must(s.users.AddKey(t.Context(), "kira", account.KeySpec{Name: "backup", Expires: time.Now().Add(time.Hour)}, account.NewSecret()))
 	b := s.browser(t).loginWith(key.AccessKey, key.SecretKey)
 	const refusal = "An access key with its own rights or an expiry cannot"
 	for _, form := range []string{"remove", "lifecycle/add"} {
@@ -232,7 +233,7 @@ func testKeyOfAdministrator(t *testing.T, s *site) {
 
 func testShareLink(t *testing.T, s *site) {
 	gateway := must(s3.Serve(s3.Config{
-		Listen: "127.0.0.1:0", Session: s.admin, Ready: func() bool { return true }, Now: s.now, Denied: func(rights.Principal) error { return nil },
+		Network: s.Network, Listen: "127.0.0.1:0", Session: s.admin, Ready: func() bool { return true }, Denied: func(rights.Principal) error { return nil },
 		Clients: account.NewDirectory(auth.FixedKeys(clusterKey), s.users),
 	}))
 	defer gateway.Close()
@@ -246,7 +247,7 @@ func testShareLink(t *testing.T, s *site) {
 	b.post(form, "expires", "168h").want(http.StatusOK).wantNot("share-url")
 	link := b.post(form, "expires", "15m", "endpoint", "http://"+gateway.Addr().String()).find(`id="share-url"[^>]* value="([^"]+)"`)
 	download := func() response {
-		resp := must((&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Get(link))
+		resp := must(bubble.Client(t).Get(link))
 		defer resp.Body.Close()
 		return response{t, resp.StatusCode, resp.Header, string(must(io.ReadAll(resp.Body)))}
 	}
@@ -288,8 +289,7 @@ func testRoleLimits(t *testing.T, s *site) {
 func testAudit(t *testing.T, s *site) {
 	s.addUser(t, "aude", "aude-rw=rw,aude-r=r")
 	s.addUser(t, "arno", "*=rw,admin")
-	frozen := s.now()
-	p := s.start(t, 0, func(c *Config) { c.Now = func() time.Time { return frozen } })
+	p := s.portals[0]
 	b := s.browser(t).at(p).login("aude")
 	upload := func(bucket string) response {
 		return b.do("POST", "/buckets/upload?prefix=dir/&name=a&bucket="+bucket, strings.NewReader("a"), "X-CSRF-Token", b.csrf)
@@ -315,7 +315,7 @@ func testAudit(t *testing.T, s *site) {
 
 	// A person without the admin right cannot displace the administrative changes.
 	for range keyBurst {
-		p.newKeys.take("aude", frozen)
+		p.newKeys.take("aude", time.Now())
 	}
 	b.post("/keys", "name", "flood").want(http.StatusServiceUnavailable, "wait 60 seconds")
 	s.browser(t).login("arno").post("/buckets/new", "bucket", "arno-new", "group", "1", "unit", "d", "confirmed", "yes").want(http.StatusSeeOther)

@@ -34,7 +34,7 @@ var (
 // resolve returns the present rights of a session. It fails with Denied if the session has ended. Any other error means
 // that the session could not be checked.
 func (s *Server) resolve(ctx context.Context, sess *session) (*account.Client, error) {
-	now := s.cfg.Now()
+	now := time.Now()
 	switch {
 	case !now.Before(sess.Expires):
 		return nil, errNoSession
@@ -159,7 +159,7 @@ func (v *visit) logOut(w http.ResponseWriter) {
 // does not wait for the response. It gives up early, because only the response removes the browser's cookie, and a person
 // or a proxy will not wait for long.
 func (v *visit) endSessions(replaced []*session) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(v.r.Context()), v.cfg.Timeout/4)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(v.r.Context()), requestTimeout/4)
 	defer cancel()
 	err := v.endSession(ctx, v.session)
 	for _, sess := range replaced {

@@ -16,12 +16,12 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -102,8 +102,8 @@ func testCookies(t *testing.T, s *site) {
 		return all[slices.IndexFunc(all, func(c *http.Cookie) bool { return c.Name == name })].Value
 	}
 	own := value(b, name)
-	forged := session{ID: "x", Expires: s.now().Add(time.Hour), Identity: account.Identity{User: "cora"}}
-	foreign := must(cookies{auth.FixedKeys(auth.Key{2})}.seal(sessionCookie, forged, s.now(), time.Hour))
+	forged := session{ID: "x", Expires: time.Now().Add(time.Hour), Identity: account.Identity{User: "cora"}}
+	foreign := must(cookies{auth.FixedKeys(auth.Key{2})}.seal(sessionCookie, forged, time.Now(), time.Hour))
 	for _, bad := range []string{own[1:], own[:len(own)-4], own[:40] + own[41:] + "A", foreign, value(b, "__Host-foci-device0")} {
 		s.browser(t).get("/keys", "Cookie", name+"="+bad).wantRedirect("/login?next=%2Fkeys")
 	}
@@ -121,30 +121,28 @@ func testExpiry(t *testing.T, s *site) {
 	s.addUser(t, "edith", "")
 	b, left := s.browser(t).login("edith"), s.browser(t).login("edith")
 	left.post("/logout").wantRedirect("/login")
+	// A logout outlasts its session, because a node with a slow clock still needs it.
+	logouts, limit := s.portals[0].logouts, time.Now().Add(-logoutMargin)
+	old, recent := &session{ID: "old", Expires: limit}, &session{ID: "recent", Expires: limit.Add(tidyInterval + time.Minute)}
+	must(logouts.add(t.Context(), old))
+	must(logouts.add(t.Context(), recent))
+
+	bubble.Sleep(s.portals[0].cfg.Lifetime - time.Minute)
+	if n := s.portals[0].views.count(); n > 0 {
+		t.Errorf("%d idle views are left", n)
+	}
+	b.wantSession()
 	updates := b.live("filesystem-list")
 	updates.until("No file systems")
-	s.ahead.Add(int64(time.Hour))
 	updates.awaitEnd()
 	b.wantNoSession()
 
-	records := func() (n int) {
-		for _, err := range s.admin.List(t.Context(), reserved.Bucket, client.ListOptions{Prefix: reserved.Logouts}) {
-			check(t, err)
-			n++
+	bubble.Sleep(2 * retryInterval)
+	for ended, want := range map[*session]bool{old: false, recent: true} {
+		if got := must(logouts.stored(t.Context(), logoutKey(ended))); got != want {
+			t.Errorf("the %s logout is stored: %v, want %v", ended.ID, got, want)
 		}
-		return n
 	}
-	check(t, s.portals[0].logouts.tidy(t.Context(), s.now()))
-	if records() == 0 {
-		t.Fatal("a logout was removed although a node with a slow clock needs it")
-	}
-	s.ahead.Add(int64(logoutMargin + time.Hour))
-	testwait.Until(t, patience, "the removal of expired logouts and idle views", func() error {
-		if n, views := records(), s.portals[0].views.count(); n+views > 0 {
-			return fmt.Errorf("%d records and %d views are left", n, views)
-		}
-		return nil
-	})
 }
 
 func (p *views) count() int {
@@ -194,61 +192,64 @@ func TestPoolIsBounded(t *testing.T) {
 
 func TestLoginAndLogoutOnFullDisks(t *testing.T) {
 	t.Parallel()
-	var full atomic.Bool
-	s := newSite(t, 1, func(c *node.Config) {
-		c.FS = vfs.WithErrors(vfs.OS(), func(op vfs.Op) error {
-			writes := slices.Contains([]errorfs.OpKind{errorfs.OpFileWrite, errorfs.OpFileWriteAt, errorfs.OpCreate, errorfs.OpFilePreallocate}, op.Kind)
-			if full.Load() && writes && strings.Contains(op.Path, "segments") {
-				return syscall.ENOSPC
-			}
-			return nil
+	bubble.Test(t, func(t *testing.T) {
+		var full atomic.Bool
+		s := newSite(t, 1, func(c *node.Config) {
+			c.FS = vfs.WithErrors(vfs.OS(), func(op vfs.Op) error {
+				writes := slices.Contains([]errorfs.OpKind{errorfs.OpFileWrite, errorfs.OpFileWriteAt, errorfs.OpCreate, errorfs.OpFilePreallocate}, op.Kind)
+				if full.Load() && writes && strings.Contains(op.Path, "segments") {
+					return syscall.ENOSPC
+				}
+				return nil
+			})
 		})
-	})
-	s.addUser(t, "root", "*=rw,admin")
-	full.Store(true)
-	b := s.browser(t).login("root")
-	b.get("/nodes").want(http.StatusOK, "Nodes and layout")
-	thief := s.browser(t).steal(b)
-	b.post("/logout").want(http.StatusServiceUnavailable, "This browser is logged out", "if it is restarted")
-	s.browser(t).steal(thief).post("/logout").want(http.StatusServiceUnavailable)
-	b.wantNoSession()
-	thief.wantNoSession()
+		s.addUser(t, "root", "*=rw,admin")
+		full.Store(true)
+		b := s.browser(t).login("root")
+		b.get("/nodes").want(http.StatusOK, "Nodes and layout")
+		thief := s.browser(t).steal(b)
+		b.post("/logout").want(http.StatusServiceUnavailable, "This browser is logged out", "if it is restarted")
+		s.browser(t).steal(thief).post("/logout").want(http.StatusServiceUnavailable)
+		b.wantNoSession()
+		thief.wantNoSession()
 
-	full.Store(false)
-	testwait.True(t, patience, "the logout on another node", func() bool {
-		return thief.at(s.portals[1]).get("/keys").Status == http.StatusSeeOther
+		full.Store(false)
+		testwait.True(t, patience, "the logout on another node", func() bool {
+			return thief.at(s.portals[1]).get("/keys").Status == http.StatusSeeOther
+		})
 	})
 }
 
 func TestSessionSurvivesAnOutage(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, 2, nil)
-	s.addUser(t, "root", "*=rw,admin")
-	b, early, late := s.browser(t).login("root"), s.browser(t).login("root"), s.browser(t).login("root")
-	thief := s.browser(t).steal(early).at(s.portals[1])
-	early.post("/logout").wantRedirect("/login")
-	thief.wantNoSession()
+	bubble.Test(t, func(t *testing.T) {
+		s := newSite(t, 2, nil)
+		s.addUser(t, "root", "*=rw,admin")
+		b, early, late := s.browser(t).login("root"), s.browser(t).login("root"), s.browser(t).login("root")
+		thief := s.browser(t).steal(early).at(s.portals[1])
+		early.post("/logout").wantRedirect("/login")
+		thief.wantNoSession()
 
-	// The short timeout applies only to requests that must fail.
-	var log strings.Builder
-	impatient := s.start(t, 0, func(c *Config) { c.Timeout, c.Log = 100*time.Millisecond, slog.New(slog.NewTextHandler(&log, nil)) })
-	check(t, s.Stop(1))
-	b.at(impatient).get("/users").want(http.StatusServiceUnavailable, "cannot check your session", `href="/users"`).wantNot(reserved.Bucket)
-	thief = s.browser(t).steal(late).at(impatient)
-	late.at(impatient).post("/logout").want(http.StatusServiceUnavailable, "This browser is logged out")
-	late.wantNoSession()
-	thief.wantNoSession()
-	if impatient.Close(); !strings.Contains(log.String(), "logouts=1") {
-		t.Errorf("the log does not report the lost logout:\n%s", &log)
-	}
+		var log strings.Builder
+		first := s.start(t, 0, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(&log, nil)) })
+		check(t, s.Stop(1))
+		b.at(first).get("/users").want(http.StatusServiceUnavailable, "cannot check your session", `href="/users"`).wantNot(reserved.Bucket)
+		thief = s.browser(t).steal(late).at(first)
+		late.at(first).post("/logout").want(http.StatusServiceUnavailable, "This browser is logged out")
+		late.wantNoSession()
+		thief.wantNoSession()
+		if first.Close(); !strings.Contains(log.String(), "logouts=1") {
+			t.Errorf("the log does not report the lost logout:\n%s", &log)
+		}
 
-	check(t, s.Start(1))
-	s.expireCaches()
-	testwait.True(t, patience, "the session", func() bool { return b.at(s.portals[0]).get("/users").Status == http.StatusOK })
+		check(t, s.Start(1))
+		s.expireCaches()
+		testwait.True(t, patience, "the session", func() bool { return b.at(s.portals[0]).get("/users").Status == http.StatusOK })
+	})
 }
 
 func TestLongCookiesAreSplit(t *testing.T) {
-	s := &Server{cfg: Config{Now: time.Now}, cookies: cookies{auth.FixedKeys(clusterKey)}}
+	s := &Server{cookies: cookies{auth.FixedKeys(clusterKey)}}
 	b := (&site{}).browser(t)
 	origin := must(url.Parse("http://localhost"))
 	next := func() (*visit, *httptest.ResponseRecorder) {

@@ -28,7 +28,7 @@ func (v *visit) Share(ctx context.Context, n foci.Name, o client.ShareOptions) (
 	if err != nil {
 		return link, err
 	}
-	now := v.cfg.Now().UTC().Truncate(time.Second)
+	now := time.Now().UTC().Truncate(time.Second)
 	if end := v.client.SessionLimit(); !end.IsZero() && end.Sub(now) < o.Expires {
 		o.Expires = end.Sub(now).Truncate(time.Second)
 		warnings = append(warnings, "The link expires earlier than you chose, because your own access ends then, completely or in part.")

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testprovider"
 )
@@ -87,7 +88,7 @@ func testRefusedClaims(t *testing.T, s *site) {
 
 func testLoginWithLongKey(t *testing.T, s *site) {
 	p := testprovider.Start(t)
-	check(t, account.Roles{Session: s.admin}.Add(t.Context(), account.Role{Name: "lasting", MaxDuration: 30 * time.Minute, MaxKeyDuration: 30 * 24 * time.Hour}))
+	check(t, account.Roles{Session: s.admin}.Add(t.Context(), account.Role{Name: "lasting", MaxDuration: account.MinDuration, MaxKeyDuration: 30 * 24 * time.Hour}))
 	p.Register(t, s.admin, "lasting", testprovider.Group("lasting", "lasting"))
 	s.expireCaches()
 	person := s.browser(t).loginAt(p, "lasting", "kim", "lasting")
@@ -95,7 +96,7 @@ func testLoginWithLongKey(t *testing.T, s *site) {
 	created := person.post("/keys", "name", "laptop", "expires", "20d").want(http.StatusOK)
 	access, secret := created.find(`id="access-key">([^<]+)`), created.find(`id="secret-key"[^>]*>([^<]+)`)
 	app := s.browser(t).loginWith(access, secret)
-	s.ahead.Add(int64(30 * time.Minute))
+	bubble.Sleep(account.MinDuration)
 	person.wantNoSession()
 	app.wantNoSession()
 	app.loginWith(access, secret)

@@ -80,7 +80,7 @@ func (s *Server) checkToken(ctx context.Context, secret string) (*apitoken.Token
 	if s.cfg.Peer.Layout() == nil {
 		return nil, errUnchecked
 	}
-	set, err := s.tokens.Find(ctx, "", s.cfg.Now(), apitoken.Store{Session: s.users.Session}.Load)
+	set, err := s.tokens.Find(ctx, "", time.Now(), apitoken.Store{Session: s.users.Session}.Load)
 	switch {
 	case err != nil: // The error names nodes and records, so an unknown client must not see it.
 		s.cfg.Log.Debug("cannot read the API tokens", "err", err)
@@ -94,7 +94,7 @@ func (s *Server) checkToken(ctx context.Context, secret string) (*apitoken.Token
 	switch {
 	case t == nil:
 		return nil, errWrongToken
-	case t.Expired(s.cfg.Now()):
+	case t.Expired(time.Now()):
 		return t, errExpired
 	}
 	return t, s.cfg.Denied(t.Principal())
@@ -105,7 +105,7 @@ func (s *Server) checkToken(ctx context.Context, secret string) (*apitoken.Token
 // Package api still completes a change that has begun.
 func (s *Server) whileValid(ctx context.Context, secret string) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
-	uncheckedTime := checkInterval + s.cfg.Timeout/2
+	uncheckedTime := checkInterval + requestTimeout/2
 	unchecked := time.AfterFunc(uncheckedTime, cancel) // A timer is needed because a check is shared, and cannot be canceled.
 	go func() {
 		defer unchecked.Stop()
@@ -154,7 +154,7 @@ func retryLater(w http.ResponseWriter, status int, why error) {
 // refuseToken responds to a request without a valid token. Only such requests count against the source's rate limit, so
 // a stranger at the same address cannot block a valid token. Failed logins are counted separately.
 func (c *apiCall) refuseToken(w http.ResponseWriter, why error) {
-	if wait := c.server.failures.take("api "+sourceOf(c.from.ClientAddr()), c.server.cfg.Now()); wait > 0 {
+	if wait := c.server.failures.take("api "+sourceOf(c.from.ClientAddr()), time.Now()); wait > 0 {
 		w.Header().Set("Retry-After", strconv.Itoa(limitedError(wait).seconds()))
 		c.refuse(w, http.StatusTooManyRequests, foci.Errorf(foci.Busy, "%v; %v", why, limitedError(wait)))
 		return

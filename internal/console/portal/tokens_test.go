@@ -18,7 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/operate/apitoken"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/testing/testmain"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -29,7 +29,7 @@ var wrongToken = "foci_" + strings.Repeat("0", 64)
 
 func (s *site) addToken(t *testing.T, name string, readOnly bool, lifetime time.Duration) (apitoken.Token, string) {
 	t.Helper()
-	token, secret, err := apitoken.Store{Session: s.admin}.Add(t.Context(), name, readOnly, s.now().Add(lifetime))
+	token, secret, err := apitoken.Store{Session: s.admin}.Add(t.Context(), name, readOnly, time.Now().Add(lifetime))
 	check(t, err)
 	s.expireCaches()
 	return token, secret
@@ -63,7 +63,7 @@ func (b *browser) call(secret, method, path, body string, header ...string) resp
 
 func TestTokens(t *testing.T) {
 	onSite(1, []siteTest{
-		{"Off", testAPIOff}, // This test needs a cluster that has never had a token.
+		{"Off", testAPIOff},
 		{"EveryRoute", testEveryRoute},
 		{"ReusedName", testReusedTokenName},
 		{"Transport", testAPITransport},
@@ -71,7 +71,7 @@ func TestTokens(t *testing.T) {
 		{"Failures", testWrongTokens},
 		{"Audit", testAPIAudit},
 		{"RunningRequest", testRunningRequest},
-		{"Damage", testDamagedTokens}, // This test destroys all tokens.
+		{"Damage", testDamagedTokens},
 	})(t)
 }
 
@@ -150,8 +150,7 @@ func testAPITransport(t *testing.T, s *site) {
 	p.serveAPI(w, r)
 	response{t, w.Code, w.Header(), w.Body.String()}.want(http.StatusForbidden, "HTTPS")
 
-	lender := httptest.NewTLSServer(nil)
-	lender.Close()
+	lender := bubble.TLSServer(t, nil)
 	both := s.start(t, 0, func(c *Config) {
 		c.Certificate, c.TrustedProxies = func() *tls.Certificate { return &lender.TLS.Certificates[0] }, nil
 	})
@@ -222,16 +221,17 @@ func testDamagedTokens(t *testing.T, s *site) {
 }
 
 func TestTokensDuringAnOutage(t *testing.T) {
-	testmain.Slow(t)
 	t.Parallel()
-	s := newSite(t, 2, nil)
-	_, secret := s.addToken(t, "outage", false, time.Hour)
-	impatient := s.start(t, 0, func(c *Config) { c.Timeout = 100 * time.Millisecond })
-	check(t, s.Stop(1))
-	s.browser(t).at(impatient).call(secret, "GET", usersPath, "").want(http.StatusServiceUnavailable, "cannot read")
-	ctx, cancel := impatient.whileValid(t.Context(), secret)
-	defer cancel()
-	testwait.True(t, patience, "the end of the request", func() bool { return ctx.Err() != nil })
+	bubble.Test(t, func(t *testing.T) {
+		s := newSite(t, 2, nil)
+		_, secret := s.addToken(t, "outage", false, time.Hour)
+		first := s.portals[0]
+		check(t, s.Stop(1))
+		s.browser(t).at(first).call(secret, "GET", usersPath, "").want(http.StatusServiceUnavailable, "cannot read")
+		ctx, cancel := first.whileValid(t.Context(), secret)
+		defer cancel()
+		testwait.True(t, patience, "the end of the request", func() bool { return ctx.Err() != nil })
+	})
 }
 
 func TestTokenConnsAreBounded(t *testing.T) {

@@ -95,7 +95,7 @@ func (v *visit) useView(w http.ResponseWriter) error {
 	if err != nil {
 		return err
 	}
-	defer v.views.release(view, weight, v.cfg.Now)
+	defer v.views.release(view, weight)
 	if <-view.ready; view.err != nil {
 		return view.err
 	}
@@ -142,11 +142,10 @@ func (v *visit) acquire(weight int) (*view, error) {
 
 func (v *view) fits(c *account.Client) bool { return v.client.Rights.String() == c.Rights.String() }
 
-func (p *views) release(v *view, weight int, now func() time.Time) {
-	at := now()
+func (p *views) release(v *view, weight int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	v.users, v.requests, p.requests, v.used = v.users-1, v.requests-weight, p.requests-weight, at
+	v.users, v.requests, p.requests, v.used = v.users-1, v.requests-weight, p.requests-weight, time.Now()
 }
 
 // makeRoom reports whether a client can get another view. If a limit is reached, makeRoom removes the view that has been
@@ -247,14 +246,14 @@ func (s *Server) runView(v *view) {
 func (s *Server) watch(v *view) {
 	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
-	uncheckedTime := s.cfg.Timeout / 2 // Running requests continue for this time while their session cannot be checked.
+	uncheckedTime := requestTimeout / 2 // Running requests continue for this time while their session cannot be checked.
 	for checked := time.Now(); ; {
 		select {
 		case <-v.dropped.Done():
 			return
 		case <-tick.C:
 		}
-		now := s.cfg.Now()
+		now := time.Now()
 		if !s.views.removeIf(v, func() bool { return v.users == 0 && now.Sub(v.used) > viewIdleTime }) {
 			checked = time.Now() // The next request checks the session before it uses the view.
 			continue
@@ -307,7 +306,7 @@ func (s *Server) connect(ctx context.Context, name string, allowed rights.Rights
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if err := p.Ready(ctx); err != nil {
 		_ = p.Close() // The error from Ready is the one to report.

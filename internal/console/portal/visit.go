@@ -147,7 +147,7 @@ func (v *visit) AddKey(ctx context.Context, k account.KeySpec) (account.Pair, er
 		return account.Pair{}, errKeysOfApplication
 	}
 	owner := v.client.Identity.Owner()
-	if wait := v.newKeys.take(owner, v.cfg.Now()); wait > 0 {
+	if wait := v.newKeys.take(owner, time.Now()); wait > 0 {
 		return account.Pair{}, foci.Errorf(foci.Busy, "the key was not created: %w", limitedError(wait))
 	}
 	return v.users.AddOwnKey(ctx, v.client, k, account.NewSecret())
