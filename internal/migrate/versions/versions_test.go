@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foci-store/foci"
@@ -21,15 +20,11 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/s3/upload"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
-
-func TestMain(m *testing.M) {
-	testmain.Parallel()
-	goleak.VerifyTestMain(m)
-}
 
 const bucket = "photos"
 
@@ -43,13 +38,9 @@ type oldBucket struct {
 
 func newOldBucket(t *testing.T) *oldBucket {
 	t.Helper()
-	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(3), Groups: 3})
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := testcluster.Start(t, testcluster.Config{})
 	b := &oldBucket{T: t, first: c.Nodes[0], began: time.Now().Add(-time.Hour).UnixNano()}
-	t.Cleanup(func() { b.must(c.Close()) })
-	conn, err := client.Dial(t.Context(), client.Config{Remotes: c.Addrs, Logger: testcluster.Logger()})
+	conn, err := client.Dial(t.Context(), client.Config{Network: c.Network, Remotes: c.Addrs, Logger: testcluster.Logger()})
 	b.must(err)
 	t.Cleanup(func() { _ = conn.Close() })
 	b.s = conn.Session(client.SessionOptions{})
@@ -168,21 +159,23 @@ func (b *oldBucket) checkMigrated(want map[string][]string) {
 
 func TestMigration(t *testing.T) {
 	t.Parallel()
-	b := newOldBucket(t)
-	want := b.fill()
-	ctx, cancel := context.WithCancel(t.Context())
-	var running sync.WaitGroup
-	defer running.Wait()
-	defer cancel()
-	running.Go(func() {
-		Migrator{client.Hosted(b.first.Peer()).Session(client.SessionOptions{})}.Run(ctx, b.first.ID(), testcluster.Logger())
+	bubble.Test(t, func(t *testing.T) {
+		b := newOldBucket(t)
+		want := b.fill()
+		ctx, cancel := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		defer running.Wait()
+		defer cancel()
+		running.Go(func() {
+			Migrator{client.Hosted(b.first.Peer()).Session(client.SessionOptions{})}.Run(ctx, b.first.ID(), testcluster.Logger())
+		})
+		// The client sends no request meanwhile, like a gateway that waits for the migration.
+		testwait.True(t, time.Minute, "the client sees the end of the migration", func() bool {
+			state := b.s.Client().Bucket(bucket)
+			return state.Versioning == client.VersioningEnabled && !state.Migrating
+		})
+		b.checkMigrated(want)
 	})
-	// The client sends no request meanwhile, like a gateway that waits for the migration.
-	testwait.True(t, time.Minute, "the client sees the end of the migration", func() bool {
-		state := b.s.Client().Bucket(bucket)
-		return state.Versioning == client.VersioningEnabled && !state.Migrating
-	})
-	b.checkMigrated(want)
 }
 
 // TestMigrationIsInterrupted cancels the migration each time that it has removed an old record, and
@@ -190,111 +183,121 @@ func TestMigration(t *testing.T) {
 func TestMigrationIsInterrupted(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	b := newOldBucket(t)
-	want, m := b.fill(), Migrator{b.s}
-	b.must(m.old().Begin(t.Context(), bucket))
-	count := func() int {
-		page, err := b.s.ListPage(t.Context(), reserved.Bucket, client.ListOptions{Prefix: reserved.Versions})
-		b.must(err)
-		return len(page.Items)
-	}
-	for left := count(); left > 4; left = count() {
-		ctx, cancel := context.WithCancel(t.Context())
-		ended := make(chan error)
-		go func() { ended <- m.Bucket(ctx, bucket) }()
-		testwait.Until(t, time.Minute, "an old record is removed", func() error {
-			if count() == left {
-				return errors.New("none is removed yet")
-			}
-			return nil
-		})
-		cancel()
-		<-ended // any error is expected
-	}
-	var eg errgroup.Group
-	for range 3 {
-		eg.Go(func() error {
-			return Migrator{b.s.Client().Session(client.SessionOptions{})}.Bucket(t.Context(), bucket)
-		})
-	}
-	b.must(eg.Wait())
-	b.checkMigrated(want)
+	bubble.Test(t, func(t *testing.T) {
+		b := newOldBucket(t)
+		want, m := b.fill(), Migrator{b.s}
+		b.must(m.old().Begin(t.Context(), bucket))
+		count := func() int {
+			page, err := b.s.ListPage(t.Context(), reserved.Bucket, client.ListOptions{Prefix: reserved.Versions})
+			b.must(err)
+			return len(page.Items)
+		}
+		for left := count(); left > 4; left = count() {
+			ctx, cancel := context.WithCancel(t.Context())
+			ended := make(chan error)
+			go func() { ended <- m.Bucket(ctx, bucket) }()
+			testwait.Until(t, time.Minute, "an old record is removed", func() error {
+				if count() == left {
+					return errors.New("none is removed yet")
+				}
+				return nil
+			})
+			cancel()
+			<-ended // any error is expected
+		}
+		var eg errgroup.Group
+		for range 3 {
+			eg.Go(func() error {
+				return Migrator{b.s.Client().Session(client.SessionOptions{})}.Bucket(t.Context(), bucket)
+			})
+		}
+		b.must(eg.Wait())
+		b.checkMigrated(want)
+	})
 }
 
 // TestWritesDuringMigration changes keys through the Go client before their old records are imported.
 func TestWritesDuringMigration(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	b := newOldBucket(t)
-	want, m := b.fill(), Migrator{b.s}
-	b.must(m.old().Begin(t.Context(), bucket))
-	added, err := b.s.Put(t.Context(), name("plain"), strings.NewReader("d"), 1, client.PutOptions{})
-	b.must(err)
-	b.must(m.convert(t.Context(), name("restored")))
-	_, err = b.s.DeleteVersion(t.Context(), name("restored"), client.VersionID(b.id(2).String()))
-	b.must(err)
-	b.must(m.Bucket(t.Context(), bucket))
-	if got := b.versions("plain"); len(got) != 4 || !strings.HasSuffix(got[0], ":d") {
-		t.Errorf("the versions are %q, want the new one first", got)
-	}
-	_, err = b.s.DeleteVersion(t.Context(), name("plain"), added.VersionID)
-	b.must(err)
-	want["restored"] = []string{"1:a"}
-	b.checkMigrated(want)
+	bubble.Test(t, func(t *testing.T) {
+		b := newOldBucket(t)
+		want, m := b.fill(), Migrator{b.s}
+		b.must(m.old().Begin(t.Context(), bucket))
+		added, err := b.s.Put(t.Context(), name("plain"), strings.NewReader("d"), 1, client.PutOptions{})
+		b.must(err)
+		b.must(m.convert(t.Context(), name("restored")))
+		_, err = b.s.DeleteVersion(t.Context(), name("restored"), client.VersionID(b.id(2).String()))
+		b.must(err)
+		b.must(m.Bucket(t.Context(), bucket))
+		if got := b.versions("plain"); len(got) != 4 || !strings.HasSuffix(got[0], ":d") {
+			t.Errorf("the versions are %q, want the new one first", got)
+		}
+		_, err = b.s.DeleteVersion(t.Context(), name("plain"), added.VersionID)
+		b.must(err)
+		want["restored"] = []string{"1:a"}
+		b.checkMigrated(want)
+	})
 }
 
 // TestThePastIsRefusedDuringMigration reads an object as of a time whose version is not imported yet.
 func TestThePastIsRefusedDuringMigration(t *testing.T) {
 	t.Parallel()
-	b := newOldBucket(t)
-	b.record("k", 1, "v", "a")
-	b.current("k", 3, "b")
-	m, at := Migrator{b.s}, time.Unix(0, b.id(2).Time)
-	b.must(m.old().Begin(t.Context(), bucket))
-	if _, err := b.s.Get(t.Context(), name("k"), client.GetOptions{At: at}); foci.KindOf(err) != foci.Busy {
-		t.Errorf("get: %v, want Busy", err)
-	}
-	if page, err := b.s.ListPage(t.Context(), bucket, client.ListOptions{At: at}); foci.KindOf(err) != foci.Busy {
-		t.Errorf("list: %v, %v, want Busy", page.Items, err)
-	}
-	b.must(m.Bucket(t.Context(), bucket))
-	page, err := b.s.ListPage(t.Context(), bucket, client.ListOptions{At: at})
-	if err != nil || len(page.Items) != 1 || page.Items[0].VersionID != client.VersionID(b.id(1).String()) {
-		t.Errorf("after the migration: %+v, %v", page.Items, err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := newOldBucket(t)
+		b.record("k", 1, "v", "a")
+		b.current("k", 3, "b")
+		m, at := Migrator{b.s}, time.Unix(0, b.id(2).Time)
+		b.must(m.old().Begin(t.Context(), bucket))
+		if _, err := b.s.Get(t.Context(), name("k"), client.GetOptions{At: at}); foci.KindOf(err) != foci.Busy {
+			t.Errorf("get: %v, want Busy", err)
+		}
+		if page, err := b.s.ListPage(t.Context(), bucket, client.ListOptions{At: at}); foci.KindOf(err) != foci.Busy {
+			t.Errorf("list: %v, %v, want Busy", page.Items, err)
+		}
+		b.must(m.Bucket(t.Context(), bucket))
+		page, err := b.s.ListPage(t.Context(), bucket, client.ListOptions{At: at})
+		if err != nil || len(page.Items) != 1 || page.Items[0].VersionID != client.VersionID(b.id(1).String()) {
+			t.Errorf("after the migration: %+v, %v", page.Items, err)
+		}
+	})
 }
 
 // TestMigrationEndsAfterRemoval removes the bucket just before the last step of its migration.
 func TestMigrationEndsAfterRemoval(t *testing.T) {
 	t.Parallel()
-	b := newOldBucket(t)
-	m := Migrator{b.s}
-	b.must(m.old().Begin(t.Context(), bucket))
-	b.must(b.s.Client().RemoveBucket(t.Context(), bucket, client.BucketOptions{}))
-	b.must(m.finish(t.Context(), bucket))
-	if found, err := b.s.BucketExists(t.Context(), bucket); err != nil || found {
-		t.Errorf("the removed bucket exists: %v, error %v", found, err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := newOldBucket(t)
+		m := Migrator{b.s}
+		b.must(m.old().Begin(t.Context(), bucket))
+		b.must(b.s.Client().RemoveBucket(t.Context(), bucket, client.BucketOptions{}))
+		b.must(m.finish(t.Context(), bucket))
+		if found, err := b.s.BucketExists(t.Context(), bucket); err != nil || found {
+			t.Errorf("the removed bucket exists: %v, error %v", found, err)
+		}
+	})
 }
 
 func TestBadVersionHoldsUpOnlyItsKey(t *testing.T) {
 	t.Parallel()
-	b, ctx := newOldBucket(t), t.Context()
-	want := b.fill()
-	b.recordWithMeta("0-bad", 1, "v", "x", `{"tags":"`+strings.Repeat("t", foci.MaxMetaLen-len(`{"tags":""}`))+`"}`)
-	m := Migrator{b.s}
-	b.must(m.old().Begin(ctx, bucket))
-	err := m.Bucket(ctx, bucket)
-	var left []foci.Name
-	for e, err := range m.old().List(ctx, bucket, "", "") {
+	bubble.Test(t, func(t *testing.T) {
+		b, ctx := newOldBucket(t), t.Context()
+		want := b.fill()
+		b.recordWithMeta("0-bad", 1, "v", "x", `{"tags":"`+strings.Repeat("t", foci.MaxMetaLen-len(`{"tags":""}`))+`"}`)
+		m := Migrator{b.s}
+		b.must(m.old().Begin(ctx, bucket))
+		err := m.Bucket(ctx, bucket)
+		var left []foci.Name
+		for e, err := range m.old().List(ctx, bucket, "", "") {
+			b.must(err)
+			left = append(left, e.Record())
+		}
+		if len(left) != 1 || !strings.Contains(fmt.Sprint(err), fmt.Sprintf("foci rm %q", left[0])) {
+			t.Fatalf("the records %v are left, and the error is %v", left, err)
+		}
+		_, err = b.s.Remove(ctx, left[0])
 		b.must(err)
-		left = append(left, e.Record())
-	}
-	if len(left) != 1 || !strings.Contains(fmt.Sprint(err), fmt.Sprintf("foci rm %q", left[0])) {
-		t.Fatalf("the records %v are left, and the error is %v", left, err)
-	}
-	_, err = b.s.Remove(ctx, left[0])
-	b.must(err)
-	b.must(m.Bucket(ctx, bucket))
-	b.checkMigrated(want)
+		b.must(m.Bucket(ctx, bucket))
+		b.checkMigrated(want)
+	})
 }
