@@ -19,7 +19,6 @@ import (
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
-	"github.com/foci-store/foci/test/process"
 )
 
 const (
@@ -30,7 +29,6 @@ const (
 var clusterKey = auth.Key{1}
 
 func TestMain(m *testing.M) {
-	process.Parallel(6) // The tests wait more than they compute.
 	if flag.Parse(); !testmain.System() {
 		fmt.Println("skipped:", testmain.SystemOff)
 		return
@@ -38,7 +36,7 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// cluster has three groups that keep no history, and clocks that the test can set.
+// cluster has three machines that keep no history, and clocks that the test can set.
 type cluster struct {
 	*testcluster.Cluster
 	t     *testing.T
@@ -52,17 +50,20 @@ type cluster struct {
 
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
+	return newClusterWithGroups(t, 0)
+}
+
+// newClusterWithGroups starts a cluster with the given number of manual groups, or an automatic cluster for zero.
+func newClusterWithGroups(t *testing.T, groups int) *cluster {
+	t.Helper()
 	c := &cluster{t: t}
-	var err error
-	c.Cluster, err = testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(3), Groups: 3, Change: func(i int, cfg *node.Config) {
-		cfg.Auth, cfg.HistoryAge, cfg.CompactGarbage, cfg.KeepersNow = auth.WithKey(clusterKey), time.Millisecond, 5, true
+	c.Cluster = testcluster.Start(t, testcluster.Config{Groups: groups, Change: func(i int, cfg *node.Config) {
+		cfg.Auth, cfg.HistoryAge, cfg.CompactGarbage = auth.WithKey(clusterKey), time.Millisecond, 5
 		cfg.Now = func() int64 { return time.Now().UnixNano() + c.ahead[i].Load() }
 		if c.change != nil {
 			c.change(cfg)
 		}
 	}})
-	c.must(err)
-	t.Cleanup(func() { c.must(c.Close()) })
 	c.admin = c.dial("*=rw,admin")
 	c.s = c.admin.Session(client.SessionOptions{})
 	c.bypass = c.s.With(client.SessionOptions{BypassGovernance: true})
@@ -86,7 +87,8 @@ func (c *cluster) enable(defaults client.BucketLock) {
 func (c *cluster) dial(rights string) *client.Client {
 	c.t.Helper()
 	cl, err := client.Dial(c.t.Context(), client.Config{
-		Remotes: c.Addrs, Logger: testcluster.Logger(), Credential: authtest.File(c.t, authtest.Authority(c.t, clusterKey), "tester", rights),
+		Network: c.Network, Remotes: c.Addrs, Logger: testcluster.Logger(),
+		Credential: authtest.File(c.t, authtest.Authority(c.t, clusterKey), "tester", rights),
 	})
 	c.must(err)
 	c.t.Cleanup(func() { c.must(cl.Close()) })

@@ -16,7 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/core/objectlock"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
-	"github.com/foci-store/foci/internal/testing/testports"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -25,7 +25,9 @@ func (c *cluster) gateway() *peer.Peer {
 	c.t.Helper()
 	key := filepath.Join(c.t.TempDir(), "cluster.key")
 	c.must(os.WriteFile(key, clusterKey.Text(), 0o600))
-	m, err := client.Join(c.t.Context(), client.Member{Config: client.Config{Remotes: c.Addrs}, Key: key, Addresses: []client.Address{{Addr: testports.Addr(c.t) + ":2-0"}}})
+	m, err := client.Join(c.t.Context(), client.Member{
+		Config: client.Config{Network: c.Network, Remotes: c.Addrs}, Key: key, Addresses: []client.Address{{Addr: "127.0.0.1:7000:2-0"}},
+	})
 	c.must(err)
 	c.t.Cleanup(func() { c.must(m.Close()) })
 	// SetBucket waits only for a majority of the nodes. A request that a test sends directly on a link is not
@@ -150,90 +152,97 @@ func (c *cluster) wantRefused(p *peer.Peer, what string, r *record.Record) {
 }
 
 func TestForgedRecordsDestroyNothing(t *testing.T) {
-	c := newLocked(t, client.BucketLock{Mode: client.Compliance, Days: 1})
-	gateway, admin := c.gateway(), peer.Of(c.admin)
-	c.must(c.Stop(2)) // This replica misses the versions and their locks.
-	old, current := c.put("doc", []byte("one"), client.ObjectLock{}), c.put("doc", []byte("two"), client.ObjectLock{})
-	big := c.put("big", large(1), client.ObjectLock{})
-	oldRecord, currentRecord, head := c.recordOf(old), c.recordOf(current), c.recordOf(big)
-	manifests, err := record.DecodeHead(head.Payload)
-	c.must(err)
-	c.must(c.Start(2))
-	for what, r := range forgeries(&oldRecord, &currentRecord, &head, &manifests[0]) {
-		c.wantRefused(admin, what, &r)
-		c.wantRefused(gateway, what+" from a gateway", &r)
-	}
-
-	// A replica cannot refuse a successor whose header leaves out the current version.
-	for _, n := range []foci.Name{old.name, big.name} {
-		at := foci.Version{Time: time.Now().Add(10 * time.Second).UnixNano(), Nonce: 1} // above the promises of the restarted node
-		r := versioned(n, record.OpMarker, at, record.VersionHeader{ID: at, Written: at, Older: true}, "")
-		for _, g := range admin.Layout().GroupsOf(bucket) {
-			_, _, err := admin.Call(t.Context(), &wire.Store{Target: wire.Target{Epoch: admin.Layout().Epoch, Group: g}, Record: r}, foci.Reg, admin.Now()+patience)
-			c.must(err)
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newLocked(t, client.BucketLock{Mode: client.Compliance, Days: 1})
+		gateway, admin := c.gateway(), peer.Of(c.admin)
+		c.must(c.Stop(2)) // This replica misses the versions and their locks.
+		old, current := c.put("doc", []byte("one"), client.ObjectLock{}), c.put("doc", []byte("two"), client.ObjectLock{})
+		big := c.put("big", large(1), client.ObjectLock{})
+		oldRecord, currentRecord, head := c.recordOf(old), c.recordOf(current), c.recordOf(big)
+		manifests, err := record.DecodeHead(head.Payload)
+		c.must(err)
+		c.must(c.Start(2))
+		for what, r := range forgeries(&oldRecord, &currentRecord, &head, &manifests[0]) {
+			c.wantRefused(admin, what, &r)
+			c.wantRefused(gateway, what+" from a gateway", &r)
 		}
-	}
-	for i := range c.ahead { // The replaced records are now old enough to be dropped.
-		c.ahead[i].Store(int64(20 * time.Second))
-	}
-	c.maintain()
-	c.wantIntact(old, current, big)
-	c.must(c.Stop(0))
-	c.wantIntact(old, current, big)
+
+		// A replica cannot refuse a successor whose header leaves out the current version.
+		for _, n := range []foci.Name{old.name, big.name} {
+			at := foci.Version{Time: time.Now().Add(10 * time.Second).UnixNano(), Nonce: 1} // above the promises of the restarted node
+			r := versioned(n, record.OpMarker, at, record.VersionHeader{ID: at, Written: at, Older: true}, "")
+			for _, g := range admin.Layout().GroupsOf(bucket) {
+				_, _, err := admin.Call(t.Context(), &wire.Store{Target: wire.Target{Epoch: admin.Layout().Epoch, Group: g}, Record: r}, foci.Reg, admin.Now()+patience)
+				c.must(err)
+			}
+		}
+		for i := range c.ahead { // The replaced records are now old enough to be dropped.
+			c.ahead[i].Store(int64(20 * time.Second))
+		}
+		c.maintain()
+		c.wantIntact(old, current, big)
+		c.must(c.Stop(0))
+		c.wantIntact(old, current, big)
+	})
 }
 
 // A relay must not lend its identity to a member that stores nothing.
 func TestGatewayCannotRepairThroughARelay(t *testing.T) {
 	t.Parallel()
-	c := newLocked(t, client.BucketLock{Mode: client.Compliance, Days: 1})
-	v := c.put("doc", []byte("one"), client.ObjectLock{})
-	p, r := c.gateway(), c.recordOf(v)
-	_, owner, _ := p.Layout().Owner(1, r.ID)
-	_, relay, _ := p.Layout().Owner(2, r.ID)
-	q := wire.Store{Target: wire.Target{Epoch: p.Layout().Epoch, Group: 1}, Record: record.Erasure{ID: r.Version}.Record(r.ID, r.Name), Repair: true, Held: true}
-	f := wire.Forward{Node: owner, Method: wire.MethodStore, Class: foci.Reg, Head: q.Append(nil)}
-	testwait.True(t, patience, "the gateway reaches the relay", func() bool { return p.Paths().IsUp(relay) })
-	_, err := p.Paths().Call(t.Context(), relay, foci.Reg, wire.MethodForward, f.Append(nil))
-	c.wantKind("a relayed erasure", foci.Outbid, err)
-	c.wantIntact(v)
+	bubble.Test(t, func(t *testing.T) {
+		c := newLocked(t, client.BucketLock{Mode: client.Compliance, Days: 1})
+		v := c.put("doc", []byte("one"), client.ObjectLock{})
+		p, r := c.gateway(), c.recordOf(v)
+		_, owner, _ := p.Layout().Owner(1, r.ID)
+		_, relay, _ := p.Layout().Owner(2, r.ID)
+		q := wire.Store{Target: wire.Target{Epoch: p.Layout().Epoch, Group: 1}, Record: record.Erasure{ID: r.Version}.Record(r.ID, r.Name), Repair: true, Held: true}
+		f := wire.Forward{Node: owner, Method: wire.MethodStore, Class: foci.Reg, Head: q.Append(nil)}
+		testwait.True(t, patience, "the gateway reaches the relay", func() bool { return p.Paths().IsUp(relay) })
+		_, err := p.Paths().Call(t.Context(), relay, foci.Reg, wire.MethodForward, f.Append(nil))
+		c.wantKind("a relayed erasure", foci.Outbid, err)
+		c.wantIntact(v)
+	})
 }
 
 func TestLayoutChangesCannotEndALock(t *testing.T) {
 	t.Parallel()
-	c, ctx := newLocked(t, client.BucketLock{}), t.Context()
-	v := c.put("doc", []byte("one"), retained(client.Governance, time.Hour))
-	marker, err := c.s.Delete(ctx, v.name, client.Condition{})
-	c.must(err)
-	p := peer.Of(c.admin)
-	node, yes := p.Layout().Nodes[0].ID, true
-	for what, q := range map[string]status.ChangeRequest{ // These requests skip the client's own checks.
-		"remove":        {Bucket: &status.BucketRequest{Name: bucket, Remove: true}},
-		"create again":  {Bucket: &status.BucketRequest{Name: bucket, Groups: []foci.Group{1}}},
-		"a file system": {Bucket: &status.BucketRequest{Name: bucket, FileSystem: true}},
-		"suspend":       {SetBucket: &layout.BucketChange{Name: bucket, Versioning: record.VersioningSuspended}},
-		"migrate":       {SetBucket: &layout.BucketChange{Name: bucket, Migrating: &yes}},
-	} {
-		_, err := p.ChangeLayout(ctx, node, &q, false)
-		c.wantKind(what, foci.Invalid, err)
-	}
-	_, err = p.ChangeLayout(ctx, node, &status.ChangeRequest{SetBucket: &layout.BucketChange{Name: bucket, ObjectLock: &record.BucketLock{}}}, false)
-	c.must(err)
-	_, err = p.ChangeLayout(ctx, node, &status.ChangeRequest{GiveUp: p.Layout().Backends[1].ID}, false)
-	c.wantKind("give up a working disk", foci.Denied, err)
-	_, err = p.Paths().Call(ctx, node, foci.State, wire.MethodKeep, nil)
-	c.wantKind("a message to a keeper", foci.Denied, err)
-	c.wantLocked("delete", c.delete(c.s, v))
-	c.wantIntact(v)
+	bubble.Test(t, func(t *testing.T) {
+		c, ctx := newLocked(t, client.BucketLock{}), t.Context()
+		v := c.put("doc", []byte("one"), retained(client.Governance, time.Hour))
+		marker, err := c.s.Delete(ctx, v.name, client.Condition{})
+		c.must(err)
+		p := peer.Of(c.admin)
+		node, yes := p.Layout().Nodes[0].ID, true
+		for what, q := range map[string]status.ChangeRequest{ // These requests skip the client's own checks.
+			"remove":        {Bucket: &status.BucketRequest{Name: bucket, Remove: true}},
+			"create again":  {Bucket: &status.BucketRequest{Name: bucket, Groups: []foci.Group{1}}},
+			"a file system": {Bucket: &status.BucketRequest{Name: bucket, FileSystem: true}},
+			"suspend":       {SetBucket: &layout.BucketChange{Name: bucket, Versioning: record.VersioningSuspended}},
+			"migrate":       {SetBucket: &layout.BucketChange{Name: bucket, Migrating: &yes}},
+		} {
+			_, err := p.ChangeLayout(ctx, node, &q, false)
+			c.wantKind(what, foci.Invalid, err)
+		}
+		_, err = p.ChangeLayout(ctx, node, &status.ChangeRequest{SetBucket: &layout.BucketChange{Name: bucket, ObjectLock: &record.BucketLock{}}}, false)
+		c.must(err)
+		_, err = p.ChangeLayout(ctx, node, &status.ChangeRequest{GiveUp: p.Layout().Backends[1].ID}, false)
+		c.wantKind("give up a working disk", foci.Denied, err)
+		_, err = p.Paths().Call(ctx, node, foci.State, wire.MethodKeep, nil)
+		c.wantKind("a message to a keeper", foci.Denied, err)
+		c.wantLocked("delete", c.delete(c.s, v))
+		c.wantIntact(v)
 
-	c.must(errors.Join(c.delete(c.bypass, v), c.delete(c.s, version{name: v.name, id: marker.VersionID})))
-	c.must(c.admin.RemoveBucket(ctx, bucket, client.BucketOptions{}))
-	c.must(c.admin.CreateBucket(ctx, bucket, client.BucketOptions{}))
-	if b := c.admin.Bucket(bucket); b.ObjectLock != nil {
-		t.Errorf("the new bucket has the object lock %+v", b.ObjectLock)
-	}
-	c.wantIntact(c.put("doc", []byte("two"), client.ObjectLock{}))
+		c.must(errors.Join(c.delete(c.bypass, v), c.delete(c.s, version{name: v.name, id: marker.VersionID})))
+		c.must(c.admin.RemoveBucket(ctx, bucket, client.BucketOptions{}))
+		c.must(c.admin.CreateBucket(ctx, bucket, client.BucketOptions{}))
+		if b := c.admin.Bucket(bucket); b.ObjectLock != nil {
+			t.Errorf("the new bucket has the object lock %+v", b.ObjectLock)
+		}
+		c.wantIntact(c.put("doc", []byte("two"), client.ObjectLock{}))
 
-	c.must(c.Stop(2))
-	err = c.admin.SetBucket(ctx, bucket, client.BucketSettings{Versioning: client.VersioningEnabled, ObjectLock: &client.BucketLock{}})
-	c.wantKind("enable while a node is down", foci.Unreachable, err)
+		c.must(c.Stop(2))
+		err = c.admin.SetBucket(ctx, bucket, client.BucketSettings{Versioning: client.VersioningEnabled, ObjectLock: &client.BucketLock{}})
+		c.wantKind("enable while a node is down", foci.Unreachable, err)
+	})
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -66,113 +67,124 @@ func (f fillable) GetDiskUsage(path string) (pebblevfs.DiskUsage, error) {
 // must not use up the space that deletions need.
 func TestRefusedPutsLeaveNoLockRecords(t *testing.T) {
 	t.Parallel()
-	c, ctx := newLocked(t, client.BucketLock{Mode: client.Governance, Days: 1}), t.Context()
-	old, current := c.put("doc", []byte("one"), client.ObjectLock{}), c.put("doc", []byte("two"), client.ObjectLock{})
-	c.maintain()
-	refused := func(want error) {
-		t.Helper()
-		before := c.lockRecords()
-		if _, err := c.s.Put(ctx, name("more"), bytes.NewReader(make([]byte, 64<<10)), 64<<10, client.PutOptions{}); !errors.Is(err, want) {
-			t.Errorf("a put: %v, want %v", err, want)
+	bubble.Test(t, func(t *testing.T) {
+		c, ctx := newLocked(t, client.BucketLock{Mode: client.Governance, Days: 1}), t.Context()
+		old, current := c.put("doc", []byte("one"), client.ObjectLock{}), c.put("doc", []byte("two"), client.ObjectLock{})
+		c.maintain()
+		refused := func(want error) {
+			t.Helper()
+			before := c.lockRecords()
+			if _, err := c.s.Put(ctx, name("more"), bytes.NewReader(make([]byte, 64<<10)), 64<<10, client.PutOptions{}); !errors.Is(err, want) {
+				t.Errorf("a put: %v, want %v", err, want)
+			}
+			if after := c.lockRecords(); after != before {
+				t.Errorf("%v: the number of lock records went from %d to %d", want, before, after)
+			}
 		}
-		if after := c.lockRecords(); after != before {
-			t.Errorf("%v: the number of lock records went from %d to %d", want, before, after)
+		c.must(c.admin.SetBucket(ctx, bucket, client.BucketSettings{Quota: &client.Quota{Objects: 2}}))
+		for i := range c.Nodes {
+			testwait.True(t, patience, "the node has the quota", func() bool { return c.Nodes[i].Layout().Buckets[bucket].Quota.Objects == 2 })
 		}
-	}
-	c.must(c.admin.SetBucket(ctx, bucket, client.BucketSettings{Quota: &client.Quota{Objects: 2}}))
-	for i := range c.Nodes {
-		testwait.True(t, patience, "the node has the quota", func() bool { return c.Nodes[i].Layout().Buckets[bucket].Quota.Objects == 2 })
-	}
-	refused(foci.ErrQuotaExceeded)
-	c.must(c.admin.SetBucket(ctx, bucket, client.BucketSettings{Quota: &client.Quota{}}))
+		refused(foci.ErrQuotaExceeded)
+		c.must(c.admin.SetBucket(ctx, bucket, client.BucketSettings{Quota: &client.Quota{}}))
 
-	var full atomic.Bool
-	c.restart(func(cfg *node.Config) { cfg.FS = fillable{vfs.OS(), &full} }, 0, 1, 2)
-	full.Store(true)
-	refused(foci.ErrNoSpace)
-	c.put("lock", []byte("small"), client.ObjectLock{})
-	c.must(c.s.SetLegalHold(ctx, old.name, old.id, false))
-	c.must(errors.Join(c.delete(c.bypass, current), c.delete(c.bypass, old)))
+		var full atomic.Bool
+		c.restart(func(cfg *node.Config) { cfg.FS = fillable{cfg.FS, &full} }, 0, 1, 2)
+		full.Store(true)
+		refused(foci.ErrNoSpace)
+		c.put("lock", []byte("small"), client.ObjectLock{})
+		c.must(c.s.SetLegalHold(ctx, old.name, old.id, false))
+		c.must(errors.Join(c.delete(c.bypass, current), c.delete(c.bypass, old)))
+	})
 }
 
 func TestEncryptedVersionsWithoutTheirKey(t *testing.T) {
 	t.Parallel()
-	c, ctx := newLocked(t, client.BucketLock{Mode: client.Governance, Days: 1}), t.Context()
-	c.must(c.admin.SetBucket(ctx, bucket, client.BucketSettings{Encryption: &client.Encryption{Key: client.DefaultKey}}))
-	noKeys := func(cfg *node.Config) { cfg.MasterKeys = nil }
-	c.restart(noKeys, 0)
-	for _, content := range [][]byte{[]byte("small"), large(1)} {
-		v := c.put("doc", content, client.ObjectLock{})
-		_, err := c.s.SetMeta(ctx, v.name, v.id, func([]byte) ([]byte, error) { return []byte(`{"tags":"a=1"}`), nil })
-		c.must(err)
-		c.must(c.delete(c.bypass, c.put("doc", []byte("newer"), client.ObjectLock{})))
-		c.must(c.s.SetLegalHold(ctx, v.name, v.id, true))
-		if err := c.delete(c.bypass, v); !errors.Is(err, foci.ErrLocked) {
-			t.Errorf("delete: %v", err)
+	bubble.Test(t, func(t *testing.T) {
+		c, ctx := newLocked(t, client.BucketLock{Mode: client.Governance, Days: 1}), t.Context()
+		c.must(c.admin.SetBucket(ctx, bucket, client.BucketSettings{Encryption: &client.Encryption{Key: client.DefaultKey}}))
+		noKeys := func(cfg *node.Config) { cfg.MasterKeys = nil }
+		c.restart(noKeys, 0)
+		for _, content := range [][]byte{[]byte("small"), large(1)} {
+			v := c.put("doc", content, client.ObjectLock{})
+			_, err := c.s.SetMeta(ctx, v.name, v.id, func([]byte) ([]byte, error) { return []byte(`{"tags":"a=1"}`), nil })
+			c.must(err)
+			c.must(c.delete(c.bypass, c.put("doc", []byte("newer"), client.ObjectLock{})))
+			c.must(c.s.SetLegalHold(ctx, v.name, v.id, true))
+			if err := c.delete(c.bypass, v); !errors.Is(err, foci.ErrLocked) {
+				t.Errorf("delete: %v", err)
+			}
+			c.wantIntact(v)
 		}
-		c.wantIntact(v)
-	}
 
-	c.restart(noKeys, 1, 2)
-	_, err := c.s.Put(ctx, name("new"), bytes.NewReader(nil), 0, client.PutOptions{})
-	if err == nil || !strings.Contains(err.Error(), "master key") {
-		t.Errorf("a put without the key: %v", err)
-	}
+		c.restart(noKeys, 1, 2)
+		_, err := c.s.Put(ctx, name("new"), bytes.NewReader(nil), 0, client.PutOptions{})
+		if err == nil || !strings.Contains(err.Error(), "master key") {
+			t.Errorf("a put without the key: %v", err)
+		}
+	})
 }
 
 func TestCopiedPartOutlivesItsSource(t *testing.T) {
 	t.Parallel()
-	c, ctx := newLocked(t, client.BucketLock{}), t.Context()
-	source := c.put("source", large(3), client.ObjectLock{})
-	from, err := c.s.Open(ctx, source.name, client.OpenOptions{})
-	c.must(err)
-	u, err := c.s.Upload(name("copy"))
-	c.must(err)
-	_, err = u.CopyPart(ctx, 1, from, 0, int64(len(source.content)))
-	c.must(errors.Join(err, from.Close(), c.delete(c.s, source)))
-	_, err = c.admin.Collect(ctx, client.CollectOptions{AwaitRetention: true})
-	c.must(err)
-	r, err := u.Complete(ctx, nil, client.PutOptions{Lock: retained(client.Compliance, time.Hour)})
-	c.must(err)
-	c.maintain()
-	c.wantIntact(version{name("copy"), r.VersionID, source.content})
+	bubble.Test(t, func(t *testing.T) {
+		c, ctx := newLocked(t, client.BucketLock{}), t.Context()
+		source := c.put("source", large(3), client.ObjectLock{})
+		from, err := c.s.Open(ctx, source.name, client.OpenOptions{})
+		c.must(err)
+		u, err := c.s.Upload(name("copy"))
+		c.must(err)
+		_, err = u.CopyPart(ctx, 1, from, 0, int64(len(source.content)))
+		c.must(errors.Join(err, from.Close(), c.delete(c.s, source)))
+		_, err = c.admin.Collect(ctx, client.CollectOptions{AwaitRetention: true})
+		c.must(err)
+		r, err := u.Complete(ctx, nil, client.PutOptions{Lock: retained(client.Compliance, time.Hour)})
+		c.must(err)
+		c.maintain()
+		c.wantIntact(version{name("copy"), r.VersionID, source.content})
+	})
 }
 
 func TestLocksSurviveRebalancing(t *testing.T) {
 	t.Parallel()
-	c, ctx := newLocked(t, client.BucketLock{Mode: client.Compliance, Days: 1}), t.Context()
-	all := []version{c.put("big", large(1), client.ObjectLock{})}
-	for _, old := range c.Layout.Backends {
-		_, err := c.Nodes[0].ChangeLayout(ctx, &layout.Change{AddBackends: []layout.Backend{{Node: old.Node, Group: old.Group}}, Remove: []foci.BackendID{old.ID}}, true)
-		c.must(err)
-		testwait.True(t, patience, "the backend is replaced", func() bool {
-			all = append(all, c.put("doc", []byte{byte(len(all))}, client.ObjectLock{}))
-			return c.Nodes[0].Layout().Backend(old.ID) == nil
-		})
-	}
-	c.wantIntact(all...)
-	for _, v := range all {
-		c.wantLocked("delete", c.delete(c.bypass, v))
-	}
+	bubble.Test(t, func(t *testing.T) {
+		c, ctx := newClusterWithGroups(t, 3), t.Context()
+		c.enable(client.BucketLock{Mode: client.Compliance, Days: 1})
+		all := []version{c.put("big", large(1), client.ObjectLock{})}
+		for _, old := range c.Layout.Backends {
+			_, err := c.Nodes[0].ChangeLayout(ctx, &layout.Change{AddBackends: []layout.Backend{{Node: old.Node, Group: old.Group}}, Remove: []foci.BackendID{old.ID}}, true)
+			c.must(err)
+			testwait.True(t, patience, "the backend is replaced", func() bool {
+				all = append(all, c.put("doc", []byte{byte(len(all))}, client.ObjectLock{}))
+				return c.Nodes[0].Layout().Backend(old.ID) == nil
+			})
+		}
+		c.wantIntact(all...)
+		for _, v := range all {
+			c.wantLocked("delete", c.delete(c.bypass, v))
+		}
+	})
 }
 
 func TestWritesAndRepairsWithOneNodeDown(t *testing.T) {
 	t.Parallel()
-	c, ctx := newLocked(t, client.BucketLock{Mode: client.Governance, Days: 1}), t.Context()
-	c.must(c.admin.SetBucket(ctx, bucket, client.BucketSettings{Encryption: &client.Encryption{Key: client.DefaultKey}}))
-	var kept []version
-	for i := range c.Nodes { // Each round needs the replica that has missed the round before.
-		c.must(c.Stop(i))
-		kept = append(kept, c.put("doc", large(byte(i)), client.ObjectLock{}), c.put("doc", []byte{byte(i)}, client.ObjectLock{}))
-		for _, v := range kept {
-			_, err := c.s.SetMeta(ctx, v.name, v.id, func([]byte) ([]byte, error) { return fmt.Appendf(nil, `{"tags":"a=%d"}`, i), nil })
-			c.must(err)
+	bubble.Test(t, func(t *testing.T) {
+		c, ctx := newLocked(t, client.BucketLock{Mode: client.Governance, Days: 1}), t.Context()
+		c.must(c.admin.SetBucket(ctx, bucket, client.BucketSettings{Encryption: &client.Encryption{Key: client.DefaultKey}}))
+		var kept []version
+		for i := range c.Nodes { // Each round needs the replica that has missed the round before.
+			c.must(c.Stop(i))
+			kept = append(kept, c.put("doc", large(byte(i)), client.ObjectLock{}), c.put("doc", []byte{byte(i)}, client.ObjectLock{}))
+			for _, v := range kept {
+				_, err := c.s.SetMeta(ctx, v.name, v.id, func([]byte) ([]byte, error) { return fmt.Appendf(nil, `{"tags":"a=%d"}`, i), nil })
+				c.must(err)
+			}
+			c.must(c.delete(c.bypass, c.put("doc", []byte("deleted"), client.ObjectLock{})))
+			c.wantIntact(kept...)
+			c.must(c.Start(i))
+			c.restart(nil)
 		}
-		c.must(c.delete(c.bypass, c.put("doc", []byte("deleted"), client.ObjectLock{})))
+		c.maintain()
 		c.wantIntact(kept...)
-		c.must(c.Start(i))
-		c.restart(nil)
-	}
-	c.maintain()
-	c.wantIntact(kept...)
+	})
 }
