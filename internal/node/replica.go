@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/repair"
 	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/core/startup"
 	"github.com/foci-store/foci/internal/node/antientropy"
 	"github.com/foci-store/foci/internal/node/chunkgc"
 	"github.com/foci-store/foci/internal/node/coder"
@@ -120,7 +121,7 @@ func (rs *replicaService) completeBackend(in *mesh.Incoming, t *wire.Target, ran
 func (rs *replicaService) backend(in *mesh.Incoming, t *wire.Target, id *foci.ID) *store.Backend {
 	s := rs.layout.Load()
 	if s == nil {
-		in.Fail(&foci.Error{Kind: foci.NotReady, Msg: "this node has no layout", Fix: rs.layoutRemedy()})
+		in.Fail(&foci.Error{Kind: foci.NotReady, Msg: "this node has no layout", Fix: startup.LayoutRemedy(rs.cfg.Dir)})
 		return nil
 	}
 	if p := rs.guard.diverged.Load(); p != nil && t.Epoch <= max(s.Epoch, p.other) { // a later epoch may end the divergence

@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/diskgen"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/core/startup"
 	"github.com/foci-store/foci/internal/node/chunkgc"
 	"github.com/foci-store/foci/internal/node/identity"
 	"github.com/foci-store/foci/internal/node/rollback"
@@ -139,22 +140,10 @@ func (n *Node) identify() error {
 	if err != nil {
 		return err
 	}
-	var named *layout.Node
-	if l != nil && n.cfg.Name != "" {
-		named = n.layout.Load().NodeNamed(n.cfg.Name)
+	if id.Node, err = n.decideID(id.Node, l); err != nil {
+		return err
 	}
-	switch {
-	case !found:
-		id = identity.Identity{Cluster: n.cfg.Cluster}
-		if id.Node, err = n.pickID(l, named); err != nil {
-			return err
-		}
-	case named != nil && named.ID != id.Node:
-		return &foci.Error{
-			Kind: foci.Denied, Where: n.cfg.Dir, Msg: fmt.Sprintf("this is the directory of node %v, but the layout lists %s as node %v", id.Node, n.cfg.Name, named.ID),
-			Fix: "start the node with its own directory",
-		}
-	}
+	id.Cluster = n.cfg.Cluster
 	n.pickIncarnation(&id)
 	id.Uploads = id.Uploads.Next(chunkgc.AgeOf(n.cfg.UploadAge), n.cfg.Now())
 	n.backends.id, n.self = id, id.Node
@@ -245,35 +234,39 @@ func (n *Node) newestLayout() (*layout.Layout, error) {
 	return newest, nil
 }
 
-// pickID picks the node's ID at its first start. named is the layout's entry for the configured name, or
-// nil. Without such an entry, the ID comes from the certificate or is random, and the node owns no data
-// until it is added to the layout.
-func (n *Node) pickID(l *layout.Layout, named *layout.Node) (foci.NodeID, error) {
-	switch {
-	case named != nil:
-		return named.ID, nil
-	case n.cfg.Name == "":
-	case l == nil:
-		return foci.NodeID{}, &foci.Error{Kind: foci.Invalid, Where: fmt.Sprintf("node %q", n.cfg.Name), Msg: "the node's ID cannot be determined without a layout", Fix: n.layoutRemedy()}
-	case len(n.cfg.Seeds) == 0:
-		return foci.NodeID{}, &foci.Error{
-			Kind: foci.Invalid, Msg: fmt.Sprintf("node %q is not in the layout of epoch %d", n.cfg.Name, l.Epoch),
-			Fix: "correct the name, or give --seed and --addr to join as a new node",
-		}
-	default:
-		n.log.Warn("the layout does not list this name, so the node joins as a new member and stores nothing until foci node add adds it", "name", n.cfg.Name, "epoch", l.Epoch)
+// decideID returns the node's ID, or the reason why the node must not start. The stored ID is zero at the first start,
+// and the layout may be nil.
+func (n *Node) decideID(stored foci.NodeID, l *layout.Layout) (foci.NodeID, error) {
+	f := startup.Facts{
+		Request: startup.Request{
+			Kind: startup.Configured, Name: n.cfg.Name, Joins: len(n.cfg.Seeds) > 0,
+			Terms: startup.Terms{Join: "--join", Key: "--key", Name: "--name"},
+		},
+		Home: startup.Home{Path: n.cfg.Dir, Node: stored},
+	}
+	var err error
+	if f.Home.ForeignNode, err = identity.LoadForeignNode(n.home.FS(), n.cfg.Dir); err != nil {
+		return stored, err
 	}
 	if certificates := n.cfg.Auth.Certificates(); certificates != nil {
-		return certificates.Name().Node, nil
+		f.Request.Certified = certificates.Name().Node
+	}
+	if l != nil {
+		f.Home.Layout = &startup.Layout{Epoch: l.Epoch}
+		for _, member := range l.Nodes {
+			f.Home.Layout.Nodes = append(f.Home.Layout.Nodes, startup.Node{ID: member.ID, Name: member.Name})
+		}
+	}
+	p := startup.Decide(&f)
+	if p.IsUnlisted {
+		n.log.Warn("the layout does not list this name, so the node joins as a new member and stores nothing until foci node add adds it",
+			"name", n.cfg.Name, "epoch", l.Epoch)
+	}
+	if p.Action == startup.Refuse || !p.Node.IsZero() {
+		return p.Node, p.Refusal
 	}
 	id, err := foci.NewUUID(rand.Reader)
 	return foci.NodeID(id), err
-}
-
-// layoutRemedy returns the advice that tells the operator how to provide a missing layout.
-func (e *env) layoutRemedy() string {
-	path := filepath.Join(e.cfg.Dir, identity.LayoutFile)
-	return "if the cluster is running, save the output of foci layout export as " + path + "; for a new cluster, copy the layout from foci init there"
 }
 
 // findBinds selects the listen addresses from the configuration, or else from the layout.

@@ -60,9 +60,16 @@ func (s *Server) readSettings() (settings.Node, error) {
 	if err != nil {
 		return c, err
 	}
+	return s.complete(c)
+}
+
+// complete adds the results of the start to the operator's settings, and validates the settings.
+func (s *Server) complete(c settings.Node) (settings.Node, error) {
 	c.Machine, c.Zone = cmp.Or(s.placing.Machine, c.Machine), cmp.Or(s.placing.Zone, c.Zone)
 	if s.prepared != nil {
 		s.prepared.Complete(&c)
+	} else if c.AllowSystemDisk && c.Disks == nil {
+		return c, foci.Errorf(foci.Invalid, "allow_system_disk needs a list of disks: set disks, or remove the setting")
 	}
 	if c.Dir == "" {
 		return c, foci.Errorf(foci.Invalid, "no directory: give --dir, or --config with a configuration file in the node's directory")

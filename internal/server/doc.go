@@ -5,7 +5,7 @@
 //
 //  1. Read the settings. With a list of disks, in a container or in a pod, package container prepares the node's
 //     directory as package startup decides.
-//  2. Open the audit log, and start the node.
+//  2. Open the audit log, and start the node. Package startup decides its identity, with or without step 1.
 //  3. Open the metrics and the console, so that an operator can see why the next step waits.
 //  4. Wait until a prepared node is in the layout, and until its declared users and buckets exist.
 //  5. Start the background tasks and the S3 gateway.

@@ -23,6 +23,8 @@ type Server struct {
 	cfg      Config
 	prepared *container.Node   // prepared is nil unless the server has a list of disks or is a container.
 	placing  container.Placing // placing holds the settings that a container's generated file omits.
+	// firstRead, unless it is nil, holds the settings that [Start] has read. The file may be a pipe, which can be read only once.
+	firstRead *settings.Node
 
 	ctx     context.Context // ctx ends when the server must stop.
 	stop    context.CancelFunc
@@ -70,7 +72,12 @@ func (s *Server) startNode(ctx context.Context) (err error) {
 	}
 	s.ctx, s.stop = context.WithCancel(ctx)
 	s.reloads = make(chan struct{}, 1)
-	if s.settings, err = s.readSettings(); err != nil {
+	if s.firstRead != nil {
+		s.settings, err = s.complete(*s.firstRead)
+	} else {
+		s.settings, err = s.readSettings()
+	}
+	if err != nil {
 		return err
 	}
 	var events *event.Ring

@@ -21,10 +21,15 @@ var ErrNotServed = container.ErrNotServed
 // closes [Server.Done]. The caller must call [Server.Close].
 func Start(ctx context.Context, cfg Config) (*Server, error) {
 	s := &Server{cfg: cfg}
-	if len(cfg.Disks.Disks) == 0 {
+	given, err := cfg.given()
+	if err != nil {
+		return nil, err
+	}
+	if len(cfg.Disks.Disks)+len(given.Disks) == 0 {
+		s.firstRead = &given
 		return s.serve(ctx, nil)
 	}
-	if err := s.prepareDisks(ctx); err != nil {
+	if err := s.prepareDisks(ctx, given); err != nil {
 		return nil, err
 	}
 	if _, err := s.serve(ctx, s.prepared.Started); err != nil {
@@ -37,10 +42,14 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 // node without listeners, and stops the node before it returns. It passes the reason for each unused disk to unused.
 func Survive(ctx context.Context, cfg Config, unused func(why error)) error {
 	s := &Server{cfg: cfg}
-	if err := s.prepareDisks(ctx); err != nil {
+	given, err := cfg.given()
+	if err == nil {
+		err = s.prepareDisks(ctx, given)
+	}
+	if err != nil {
 		return err
 	}
-	err := s.startNode(ctx)
+	err = s.startNode(ctx)
 	if err == nil {
 		for _, why := range s.prepared.Start().Unused {
 			unused(why)
@@ -54,9 +63,8 @@ func Survive(ctx context.Context, cfg Config, unused func(why error)) error {
 }
 
 // prepareDisks prepares the node's directory for a list of disks.
-func (s *Server) prepareDisks(ctx context.Context) error {
-	given, err := s.cfg.given()
-	if err == nil && given.Dir == "" {
+func (s *Server) prepareDisks(ctx context.Context, given settings.Node) (err error) {
+	if given.Dir == "" {
 		given.Dir, err = container.DefaultDir(s.cfg.Host)
 	}
 	if err == nil && given.S3.Cert != "" { // A mistyped path must not leave a new cluster or a used secret behind.
@@ -105,7 +113,7 @@ func StartContainer(ctx context.Context, cfg Config, dir string) (_ *Server, err
 		return nil, err
 	}
 	if s.cfg.File != "" {
-		return s.serve(ctx, nil)
+		return Start(ctx, s.cfg)
 	}
 	log, _, _ := new(settings.Node).Logger(cfg.Log)
 	if s.prepared, err = container.PrepareSingle(ctx, cfg.Host, dir, log); err != nil {

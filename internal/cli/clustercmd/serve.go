@@ -26,13 +26,12 @@ func serveCommand(a *command.App) *cobra.Command {
 
 		PreRunE: requireServerPlatform,
 		RunE: func(c *cobra.Command, disks []string) error {
-			switch d := &s.disks; {
+			switch {
 			case len(disks) > 0:
 				if a.Interactive() && !s.stopAtEOF {
-					d.AskSystemDisk = func(dir, where string) error { return askSystemDisk(c.Context(), a, dir, where) }
+					s.disks.AskSystemDisk = func(dir, where string) error { return askSystemDisk(c.Context(), a, dir, where) }
 				}
-			case d.Join != "" || d.Secret != "" || d.Redundancy != "" || d.AllowsSystemDisk:
-				return command.Usagef("--join, --secret, --redundancy and --allow-system-disk need a list of disks, such as foci serve /disk1 /disk2")
+			case s.needsDisks(): // The configuration file may name the disks.
 			case s.config == "" && s.dir == "" && !exists(settings.File):
 				return command.Usagef("no directory: name the disks, as in foci serve /disk1 /disk2, or give --dir or --config")
 			}
@@ -101,8 +100,18 @@ func (s *serveFlags) apply(cfg server.Config, disks []string) server.Config {
 	return cfg
 }
 
+// needsDisks reports whether a flag is set that applies only to a list of disks.
+func (s *serveFlags) needsDisks() bool {
+	d := &s.disks
+	return d.Join != "" || d.Secret != "" || d.Redundancy != "" || d.AllowsSystemDisk
+}
+
 // override replaces the settings of the configuration file with the flags.
 func (s *serveFlags) override(c *settings.Node) error {
+	hasDisks := len(s.disks.Disks)+len(c.Disks) > 0
+	if s.needsDisks() && !hasDisks {
+		return command.Usagef("--join, --secret, --redundancy and --allow-system-disk need a list of disks, such as foci serve /disk1 /disk2")
+	}
 	for flag, setting := range map[*string]*string{&s.name: &c.Name, &s.dir: &c.Dir, &s.cluster: &c.Cluster, &s.role: &c.Role, &s.key: &c.Key, &s.multicast: &c.Multicast, &s.metrics: &c.Metrics, &s.metricsToken: &c.MetricsToken, &s.s3: &c.S3.Listen, &s.console: &c.Console.Listen} {
 		if *flag != "" {
 			*setting = *flag
@@ -116,7 +125,7 @@ func (s *serveFlags) override(c *settings.Node) error {
 	}
 	for _, addr := range s.addrs {
 		address := settings.Address{Addr: addr}
-		if len(s.disks.Disks) > 0 {
+		if hasDisks {
 			address = container.Address(addr)
 		}
 		c.Addresses = append(c.Addresses, address)

@@ -129,12 +129,15 @@ func (d *decision) separate(blank, used []*Dir, lost int) (fresh []*Dir) {
 	return fresh
 }
 
-// createDisks gives the fresh directories to the disks that do not exist, the largest first. Any other disk without a path
-// stays missing, because creating that disk again would disown a disk that may only be unplugged.
+// createDisks gives the fresh directories to the disks that do not exist, the largest first, unless the layout
+// names a disk's directory. Any other disk without a path stays missing, because creating that disk again would disown
+// a disk that may only be unplugged.
 func (d *decision) createDisks(own []Disk, fresh []*Dir) {
 	slices.SortStableFunc(own, func(a, b Disk) int { return cmp.Compare(b.Size, a.Size) })
 	own = append(filter(own, func(disk Disk) bool { return !disk.IsVacant }), filter(own, func(disk Disk) bool { return disk.IsVacant })...)
 	slices.SortStableFunc(fresh, func(a, b *Dir) int { return cmp.Compare(b.Free, a.Free) })
+	isChosen := func(disk Disk) bool { return slices.Contains(pathsOf(fresh), disk.Dir) }
+	own = append(filter(own, isChosen), slices.DeleteFunc(own, isChosen)...)
 	// A node stores its first copies after it has created the disks of its first layout.
 	isFirstRun := d.plan.Layout.Epoch == 1 && len(copiesOf(d.Dirs, d.plan.Node)) == 0
 	for _, disk := range own {
@@ -145,7 +148,9 @@ func (d *decision) createDisks(own []Disk, fresh []*Dir) {
 		isLost := d.isLost(disk)
 		isUnborn := disk.Size == 0 && (!disk.HasRanges || isFirstRun) || mutant.On(mutant.MissingDiskRecreated)
 		if len(fresh) > 0 && (isLost || isUnborn) {
-			d.plan.Disks[disk.ID], fresh = Use{Path: fresh[0].Path, Creates: true, Replaces: isLost}, fresh[1:]
+			i := max(0, slices.Index(pathsOf(fresh), disk.Dir))
+			d.plan.Disks[disk.ID] = Use{Path: fresh[i].Path, Creates: true, Replaces: isLost}
+			fresh = slices.Delete(fresh, i, i+1)
 			continue
 		}
 		d.plan.Disks[disk.ID] = Use{Withheld: ErrMissing, Replaces: isLost}

@@ -1,5 +1,5 @@
 // Package startup decides how a node starts: with which keys, layout and identity, and which directory is which disk. It
-// serves foci serve with a list of disks, foci survive, containers and pods.
+// serves every start: foci serve with or without a list of disks, foci survive, containers and pods.
 //
 // The "home" is the node's own directory. A "copy" is the layout that a node also stores on each of its disks. "Rivals" are
 // directories with the same disk's label. A "namesake" is a member of the cluster that has the name of a starting node.

@@ -19,7 +19,8 @@ type Facts struct {
 	// Founded is the first layout of a cluster that this node is founding. It is nil until the caller has performed [Found],
 	// or until the pods have agreed on that layout.
 	Founded *Layout
-	// Fallback is the layout that a pod uses if no other node responds, or nil.
+	// Fallback is the layout in the Secret that the operator has given to the pods, or nil. It serves a cluster that has
+	// never run, so a pod uses it only if no other node responds.
 	Fallback *Layout
 }
 
@@ -31,6 +32,9 @@ const (
 	NamedDisks Kind = iota // The data is on a list of disks, apart from the home.
 	Container              // The data is in the home.
 	Pod                    // The data is in the home, and the pods have agreed on the keys.
+	// Configured stands for a node whose settings name its keys and directories, and whose home needs no preparation.
+	// A start of any other kind prepares the home, and then continues as this kind.
+	Configured
 )
 
 // Request holds the operator's flags or variables.
@@ -44,6 +48,11 @@ type Request struct {
 	HasKeyFlag bool
 	Joins      bool
 	Invitation string // Invitation identifies the secret from foci invite, or is empty.
+
+	// Certified is the node's ID in its certificate. It is zero unless a separate authority has issued that certificate.
+	Certified foci.NodeID
+	// Origin identifies the cluster on which the pods have agreed.
+	Origin foci.Birth
 
 	// MayHavePeers reports that a container has FOCI_ADDRESS, which only a cluster of several nodes needs.
 	MayHavePeers bool
@@ -167,6 +176,7 @@ type Source interface {
 type Layout struct {
 	Source
 	Cluster     string
+	Origin      foci.Birth // Origin identifies the cluster, and survives every change and recovery of the layout.
 	Epoch       foci.Epoch
 	IsAutomatic bool
 	Nodes       []Node
@@ -195,6 +205,7 @@ type Node struct {
 type Disk struct {
 	ID        foci.BackendID
 	Node      foci.NodeID
+	Dir       string     // Dir is the directory that an administrator has chosen, or is empty.
 	Birth     foci.Birth // Birth is zero unless the disk's first directory has been replaced.
 	Size      int64      // Size is 0 until the cluster has measured the disk.
 	HasRanges bool
@@ -207,6 +218,10 @@ func (l *Layout) nodeWhere(matches func(Node) bool) (n Node, found bool) {
 		return l.Nodes[i], true
 	}
 	return n, false
+}
+
+func (l *Layout) nodeNamed(name string) (n Node, found bool) {
+	return l.nodeWhere(func(n Node) bool { return n.Name == name })
 }
 
 func (l *Layout) has(id foci.NodeID) bool {

@@ -82,11 +82,14 @@ func newestLayout(dirs []*Dir) (*Layout, error) {
 func (d *decision) restart() error {
 	stored := d.Home.Layout
 	d.plan.Layout = stored
-	if d.Request.Kind != NamedDisks {
+	switch r := &d.Request; {
+	case r.Kind == Pod && stored.Origin != r.Origin:
+		return foci.Errorf(foci.Denied,
+			"the pod's volume and Secret %s belong to different clusters: give the pod its own volume again", r.Terms.Key)
+	case r.Kind != NamedDisks:
 		return nil
-	}
-	if d.Home.Node.IsZero() {
-		return invalid(d.Home.Path, "the directory has a layout, but no node.json", "start the node without a list of disks, or remove layout.json to continue from the disks")
+	case d.Home.Node.IsZero():
+		return d.takeFirstPlace()
 	}
 	// Even an unusable directory proves that its layout existed.
 	newer := filter(copiesOf(d.Dirs, d.Home.Node), func(dir *Dir) bool {
@@ -181,11 +184,14 @@ func (d *decision) join() error {
 	case d.hasSeenNamesake():
 		return d.refuseNamesake()
 	case a == nil:
-		return d.ask(nil, d.Fallback != nil)
+		return d.ask(nil, d.fallback() != nil)
 	}
-	l := cmp.Or(a.Layout, d.Fallback)
-	namesake, isListed := l.nodeWhere(func(n Node) bool { return n.Name == d.plan.Name })
+	l := cmp.Or(a.Layout, d.fallback())
+	namesake, isListed := l.nodeNamed(d.plan.Name)
 	switch {
+	case !isListed && l.has(r.Certified):
+		return invalid("", "the certificate in [tls] belongs to a member that is not named "+d.plan.Name,
+			"set "+r.Terms.Name+" to that member's name to replace its lost data, or give this node its own certificate")
 	case isListed && slices.Contains(a.Running, namesake.ID):
 		return d.refuseNamesake()
 	case isListed && r.Name == "":
@@ -195,9 +201,19 @@ func (d *decision) join() error {
 	if isListed && d.unused() != nil { // An unusable directory may hold a disk of the namesake, or be meant to replace one.
 		return d.withTroubles(foci.Errorf(foci.Invalid, "the node %s was not replaced", d.plan.Name))
 	}
-	d.plan.Layout, d.plan.Node, d.replaces = l, namesake.ID, isListed
+	d.plan.Layout, d.plan.Node, d.replaces = l, cmp.Or(namesake.ID, r.Certified), isListed
 	if r.Kind == NamedDisks {
 		d.plan.Writes = []Write{NoteJoining}
+	}
+	return nil
+}
+
+// fallback returns nil unless [Facts.Fallback] belongs to the pods' cluster, and lists the pod.
+func (d *decision) fallback() *Layout {
+	if l := d.Fallback; l != nil && l.Origin == d.Request.Origin {
+		if _, isListed := l.nodeNamed(d.plan.Name); isListed {
+			return l
+		}
 	}
 	return nil
 }
@@ -219,6 +235,11 @@ func (d *decision) refuseNamesake() error {
 // existing cluster, and the number of disks decides the redundancy.
 func (d *decision) found() error {
 	r, h := &d.Request, &d.Home
+	// A new key separates a new cluster from the former peers of a node that has lost its data. A certificate does not.
+	if !r.Certified.IsZero() {
+		return invalid(h.Path, "the disks are empty, and a node with [tls] does not create a cluster by itself",
+			"copy layout.json from foci init --tls into this directory, or join a running cluster with "+r.Terms.Join)
+	}
 	if r.Kind == NamedDisks {
 		if d.unused() != nil {
 			return d.withTroubles(foci.Errorf(foci.Invalid, "no cluster was created"))

@@ -64,9 +64,12 @@ type Plan struct {
 	// Warning says that the home of an existing node is on temporary storage, or is nil.
 	Warning error
 
+	Node foci.NodeID // Node is zero for a new node, whose ID the caller generates.
+	// IsUnlisted reports that a new, configured node has a name that the layout lacks.
+	IsUnlisted bool
+
 	// The fields below concern only named disks.
 
-	Node  foci.NodeID // Node is zero for a new node, whose ID the caller generates.
 	Disks map[foci.BackendID]Use
 	Fresh []string // Fresh lists the empty directories that become further disks.
 	// Surplus lists the lost disks of a replaced machine for which the machine has no directory.
@@ -105,7 +108,14 @@ var errPending = errors.New("the decision needs more facts")
 func Decide(f *Facts) Plan {
 	d := &decision{Facts: f, troubles: map[*Dir]error{}, disputes: map[foci.BackendID]error{}}
 	d.plan.Cluster, d.plan.Node = f.Request.Cluster, f.Home.Node
-	for _, step := range []func() error{d.checkForeignNode, d.screenDirs, d.checkHome, d.findKeys, d.findLayout, d.adoptNames, d.assignDisks} {
+	steps := []func() error{
+		d.checkForeignNode, d.screenDirs, d.checkHome, d.findKeys, d.findLayout, d.adoptNames, d.checkCertificate,
+		d.assignDisks, d.planProbation, d.listWrites,
+	}
+	if f.Request.Kind == Configured {
+		steps = []func() error{d.checkForeignNode, d.identify}
+	}
+	for _, step := range steps {
 		switch err := step(); {
 		case errors.Is(err, errPending):
 			return d.plan
@@ -115,13 +125,11 @@ func Decide(f *Facts) Plan {
 			return Plan{Action: Refuse, Refusal: err}
 		}
 	}
-	d.planProbation()
-	d.listWrites()
 	return d.plan
 }
 
 // listWrites orders the writes of a start. The layout comes last, because a home with a layout counts as complete.
-func (d *decision) listWrites() {
+func (d *decision) listWrites() error {
 	p, hasList := &d.plan, d.Request.Kind == NamedDisks
 	p.Writes = append(p.Writes, SaveKeys)
 	if mutant.On(mutant.LayoutSavedFirst) {
@@ -131,13 +139,14 @@ func (d *decision) listWrites() {
 		p.Writes = append(p.Writes, SaveIdentity)
 	}
 	if p.Layout == d.Home.Layout {
-		return
+		return nil
 	}
 	// An older Raft log would contradict the layout. One of several keepers keeps its log, and catches up with the leader.
 	if hasList && len(p.Layout.Keepers) == 1 && p.Layout.Keepers[0] == p.Node {
 		p.Writes = append(p.Writes, DiscardRaftLog)
 	}
 	p.Writes = append(p.Writes, SaveLayout)
+	return nil
 }
 
 // ask ends the decision until the other nodes have been asked. The layout supplies their addresses, and may be nil.

@@ -25,7 +25,7 @@ const (
 )
 
 // planProbation marks the first run of a new cluster. A first run that has ended before it served does not count.
-func (d *decision) planProbation() {
+func (d *decision) planProbation() error {
 	p := &d.plan
 	isFounded := d.Request.Kind != Pod && d.Founded != nil
 	if isFounded {
@@ -35,6 +35,7 @@ func (d *decision) planProbation() {
 	if p.IsNew && d.Request.MayHavePeers {
 		p.Hold = redialWait
 	}
+	return nil
 }
 
 // Yields reports whether the node stops for the call of a foreign node. The node has run for the given time since this
@@ -54,7 +55,7 @@ func (d *decision) checkForeignNode() error {
 // ExplainStop says why the node has stopped for the foreign node at an address, and how the node can rejoin.
 func (f *Facts) ExplainStop(address string) error {
 	t, storage := f.Request.Terms, "a new, empty volume"
-	if f.Request.Kind == NamedDisks {
+	if f.Request.Kind != Container {
 		storage = "new, empty directories for its keys and its data"
 	}
 	return &foci.Error{

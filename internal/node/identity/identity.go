@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/disklife"
+	"github.com/foci-store/foci/internal/core/startup"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
@@ -114,6 +115,16 @@ func LoadLayout(fsys vfs.FS, dir, file string) (*layout.Layout, error) {
 		return nil, &foci.Error{Kind: foci.KindOf(err), Where: path, Msg: "the stored layout cannot be used", Err: err, Fix: "copy the layout file from another node"}
 	}
 	return l, nil
+}
+
+// LoadForeignNode returns the content of [startup.ForeignNodeFile], or "" if that file does not exist.
+func LoadForeignNode(fsys vfs.FS, dir string) (string, error) {
+	path := filepath.Join(dir, startup.ForeignNodeFile)
+	text, err := vfs.ReadTextFile(fsys, path, maxIdentity)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", &foci.Error{Kind: foci.Invalid, Where: path, Msg: "cannot be read", Err: vfs.Cause(err)}
+	}
+	return strings.TrimSpace(string(text)), nil
 }
 
 // SameLayout reports whether two layouts are equal.

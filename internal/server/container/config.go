@@ -5,6 +5,7 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/server/settings"
 )
 
@@ -50,6 +51,9 @@ func encodeConfig(t table) ([]byte, *settings.Node, error) {
 	}
 	text = append([]byte("# This file is written at each start of the container. Changes to it are lost.\n"), text...)
 	c, err := settings.Parse(text)
+	if err == nil && (c.Disks != nil || c.AllowSystemDisk) {
+		err = foci.Errorf(foci.Invalid, "disks and allow_system_disk apply only to foci serve: remove them")
+	}
 	if err == nil {
 		err = c.Complete()
 	}

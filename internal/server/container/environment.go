@@ -81,8 +81,10 @@ type environment struct {
 	// The fields below concern only a node with named disks.
 	disks          []string
 	redundancy     capacity.Redundancy
-	hasFlags       bool   // hasFlags reports that the settings come from foci serve or foci survive.
-	keyFile        string // keyFile is the file from which keys was read.
+	hasFlags       bool        // hasFlags reports that the settings come from foci serve or foci survive.
+	isListInFile   bool        // isListInFile reports that the configuration file names the disks.
+	certified      foci.NodeID // certified is the node's ID in the certificate of [tls].
+	keyFile        string      // keyFile is the file from which keys was read.
 	givenAddresses []settings.Address
 	addresses      []settings.Address            // addresses is the result of [machine.chooseAddresses].
 	confirm        func(*Loss) error             // confirm is [Flags.Confirm].

@@ -87,7 +87,9 @@ func (n *Node) prepareMachine(ctx context.Context, e *environment, hostname stri
 	if l, want := layoutOf(m.plan.Layout), e.redundancy; want.Replicas > 0 && l.IsAutomatic() && want.String() != capacity.RedundancyOf(l).String() {
 		n.log.Warn(fmt.Sprintf("%s applies only to a new cluster; to change this cluster, run foci redundancy %v", e.term(envRedundancy), want))
 	}
-	m.start.ContextCommand = n.saveContext()
+	if !e.isListInFile {
+		m.start.ContextCommand = n.saveContext()
+	}
 	return err
 }
 
@@ -102,6 +104,11 @@ func (m *machine) configure(p *startup.Plan) error {
 		return err
 	}
 	switch {
+	case p.Action == startup.Ask && m.vol.lacksCredential():
+		return &foci.Error{
+			Kind: foci.Denied, Where: m.vol.path(credential.AdminFile), Msg: "a node with [tls] needs this file to query the other nodes",
+			Fix: "copy the file that foci init --tls has created, and remove it when the node serves; or set tls.issuing_key",
+		}
 	case m.joins(p):
 		return m.limit.check(!p.Layout.IsAutomatic)
 	case p.Action == startup.Start && p.Loss != nil:

@@ -74,13 +74,16 @@ func PrepareDisks(ctx context.Context, h hostenv.Host, f *Flags, given settings.
 	if err != nil {
 		return nil, err
 	}
-	e.disks, e.allowsSystemDisk, e.confirm, e.cluster = f.Disks, f.AllowsSystemDisk, f.Confirm, given.Cluster
-	e.askSystemDisk = f.AskSystemDisk
+	e.disks, e.confirm, e.cluster = f.Disks, f.Confirm, given.Cluster
+	e.askSystemDisk, e.allowsSystemDisk = f.AskSystemDisk, f.AllowsSystemDisk || given.AllowSystemDisk
+	if len(f.Disks) == 0 {
+		e.disks, e.isListInFile = given.Disks, true
+	}
 	switch {
 	case len(given.Backends) > 0:
 		return nil, foci.Errorf(foci.Invalid, "a list of disks cannot be combined with --group or [[backend]]")
-	case given.Role != "" && given.Role != foci.RoleData.String(), given.TLS != settings.TLS{}, given.Insecure:
-		return nil, foci.Errorf(foci.Invalid, "a list of disks cannot be combined with --role, --insecure or [tls]")
+	case given.Role != "" && given.Role != foci.RoleData.String(), given.Insecure:
+		return nil, foci.Errorf(foci.Invalid, "a list of disks cannot be combined with --role or --insecure")
 	}
 	return e.prepareDisks(ctx, h, given, log)
 }
@@ -104,10 +107,33 @@ func (e *environment) prepareDisks(ctx context.Context, h hostenv.Host, given se
 	if err := e.checkJoin(); err != nil {
 		return nil, err
 	}
+	if err := e.useCertificate(vol, given.TLS, log); err != nil {
+		return nil, err
+	}
 	e.givenAddresses = given.Addresses
 	n := &Node{host: h, vol: vol, log: log, config: &given, groups: usualReplicas}
 	n.Placing.Place = given.Place(h)
 	return n, n.prepareMachine(ctx, e, h.Hostname())
+}
+
+// useCertificate takes the node's ID and the name of its cluster from the section [tls], if that section is set.
+func (e *environment) useCertificate(vol *volume, t settings.TLS, log *slog.Logger) error {
+	if t == (settings.TLS{}) {
+		return nil
+	}
+	certificates, err := auth.LoadCertificates(files.OS(), auth.Files{Cert: t.Cert, Key: t.Key, CA: t.CA, IssuingKey: t.IssuingKey}, log)
+	if err != nil {
+		return err
+	}
+	if err := auth.WithCertificates(certificates, nil).Fit(foci.RoleData); err != nil {
+		return err
+	}
+	name := certificates.Name()
+	e.certified, vol.tls = name.Node, t
+	if name.Cluster != auth.AnyCluster {
+		e.cluster = cmp.Or(e.cluster, name.Cluster)
+	}
+	return nil
 }
 
 // Complete extends the operator's settings with the values that a start with named disks has chosen. It does nothing
@@ -128,6 +154,9 @@ func (n *Node) Complete(c *settings.Node) {
 	}
 	c.Seeds = append(e.seeds(), c.Seeds...)
 	c.Addresses = e.addresses
+	if e.isListInFile { // The file also decides on S3 and the console.
+		return
+	}
 	host := "" // The empty host stands for all interfaces.
 	if own, err := route.ParseAddress(c.Addresses[0].Addr); err == nil && isLoopback(own.Host) && !c.Addresses[0].IsWildcard {
 		host = own.Host

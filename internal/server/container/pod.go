@@ -161,29 +161,28 @@ func (p *Pod) learnCluster(ctx context.Context) (c *cluster, err error) {
 func (p *Pod) fillVolume(ctx context.Context, c *cluster) error {
 	e := newEnvironment(p.vol.fs)
 	e.keys = c.keys
-	r := startup.Request{Kind: startup.Pod, Name: p.config.Name, Keys: identity.MarkKeys(c.keys), Joins: true, Terms: startup.Terms{Key: p.spec.Secret}}
+	r := startup.Request{
+		Kind: startup.Pod, Name: p.config.Name, Keys: identity.MarkKeys(c.keys), Origin: *c.Origin, Joins: true,
+		Terms: startup.Terms{Key: p.spec.Secret},
+	}
 	s, err := p.newStarter(podKind{}, e, r)
 	if err != nil {
 		return err
 	}
-	if l := layoutOf(s.facts.Home.Layout); l != nil && originOf(l) != *c.Origin {
-		return foci.Errorf(foci.Denied, "the pod's volume and Secret %s belong to different clusters: give the pod its own volume again", p.spec.Secret)
-	}
 	if blank := p.vol.state().Blank; blank != "" && c.Founders[r.Name].Volume == blank {
 		s.facts.Founded = summarize(c.layout)
 	}
-	// The layout in the given Secret serves a cluster that has never run, if that layout lists the pod.
-	_, given, _ := p.localSources() // An error leaves the running cluster as the only source.
-	if given != nil && *given.Origin == *c.Origin && slices.ContainsFunc(given.layout.Nodes, func(n layout.Node) bool { return n.Name == r.Name }) {
+	// An error leaves the running cluster as the only source.
+	if _, given, _ := p.localSources(); given != nil && len(given.layout.Nodes) > 0 {
 		s.facts.Fallback = summarize(given.layout)
 	}
-	err = cmp.Or(
-		p.vol.update(func(s *volumeState) { s.Generated, s.AccessKey, s.SecretKey = c.Generated, c.accessKey, c.secretKey }),
-		p.vol.write(tokenFile, []byte(c.token+"\n")),
-	)
-	if err == nil {
-		_, err = s.run(ctx)
+	s.saveSecrets = func() error {
+		return cmp.Or(
+			p.vol.update(func(s *volumeState) { s.Generated, s.AccessKey, s.SecretKey = c.Generated, c.accessKey, c.secretKey }),
+			p.vol.write(tokenFile, []byte(c.token+"\n")),
+		)
 	}
+	_, err = s.run(ctx)
 	return err
 }
 

@@ -112,7 +112,11 @@ func (c *cluster) changes(data map[string][]byte) (map[string][]byte, error) {
 		if old, _ := auth.ParseKeys(data[credential.KeyFile]); !slices.Equal(old, c.keys) { // A missing key is written.
 			want[credential.KeyFile] = auth.KeysText(c.keys...)
 		}
-		if want[credential.AdminFile], err = currentCredential(data[credential.AdminFile], c.keys[0], time.Now()); err != nil {
+		authority, err := c.keys[0].Authority()
+		if err != nil {
+			return nil, err
+		}
+		if want[credential.AdminFile], err = currentCredential(data[credential.AdminFile], authority, time.Now()); err != nil {
 			return nil, err
 		}
 	}

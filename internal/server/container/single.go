@@ -264,7 +264,8 @@ func (n *Node) saveContext() (command string) {
 		if n.ConfigFile == "" {
 			own.Name = serverContextName(all.Contexts, own.Credential)
 		}
-		if slices.ContainsFunc(all.Contexts, func(c contexts.Context) bool { return c.Name != own.Name }) {
+		isOther := func(c contexts.Context) bool { return c.Name != own.Name }
+		if n.vol.leavesCredential() || slices.ContainsFunc(all.Contexts, isOther) {
 			return errors.ErrUnsupported
 		}
 		return all.Add(own)

@@ -160,14 +160,19 @@ func TestNewClusterHasNewKey(t *testing.T) {
 
 func TestCredentialIsRenewed(t *testing.T) {
 	now, day := time.Now(), 24*time.Hour
-	first, err := currentCredential(nil, auth.Key{1}, now)
+	authorityOf := func(k auth.Key) *auth.Authority {
+		a, err := k.Authority()
+		must(t, err)
+		return a
+	}
+	first, err := currentCredential(nil, authorityOf(auth.Key{1}), now)
 	must(t, err)
 	for _, c := range []struct {
 		key  auth.Key
 		age  time.Duration
 		kept bool
 	}{{auth.Key{1}, 29 * day, true}, {auth.Key{1}, 31 * day, false}, {auth.Key{2}, 0, false}} {
-		if got, err := currentCredential(first, c.key, now.Add(c.age)); err != nil || bytes.Equal(got, first) != c.kept {
+		if got, err := currentCredential(first, authorityOf(c.key), now.Add(c.age)); err != nil || bytes.Equal(got, first) != c.kept {
 			t.Errorf("%+v: %v, or the wrong credential", c, err)
 		}
 	}

@@ -37,6 +37,8 @@ type starter struct {
 
 	id   identity.Identity                // id is zero unless the directory has an identity.
 	keys map[startup.KeySource][]auth.Key // keys lacks the sources that have no keys.
+	// saveSecrets, unless it is nil, stores the further secrets that belong to the cluster keys.
+	saveSecrets func() error
 }
 
 // newStarter reads the node's directory. The caller has locked the directory.
@@ -133,6 +135,11 @@ func (s *starter) write(w startup.Write, p *startup.Plan) error {
 
 func (s *starter) saveKeys(p *startup.Plan) error {
 	r := &s.facts.Request
+	if s.saveSecrets != nil {
+		if err := s.saveSecrets(); err != nil {
+			return err
+		}
+	}
 	if err := s.vol.saveKeys(s.keys[p.Keys]); err != nil || p.Keys != startup.GivenKeys || r.Kind == startup.Pod {
 		return err
 	}

@@ -23,8 +23,8 @@ func (e *environment) request(hostname string) startup.Request {
 		Kind: startup.Container, Cluster: e.cluster, Name: e.name, DefaultName: nameFrom(hostname),
 		Keys: identity.MarkKeys(e.keys), HasKeyFlag: e.hasFlags, Joins: e.join != nil, HasFirstUser: e.declared.Root != nil,
 		Code: e.redundancy.String(), Shards: e.redundancy.Code.Shards(), Survives: e.confirm != nil,
-		MayHavePeers: e.address != route.Address{},
-		Guard:        diskhealth.Guard{HasList: true, AllowsSystemDisk: e.allowsSystemDisk, Setting: e.term(envAllowSystemDisk)},
+		Certified: e.certified, MayHavePeers: e.address != route.Address{},
+		Guard: diskhealth.Guard{HasList: true, AllowsSystemDisk: e.allowsSystemDisk, Setting: e.term(envAllowSystemDisk)},
 		Terms: startup.Terms{
 			Join: e.term(envJoin), Secret: e.term(envJoinSecret), Key: e.term(envClusterKey), Name: e.term(envNodeName),
 			Redundancy: e.term(envRedundancy), FirstUser: envAccessKey + " and " + envSecretKey,
@@ -49,11 +49,10 @@ func (s *starter) readHome() error {
 	}
 	home := s.env.volumeOf(s.vol.dir)
 	h.Place = new(hardware.Keys).Place(&home)
-	caller, err := readOptional(s.vol.path(startup.ForeignNodeFile))
-	if err != nil {
+	var err error
+	if h.ForeignNode, err = identity.LoadForeignNode(s.vol.fs, s.vol.dir); err != nil {
 		return err
 	}
-	h.ForeignNode = strings.TrimSpace(string(caller))
 	s.keys[startup.StoredKeys], h.KeysErr = readKeys(s.vol.dir)
 	h.Keys = identity.MarkKeys(s.keys[startup.StoredKeys])
 	l, err := s.vol.layout()
@@ -96,14 +95,20 @@ func summarize(l *layout.Layout) *startup.Layout {
 	if l == nil {
 		return nil
 	}
-	s := &startup.Layout{Source: source{l}, Cluster: l.Cluster, Epoch: l.Epoch, IsAutomatic: l.IsAutomatic(), Keepers: l.KeeperIDs()}
+	s := &startup.Layout{
+		Source: source{l}, Cluster: l.Cluster, Origin: originOf(l), Epoch: l.Epoch,
+		IsAutomatic: l.IsAutomatic(), Keepers: l.KeeperIDs(),
+	}
 	for _, n := range l.Nodes {
 		s.Nodes = append(s.Nodes, startup.Node{ID: n.ID, Name: n.Name})
 	}
 	shares := diskShares(l)
 	for i, b := range slices.Concat(l.Backends, l.VacantBackends()) {
 		if share, hasRanges := shares[b.ID]; !b.IsExtra() {
-			s.Disks = append(s.Disks, startup.Disk{ID: b.ID, Node: b.Node, Birth: b.Birth, Size: b.Size, HasRanges: hasRanges, IsVacant: i >= len(l.Backends), Share: share})
+			s.Disks = append(s.Disks, startup.Disk{
+				ID: b.ID, Node: b.Node, Dir: b.Dir, Birth: b.Birth, Size: b.Size,
+				HasRanges: hasRanges, IsVacant: i >= len(l.Backends), Share: share,
+			})
 		}
 	}
 	s.Spare, s.HasObjectLock = foci.MaxGroups, l.HasObjectLock()

@@ -21,6 +21,7 @@ import (
 	"github.com/foci-store/foci/internal/node/identity"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/server/credential"
+	"github.com/foci-store/foci/internal/server/settings"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -41,6 +42,7 @@ const (
 type volume struct {
 	fs  vfs.FS
 	dir string
+	tls settings.TLS // tls is zero unless a separate authority signs the cluster's credentials.
 
 	mu    sync.Mutex
 	saved volumeState // guarded by mu
@@ -209,7 +211,11 @@ func readKeys(dir string) ([]auth.Key, error) {
 // saveKeys stores the cluster keys and an administrator's credential. If that drops the key that was in use, saveKeys
 // keeps a copy of the old keys, because the users' secrets may be sealed with them.
 func (v *volume) saveKeys(keys []auth.Key) error {
-	if old, _ := readKeys(v.dir); old != nil && !slices.Contains(keys, old[0]) { // A damaged file has no key to keep.
+	old, _ := readKeys(v.dir)    // A damaged file has no key to keep.
+	if slices.Equal(old, keys) { // The file may be a link to the key of several nodes, which a write would replace.
+		return v.renewCredential(keys[0])
+	}
+	if old != nil && !slices.Contains(keys, old[0]) {
 		if err := v.write(fmt.Sprintf("%s.replaced-%d", credential.KeyFile, time.Now().Unix()), auth.KeysText(old...)); err != nil {
 			return err
 		}
@@ -229,22 +235,35 @@ func (v *volume) saveUserKeys() error {
 	return v.write(userKeysFile, fmt.Appendf(nil, "access_key %s\nsecret_key %s\n", s.AccessKey, s.SecretKey))
 }
 
+// leavesCredential reports whether the node cannot sign an administrator's credential, and leaves that to the operator.
+func (v *volume) leavesCredential() bool { return v.tls != settings.TLS{} && v.tls.IssuingKey == "" }
+
+func (v *volume) lacksCredential() bool {
+	return v.leavesCredential() && !exists(v.path(credential.AdminFile))
+}
+
 func (v *volume) renewCredential(key auth.Key) error {
+	if v.leavesCredential() {
+		return nil
+	}
+	authority, err := key.Authority()
+	if v.tls.IssuingKey != "" {
+		authority, err = auth.LoadAuthority(files.OS(), v.tls.CA, v.tls.IssuingKey)
+	}
+	if err != nil {
+		return err
+	}
 	old, _ := readOptional(v.path(credential.AdminFile)) // An unreadable credential is replaced.
-	text, err := currentCredential(old, key, time.Now())
+	text, err := currentCredential(old, authority, time.Now())
 	if err != nil {
 		return err
 	}
 	return v.write(credential.AdminFile, text)
 }
 
-// currentCredential returns old if the key has issued that credential and it is far from its expiry. Otherwise it
+// currentCredential returns old if the authority has issued that credential and it is far from its expiry. Otherwise it
 // issues a new credential.
-func currentCredential(old []byte, key auth.Key, now time.Time) ([]byte, error) {
-	authority, err := key.Authority()
-	if err != nil {
-		return nil, err
-	}
+func currentCredential(old []byte, authority *auth.Authority, now time.Time) ([]byte, error) {
 	if block, _ := pem.Decode(old); block != nil && bytes.HasSuffix(old, authority.Cert()) {
 		if c, err := x509.ParseCertificate(block.Bytes); err == nil && c.NotAfter.Sub(now) > renewBefore {
 			return old, nil

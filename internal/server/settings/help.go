@@ -32,6 +32,8 @@ foci.toml; every setting is optional:
   machine = "server-7"        # nodes on one machine fail together; default: from the host name and the boot ID
   zone = "rack-2"             # the machine's rack or site; default: none
   dir = "/srv/foci"           # holds the identity and layout; default: this file's directory
+  disks = ["/disk1", "/disk2"]  # instead of DISK... and [[backend]]; S3 and the console then need their sections
+  allow_system_disk = false   # true: like --allow-system-disk
   role = "data"               # or client: a member that stores nothing
   seeds = ["10.0.0.18:1025:2"]  # peers to contact besides those of the layout
   multicast = "239.17.19.23:1026"  # discover nodes with the same key by UDP; IPv6: [ff05::f0c1]:1026

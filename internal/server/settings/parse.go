@@ -76,6 +76,11 @@ func (c *Node) resolvePaths(base string) {
 			*p = at(*p)
 		}
 	}
+	for i, disk := range c.Disks {
+		if disk != "" { // The start refuses an empty path.
+			c.Disks[i] = at(disk)
+		}
+	}
 	for i := range c.Backends {
 		c.Backends[i].Dir = at(c.Backends[i].Dir)
 		if p := &c.Backends[i].IndexDir; *p != "" {

@@ -39,6 +39,13 @@ type Node struct {
 	// path is resolved against the directory of the configuration file, which is also the default.
 	Dir string `toml:"dir,omitempty"`
 
+	// Disks is a list of disks, as on the command line of foci serve, which replaces it. The paths are relative to the
+	// configuration file. With this list, the node serves S3 and the console only if S3 and Console say so.
+	Disks []string `toml:"disks,omitempty"`
+
+	// AllowSystemDisk has the effect of the flag --allow-system-disk. It needs a list of disks.
+	AllowSystemDisk bool `toml:"allow_system_disk,omitempty"`
+
 	// Role is "data", the default, for a node that stores data, or "client" for a member that
 	// stores none.
 	Role string `toml:"role,omitempty"`
