@@ -156,7 +156,7 @@ func TestAlertsWithoutQuorum(t *testing.T) {
 
 func TestAlertsReportHealing(t *testing.T) {
 	t.Parallel()
-	c := startNodes(t, t.TempDir(), 4)
+	c := startNodes(t, t.TempDir(), 4, "--groups", "3") // Automatic placement rebuilds no disk on a shared file system.
 	h := startChat(t, c, "n3")
 	h.run(0, "", "healing", "set", "--disk-delay", "1s", "--node-delay", "5s", "--margin", "1")
 	must(t, c.kill("n4"))

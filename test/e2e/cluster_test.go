@@ -88,7 +88,7 @@ func startCluster(t *testing.T) *cluster {
 // startOneNode starts a cluster of one node below dir, for a test that does not depend on replication.
 func startOneNode(t *testing.T, dir string) *cluster {
 	t.Helper()
-	return startNodes(t, dir, 1, "--groups", "1")
+	return startNodes(t, dir, 1)
 }
 
 // startNodes starts a cluster below dir, and stops the cluster when the test ends.

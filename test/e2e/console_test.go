@@ -31,7 +31,7 @@ func TestConsoleOfUp(t *testing.T) {
 			log, err := os.Create(filepath.Join(dir, "up.log"))
 			must(t, err)
 			defer log.Close()
-			up := exec.Command(binary, "up", "--dir", "cluster", "--nodes", "1", "--groups", "1", "--port", strconv.Itoa(port), "--s3", "", "--console", c.console)
+			up := exec.Command(binary, "up", "--dir", "cluster", "--nodes", "1", "--port", strconv.Itoa(port), "--s3", "", "--console", c.console)
 			up.Dir, up.Stdout, up.Stderr = dir, log, log
 			up.Env = append(os.Environ(), "XDG_CONFIG_HOME="+filepath.Join(dir, "config"))
 			must(t, log.Chmod(c.mode))

@@ -70,7 +70,7 @@ func TestFullDiskIsRelieved(t *testing.T) {
 	if disk == "" {
 		return
 	}
-	c := startOneNode(t, t.TempDir())
+	c := startNodes(t, t.TempDir(), 1, "--groups", "1")
 	c.useAdmin()
 	foci := func(args ...string) string {
 		t.Helper()

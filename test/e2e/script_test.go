@@ -107,7 +107,6 @@ func clusterShape(args []string) (nodes int, flags []string) {
 		switch arg {
 		case "one-node":
 			nodes = testmain.Size(1, nodes)
-			flags = append(flags, "--groups", strconv.Itoa(nodes))
 		case "no-key":
 			flags = append(flags, testmain.Size([]string{"--insecure"}, nil)...)
 		default:

@@ -66,7 +66,7 @@ func TestReadOnlyCredential(t *testing.T) {
 	m := newMachine(t)
 	t.Setenv("HOME", m.home)
 	t.Setenv("XDG_CONFIG_HOME", "")
-	up, err := process.Up(binary, m.home+"/cluster", testports.Reserve(t, 1), io.Discard, patience, "--nodes=1", "--groups=1", "--s3=")
+	up, err := process.Up(binary, m.home+"/cluster", testports.Reserve(t, 1), io.Discard, patience, "--nodes=1", "--s3=")
 	m.check(err)
 	defer up.Stop(patience)
 	m.fill()

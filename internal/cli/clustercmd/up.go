@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,16 +11,13 @@ import (
 	"strconv"
 	"sync"
 
-	"github.com/pelletier/go-toml/v2"
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/localcluster"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/console"
-	"github.com/foci-store/foci/internal/server/credential"
 	"github.com/foci-store/foci/internal/server/settings"
 )
 
@@ -29,6 +25,9 @@ const upHelp = `Run a cluster on this machine for evaluation and testing, with o
 creates the cluster in --dir, and later runs reuse its data. The command prints a table of the
 nodes, followed by the line "ready". With --json, it prints one object per line, ending with
 {"event":"ready",…}.
+
+Each node is a foci serve with one disk, and Foci places the data automatically, as in production.
+With --groups, a new cluster has manual groups instead.
 
 The first node also serves S3. The command prints the endpoint, a key pair, and the commands that
 configure aws, rclone and mc. It also serves a web console with administrator rights, and prints the
@@ -51,11 +50,11 @@ yourself, run foci serve --config DIR/NODE/foci.toml. Ctrl-C shuts the nodes dow
 
   # Run three nodes
   foci up
-  # Run six nodes in three groups, with their own directory and ports
-  foci up --nodes 6 --groups 3 --dir /tmp/six --port 2000
-  # Run six groups for erasure coding; other buckets get three replicas
-  foci up --nodes 6 --groups 6
-  # Run three nodes with two groups each
+  # Run six nodes for erasure coding, with their own directory and ports
+  foci up --nodes 6 --dir /tmp/six --port 2000
+  # Run six nodes in three manual groups
+  foci up --nodes 6 --groups 3
+  # Run three nodes with two manual groups each
   foci up --nodes 3 --groups 6`
 
 func upCommand(a *command.App) *cobra.Command {
@@ -71,6 +70,9 @@ func upCommand(a *command.App) *cobra.Command {
 		PreRunE: requireServerPlatform,
 		RunE: func(c *cobra.Command, _ []string) error {
 			l.Key = !insecure
+			if c.Flags().Changed("groups") && l.Groups == 0 {
+				return command.Usagef("--groups 0: want 1 to %d; omit the flag for automatic placement", foci.MaxGroups)
+			}
 			if err := l.Validate(); err != nil {
 				return command.Usage(err)
 			}
@@ -82,8 +84,8 @@ func upCommand(a *command.App) *cobra.Command {
 	}
 	f := c.Flags()
 	f.IntVar(&l.Nodes, "nodes", 3, "number of nodes")
-	f.IntVar(&l.Groups, "groups", 3, "number of groups; nodes are assigned round-robin")
-	f.IntVar(&l.Replicas, "replicas", 0, "number of default groups in a new cluster, each with one replica; the other groups store only the buckets that name them (default: all of up to five groups, otherwise 3)")
+	f.IntVar(&l.Groups, "groups", 0, "number of manual groups; nodes are assigned round-robin (default: automatic placement)")
+	f.IntVar(&l.Replicas, "replicas", 0, "number of replicas in a new cluster; with --groups, the other groups store only the buckets that name them (default: 3, or all of up to five groups)")
 	f.IntVar(&l.Port, "port", 1025, "port of the first node; the other nodes use the following ports")
 	f.StringVar(&l.Dir, "dir", defaultDir, "directory of the cluster")
 	f.StringVar(&l.Cluster, "cluster", settings.DefaultCluster, "name of the cluster")
@@ -123,7 +125,7 @@ func runUp(ctx context.Context, a *command.App, l *localcluster.Spec, respawn bo
 	a.SetGrace(command.UpGrace)
 	a.Stderr = &lockedWriter{w: a.Stderr}
 	r := localcluster.Runner{
-		Respawn: respawn, Command: func(n localcluster.Node) *exec.Cmd { return serveProcess(n, l.S3) }, Config: localConfig,
+		Respawn: respawn, Command: func(n localcluster.Node) *exec.Cmd { return serveProcess(n, l.S3) },
 		OnEvent: func(e localcluster.Event) error {
 			if e.Kind != localcluster.Ready {
 				return localEvent(a, e, respawn)
@@ -166,26 +168,6 @@ func gomaxprocs(given string) string {
 		given = strconv.Itoa(max(1, runtime.NumCPU()/2))
 	}
 	return "GOMAXPROCS=" + given
-}
-
-// localConfig returns the foci.toml of a local node.
-func localConfig(l *localcluster.Spec, n localcluster.Node) ([]byte, error) {
-	key := ""
-	if l.Key {
-		key = filepath.Join("..", credential.KeyFile)
-	}
-	var backends []settings.Backend
-	for _, d := range n.Disks() {
-		backends = append(backends, settings.Backend{Dir: d.Dir, Group: d.Group})
-	}
-	return toml.Marshal(settings.Node{
-		Cluster:   l.Cluster,
-		Key:       key,
-		Name:      n.Name,
-		Log:       event.Levels{Rest: slog.LevelWarn}, // The nodes start one by one, so at level info they would log each peer that is not up yet.
-		Addresses: []settings.Address{{Addr: n.Addr.String()}},
-		Backends:  backends,
-	})
 }
 
 // readyEvent is the output of foci up --json once all nodes are serving.
@@ -244,7 +226,11 @@ func printReady(a *command.App, l *localcluster.Spec, e localcluster.Event, link
 	return a.Print(readyEvent{e.Kind, e.Nodes, e.Context, access, link}, func() error {
 		rows := make([][]string, len(e.Nodes))
 		for i, n := range e.Nodes {
-			rows[i] = []string{n.Name, strconv.Itoa(n.PID), n.Addr.String(), layout.GroupList(append([]foci.Group{n.Group}, n.MoreGroups...)), relativePath(n.Dir)}
+			groups := "auto"
+			if n.Group != 0 {
+				groups = layout.GroupList(append([]foci.Group{n.Group}, n.MoreGroups...))
+			}
+			rows[i] = []string{n.Name, strconv.Itoa(n.PID), n.Addr.String(), groups, relativePath(n.Dir)}
 		}
 		if err := a.Table("NODE PID ADDRESS GROUP DIRECTORY", rows); err != nil {
 			return err

@@ -2,6 +2,7 @@ package localcluster
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -44,15 +45,15 @@ func (l *Spec) claim(checkPorts func() error) error {
 	case l.Key && !old.Key:
 		l.Key = false // the cluster was created without a key, and no key is added later
 	}
-	if l.Replicas == 0 {
-		l.Replicas = old.Replicas
-	}
+	l.Groups, l.Replicas = cmp.Or(l.Groups, old.Groups), cmp.Or(l.Replicas, old.Replicas)
 	if old.Replicas != l.Replicas {
-		return refuse("holds a cluster that was created without --replicas %d; omit the flag, and change the number of replicas with foci layout groups", l.Replicas)
+		return refuse("holds a cluster that was created without --replicas %d; omit the flag, and change the number of replicas with foci redundancy or foci layout groups", l.Replicas)
 	}
 	if old != *l {
-		return refuse("holds a cluster created with --cluster %s --nodes %d --groups %d --port %d, but this command has --cluster %s --nodes %d --groups %d --port %d",
-			old.Cluster, old.Nodes, old.Groups, old.Port, l.Cluster, l.Nodes, l.Groups, l.Port)
+		return refuse("holds a cluster created with %s, but this command has %s", old.flags(), l.flags())
+	}
+	if err := l.Validate(); err != nil {
+		return refuse("%s is damaged: %v", clusterFile, err)
 	}
 	if err := writable(l.Dir, refuse); err != nil {
 		return err

@@ -4,10 +4,14 @@ import (
 	"crypto/rand"
 	"errors"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 
+	"github.com/pelletier/go-toml/v2"
+
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/server/credential"
@@ -22,7 +26,7 @@ const (
 
 // create writes any missing layout and configuration files, so it also completes an interrupted
 // first run.
-func (l *Spec) create(nodes []Node, configure func(*Spec, Node) ([]byte, error)) error {
+func (l *Spec) create(nodes []Node) error {
 	if err := l.makeKey(); err != nil {
 		return err
 	}
@@ -37,9 +41,15 @@ func (l *Spec) create(nodes []Node, configure func(*Spec, Node) ([]byte, error))
 		if err := os.MkdirAll(n.Dir, 0o755); err != nil {
 			return err
 		}
-		config, err := configure(l, n)
+		config, err := toml.Marshal(l.settingsOf(n))
 		if err != nil {
 			return err
+		}
+		if l.hasDiskLists() { // A node with a list of disks reads the key in its own directory.
+			err := os.Symlink(sharedKey, filepath.Join(n.Dir, credential.KeyFile))
+			if err != nil && !errors.Is(err, fs.ErrExist) {
+				return err
+			}
 		}
 		if err := writeMissing(filepath.Join(n.Dir, ConfigFile), config); err != nil {
 			return err
@@ -49,6 +59,33 @@ func (l *Spec) create(nodes []Node, configure func(*Spec, Node) ([]byte, error))
 		}
 	}
 	return nil
+}
+
+// sharedKey is the path of the cluster key, relative to a node's directory. The nodes share that file, so that a
+// rotation of the key reaches all of them.
+var sharedKey = filepath.Join("..", credential.KeyFile)
+
+// hasDiskLists reports whether the nodes run with a list of disks, which needs a key and automatic placement.
+func (l *Spec) hasDiskLists() bool { return l.Key && l.Groups == 0 }
+
+// settingsOf returns the content of a node's ConfigFile.
+func (l *Spec) settingsOf(n Node) settings.Node {
+	c := settings.Node{
+		Cluster: l.Cluster, Name: n.Name, Addresses: []settings.Address{{Addr: n.Addr.String()}},
+		// The nodes start one by one, so at level info they would log each peer that is not up yet.
+		Log: event.Levels{Rest: slog.LevelWarn},
+	}
+	if l.hasDiskLists() {
+		c.Disks, c.AllowSystemDisk = []string{n.Disks()[0].Dir}, true
+		return c
+	}
+	if l.Key {
+		c.Key = sharedKey
+	}
+	for _, d := range n.Disks() {
+		c.Backends = append(c.Backends, settings.Backend{Dir: d.Dir, Group: d.Group})
+	}
+	return c
 }
 
 // layoutText returns the cluster's layout file, and creates the file if it is missing.
@@ -68,11 +105,16 @@ func (l *Spec) layoutText(nodes []Node) ([]byte, error) {
 	return text, credential.WriteFile(path, text, 0o644)
 }
 
-// plan returns the nodes file that an operator would write for this cluster.
+// plan returns the nodes file that an operator would write for this cluster. The first layout lists all nodes, because
+// nodes that joined one by one would need several seconds to reach their number of replicas.
 func (l *Spec) plan(nodes []Node) *layout.Plan {
 	p := &layout.Plan{Cluster: l.Cluster}
-	for g := range l.Replicas {
-		p.DefaultGroups = append(p.DefaultGroups, foci.Group(g+1))
+	if l.Groups == 0 {
+		p.Replicas = l.Replicas
+	} else {
+		for g := range l.Replicas {
+			p.DefaultGroups = append(p.DefaultGroups, foci.Group(g+1))
+		}
 	}
 	for _, n := range nodes {
 		planned := layout.PlanNode{Name: n.Name, Addrs: []route.Address{n.Addr}}

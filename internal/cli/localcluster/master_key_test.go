@@ -25,8 +25,7 @@ func TestMasterKeyOfALocalCluster(t *testing.T) {
 	path, nodeDir := filepath.Join(l.Dir, "master.key"), filepath.Join(l.Dir, First)
 	start := func() []byte {
 		t.Helper()
-		r := Runner{Config: func(*Spec, Node) ([]byte, error) { return nil, nil }}
-		_, unlock, err := r.prepare(l)
+		_, unlock, err := l.prepare()
 		if err != nil || unlock() != nil {
 			t.Fatal(err)
 		}

@@ -11,9 +11,8 @@ import (
 
 // Runner runs the processes of a local cluster.
 type Runner struct {
-	Respawn bool                              // restart a node when its process exits
-	Command func(Node) *exec.Cmd              // returns the command that runs a node
-	Config  func(*Spec, Node) ([]byte, error) // returns the content of a node's ConfigFile
+	Respawn bool                 // restart a node when its process exits
+	Command func(Node) *exec.Cmd // returns the command that runs a node
 
 	// OnEvent is called for each [Event]. The calls never overlap.
 	OnEvent func(Event) error
@@ -54,7 +53,7 @@ const readyTimeout = 2 * time.Minute
 // Run starts the cluster, reports Ready once all nodes serve, and stops the nodes
 // when ctx ends.
 func (r *Runner) Run(ctx context.Context, l *Spec) error {
-	nodes, release, err := r.prepare(l)
+	nodes, release, err := l.prepare()
 	if err != nil {
 		return err
 	}
@@ -89,24 +88,24 @@ func (r *Runner) Run(ctx context.Context, l *Spec) error {
 
 // prepare validates the spec, locks the directory and writes the files of the nodes. The release
 // function unlocks the directory.
-func (r *Runner) prepare(l *Spec) (nodes []Node, release func() error, err error) {
+func (l *Spec) prepare() (nodes []Node, release func() error, err error) {
 	if err := l.Validate(); err != nil {
 		return nil, nil, err
 	}
 	if l.Dir, err = filepath.Abs(l.Dir); err != nil {
 		return nil, nil, err
 	}
-	nodes = l.members()
 	if err := l.checkNotRunning(); err != nil { // checked first: a clearer error than "port in use"
 		return nil, nil, err
 	}
-	if err := l.claim(func() error { return portsFree(nodes) }); err != nil {
+	if err := l.claim(func() error { return portsFree(l.members()) }); err != nil {
 		return nil, nil, err
 	}
 	if release, err = l.lockRunFile(); err != nil {
 		return nil, nil, err
 	}
-	if err := l.create(nodes, r.Config); err != nil {
+	nodes = l.members() // The directory may have supplied the groups.
+	if err := l.create(nodes); err != nil {
 		return nil, nil, errors.Join(err, release())
 	}
 	return nodes, release, nil

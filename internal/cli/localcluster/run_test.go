@@ -20,6 +20,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/server/credential"
+	"github.com/foci-store/foci/internal/server/settings"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -67,11 +68,6 @@ func playing(mode string) func(Node) *exec.Cmd {
 	}
 }
 
-// configured stands for a node's configuration.
-func configured(l *Spec, n Node) ([]byte, error) {
-	return fmt.Appendf(nil, "%s %s %d %v", l.Cluster, n.Name, n.Group, l.Key), nil
-}
-
 // running is a local cluster under test.
 type running struct {
 	events chan Event
@@ -86,7 +82,6 @@ func start(t *testing.T, r *Runner, l *Spec) *running {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	run := &running{events: make(chan Event, 16), cancel: cancel, done: make(chan error, 1)}
-	r.Config = configured
 	r.OnEvent = func(e Event) error { run.events <- e; return nil }
 	r.OnLine = func(n Node, line string) {
 		run.mu.Lock()
@@ -156,8 +151,7 @@ func TestUpSaysWhyANodeDoesNotStart(t *testing.T) {
 
 func TestUpRefuses(t *testing.T) {
 	prepare := func(l Spec) error {
-		r := Runner{Config: configured}
-		_, release, err := r.prepare(&l)
+		_, release, err := l.prepare()
 		if err == nil {
 			err = release()
 		}
@@ -191,6 +185,7 @@ func TestUpRefuses(t *testing.T) {
 		"needs a node":             {Nodes: 2, Groups: 3, Port: 1},
 		"need ports up to":         {Nodes: 3, Groups: 3, Port: 65534},
 		"not a directory":          {Cluster: "c", Nodes: 1, Groups: 1, Port: port, Dir: filepath.Join(full.Dir, "thesis.txt", "x")},
+		"replica needs a node":     {Nodes: 2, Replicas: 3, Port: 1},
 		"--groups 16: want":        {Nodes: 20, Groups: 16, Port: 1},
 	} {
 		if err := prepare(l); err == nil || !strings.Contains(err.Error(), want) {
@@ -221,20 +216,20 @@ func TestUpWritesWhatNodesRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	nodes := l.members()
-	if err := l.create(nodes, configured); err != nil {
+	if err := l.create(nodes); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Remove(filepath.Join(nodes[4].Dir, layoutFile)); err != nil {
 		t.Fatal(err)
 	}
-	if err := l.create(nodes, configured); err != nil {
+	if err := l.create(nodes); err != nil {
 		t.Fatal(err)
 	}
 	perGroup := map[foci.Group]int{}
 	for _, n := range nodes {
-		config, err := os.ReadFile(filepath.Join(n.Dir, ConfigFile))
-		if want, _ := configured(l, n); err != nil || string(config) != string(want) {
-			t.Fatalf("configuration %q, want %q: %v", config, want, err)
+		want := []settings.Backend{{Dir: filepath.Join(n.Dir, "data"), Group: n.Group}}
+		if c := readSettings(t, n); !slices.Equal(c.Backends, want) || c.Addresses[0].Addr != n.Addr.String() {
+			t.Fatalf("node %s has the settings %+v", n.Name, c)
 		}
 		text, err := os.ReadFile(filepath.Join(n.Dir, layoutFile))
 		if err != nil {
@@ -263,6 +258,64 @@ func TestUpWritesWhatNodesRead(t *testing.T) {
 	}
 }
 
+func readSettings(t *testing.T, n Node) settings.Node {
+	t.Helper()
+	c, err := settings.Read(filepath.Join(n.Dir, ConfigFile))
+	if err = errors.Join(err, c.Complete()); err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+func TestPlacementOfACluster(t *testing.T) {
+	port := testports.Reserve(t, 3)
+	for name, c := range map[string]struct {
+		first       Spec
+		isAutomatic bool
+		replicas    int
+		hasList     bool
+	}{
+		"default":       {Spec{Key: true}, true, 3, true},
+		"two replicas":  {Spec{Key: true, Replicas: 2}, true, 2, true},
+		"insecure":      {Spec{}, true, 3, false},
+		"manual groups": {Spec{Key: true, Groups: 3}, false, 3, false}, // as in the directories of 0.8.0
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			var nodes []Node
+			for _, l := range []Spec{c.first, {Key: true}} { // The second start has no flags.
+				l.Cluster, l.Nodes, l.Port, l.Dir = "c", 3, port, dir
+				prepared, release, err := l.prepare()
+				if err != nil || release() != nil {
+					t.Fatal(err)
+				}
+				nodes = prepared
+			}
+			n := nodes[1]
+			text, readErr := os.ReadFile(filepath.Join(n.Dir, layoutFile))
+			made, err := layout.Parse(text)
+			if err = errors.Join(readErr, err); err != nil {
+				t.Fatal(err)
+			}
+			if made.IsAutomatic() != c.isAutomatic || len(made.DefaultGroups) != c.replicas || (n.Group == 0) != c.isAutomatic {
+				t.Errorf("the node is in group %d, and its layout is\n%s", n.Group, text)
+			}
+			s, key := readSettings(t, n), filepath.Join(n.Dir, credential.KeyFile)
+			if slices.Equal(s.Disks, []string{filepath.Join(n.Dir, "data")}) != c.hasList {
+				t.Errorf("the settings are %+v", s)
+			}
+			if !c.hasList {
+				key = s.Key
+			}
+			own, _ := os.Stat(key) // A missing file equals no other file.
+			shared, _ := os.Stat(filepath.Join(dir, credential.KeyFile))
+			if os.SameFile(own, shared) != c.first.Key {
+				t.Errorf("the node's key is %q", key)
+			}
+		})
+	}
+}
+
 // TestUpLeavesNoTraceWithoutItsPorts repeats a first up that found its port
 // taken with another port: the directory must not remember the first.
 func TestUpLeavesNoTraceWithoutItsPorts(t *testing.T) {
@@ -274,7 +327,7 @@ func TestUpLeavesNoTraceWithoutItsPorts(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "cluster")
 	port := taken.Addr().(*net.TCPAddr).Port
 	l := &Spec{Cluster: "c", Nodes: 1, Groups: 1, Port: port, Dir: dir}
-	if _, _, err := new(Runner).prepare(l); err == nil || !strings.Contains(err.Error(), "cannot listen") {
+	if _, _, err := l.prepare(); err == nil || !strings.Contains(err.Error(), "cannot listen") {
 		t.Fatalf("port taken: %v", err)
 	}
 	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
@@ -292,8 +345,7 @@ func TestUpMakesAKey(t *testing.T) {
 	port := testports.Reserve(t, 1)
 	prepare := func(dir string, key bool) (*Spec, error) {
 		l := &Spec{Cluster: "c", Nodes: 1, Groups: 1, Port: port, Key: key, Dir: dir}
-		r := Runner{Config: configured}
-		_, release, err := r.prepare(l)
+		_, release, err := l.prepare()
 		if err == nil {
 			err = release()
 		}
