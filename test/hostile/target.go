@@ -37,7 +37,8 @@ func start(t *testing.T, binary string) *target {
 	for i := range 3 {
 		c.remotes = append(c.remotes, fmt.Sprintf("127.0.0.1:%d:2", port+i))
 	}
-	c.cmd = c.command(binary, "up", "--json", "--dir", c.dir, "--port", strconv.Itoa(port))
+	// The requests name a group and an epoch. With manual groups, neither changes after the start.
+	c.cmd = c.command(binary, "up", "--json", "--dir", c.dir, "--port", strconv.Itoa(port), "--groups", "3")
 	c.cmd.Stderr = &c.said
 	stdout, err := c.cmd.StdoutPipe()
 	if err != nil {
