@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/operate/bucketcheck"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -36,8 +37,8 @@ type codedRig struct {
 func newCodedRig(t *testing.T) *codedRig {
 	f := &codedRig{t: t}
 	// If a version is replaced right after it is written, a slow replica receives that version only by anti-entropy.
-	configure := func(_ int, cfg *node.Config) { cfg.KeepersNow, cfg.CompareEvery = true, time.Second }
-	f.Cluster = startCluster(t, testcluster.Config{Tables: testcluster.Nodes(6), Groups: 6, Change: configure})
+	configure := func(_ int, cfg *node.Config) { cfg.CompareEvery = time.Second }
+	f.Cluster = testcluster.Start(t, testcluster.Config{Tables: testcluster.Nodes(6), Groups: 6, Change: configure})
 	f.client = dial(t, client.Config{Remotes: f.Addrs})
 	f.s = f.client.Session(client.SessionOptions{})
 	f.must(nil, f.client.CreateBucket(t.Context(), codedBucket, client.BucketOptions{Erasure: "4+2"}))
@@ -112,106 +113,114 @@ func (f *codedRig) check(prefix string, timeout time.Duration) (found string, al
 
 func TestCheckListsAffectedVersions(t *testing.T) {
 	testmain.Slow(t)
-	const every = "[appended copy deleted* large multipart replaced replaced* small]"
-	f := newCodedRig(t)
-	old := f.fill()
-	await := func(prefix, want string, down int) (all []bucketcheck.Result) {
-		t.Helper()
-		// A replica may still be storing a write, and a busy node may exceed the short timeout.
-		testwait.Until(t, time.Minute, want, func() error {
-			got, results, sum := f.check(prefix, time.Second)
-			if all = results; got != want || len(sum.Unavailable) != down || sum.Partial != (down > 2) {
-				return fmt.Errorf("got %s and %+v", got, sum)
-			}
-			for _, r := range results {
-				if r.Lacking != down {
-					return fmt.Errorf("got %+v, want %d lacking groups", r, down)
+	bubble.Test(t, func(t *testing.T) {
+		const every = "[appended copy deleted* large multipart replaced replaced* small]"
+		f := newCodedRig(t)
+		old := f.fill()
+		await := func(prefix, want string, down int) (all []bucketcheck.Result) {
+			t.Helper()
+			// A replica may still be storing a write, and a busy node may exceed the short timeout.
+			testwait.Until(t, time.Minute, want, func() error {
+				got, results, sum := f.check(prefix, time.Second)
+				if all = results; got != want || len(sum.Unavailable) != down || sum.Partial != (down > 2) {
+					return fmt.Errorf("got %s and %+v", got, sum)
 				}
-			}
-			return nil
-		})
-		return all
-	}
-	await("", "[healthy 2:"+every+"]", 0)
-	await("repl", "[healthy 2:[replaced replaced*]]", 0)
+				for _, r := range results {
+					if r.Lacking != down {
+						return fmt.Errorf("got %+v, want %d lacking groups", r, down)
+					}
+				}
+				return nil
+			})
+			return all
+		}
+		await("", "[healthy 2:"+every+"]", 0)
+		await("repl", "[healthy 2:[replaced replaced*]]", 0)
 
-	f.must(nil, errors.Join(f.Stop(0), f.Stop(5)))
-	await("", "[reduced 0:"+every+"]", 2)
-	f.put("written later", largeSize) // The fallback stores full copies, which need no other shards.
+		f.must(nil, errors.Join(f.Stop(0), f.Stop(5)))
+		await("", "[reduced 0:"+every+"]", 2)
+		f.put("written later", largeSize) // The fallback stores full copies, which need no other shards.
 
-	f.must(nil, f.Stop(1))
-	all := await("", "[no quorum -1:[replaced small written later] unreadable -1:[appended copy deleted* large multipart replaced*]]", 3)
-	if want := (bucketcheck.Result{Key: "replaced", Version: old, Size: largeSize, State: bucketcheck.Unreadable, Spare: -1, Lacking: 3}); !slices.Contains(all, want) {
-		t.Errorf("%+v lacks %+v", all, want)
-	}
+		f.must(nil, f.Stop(1))
+		all := await("", "[no quorum -1:[replaced small written later] unreadable -1:[appended copy deleted* large multipart replaced*]]", 3)
+		if want := (bucketcheck.Result{Key: "replaced", Version: old, Size: largeSize, State: bucketcheck.Unreadable, Spare: -1, Lacking: 3}); !slices.Contains(all, want) {
+			t.Errorf("%+v lacks %+v", all, want)
+		}
+	})
 }
 
 func TestCheckPagesAndErrors(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	f := newCodedRig(t)
-	const keys = 260 // The listing needs two pages.
-	var puts []*client.Future[client.Result]
-	for i := range keys {
-		puts = append(puts, f.s.PutAsync(t.Context(), codedName(fmt.Sprintf("%03d", i)), zeros(1), 1, client.PutOptions{}, nil))
-	}
-	for _, p := range puts {
-		f.must(p.Wait(t.Context()))
-	}
-	if _, all, _ := f.check("", time.Minute); len(all) != keys || !slices.IsSortedFunc(all, func(a, b bucketcheck.Result) int { return strings.Compare(a.Key, b.Key) }) {
-		t.Errorf("got %d results, want %d in the order of their keys", len(all), keys)
-	}
-	for want, o := range map[foci.Kind]bucketcheck.Options{
-		foci.Busy:     {Bucket: codedBucket},
-		foci.NotFound: {Bucket: "absent"},
-		foci.Invalid:  {Bucket: codedBucket, Prefix: strings.Repeat("x", foci.MaxKeyLen+1)},
-	} {
-		o.Timeout = time.Minute
-		_, err := bucketcheck.Run(t.Context(), f.client, o, func(bucketcheck.Result) error { return foci.Errorf(foci.Busy, "the output is blocked") })
-		if foci.KindOf(err) != want {
-			t.Errorf("got %v, want the kind %v", err, want)
+	bubble.Test(t, func(t *testing.T) {
+		f := newCodedRig(t)
+		const keys = 260 // The listing needs two pages.
+		var puts []*client.Future[client.Result]
+		for i := range keys {
+			puts = append(puts, f.s.PutAsync(t.Context(), codedName(fmt.Sprintf("%03d", i)), zeros(1), 1, client.PutOptions{}, nil))
 		}
-	}
+		for _, p := range puts {
+			f.must(p.Wait(t.Context()))
+		}
+		if _, all, _ := f.check("", time.Minute); len(all) != keys || !slices.IsSortedFunc(all, func(a, b bucketcheck.Result) int { return strings.Compare(a.Key, b.Key) }) {
+			t.Errorf("got %d results, want %d in the order of their keys", len(all), keys)
+		}
+		for want, o := range map[foci.Kind]bucketcheck.Options{
+			foci.Busy:     {Bucket: codedBucket},
+			foci.NotFound: {Bucket: "absent"},
+			foci.Invalid:  {Bucket: codedBucket, Prefix: strings.Repeat("x", foci.MaxKeyLen+1)},
+		} {
+			o.Timeout = time.Minute
+			_, err := bucketcheck.Run(t.Context(), f.client, o, func(bucketcheck.Result) error { return foci.Errorf(foci.Busy, "the output is blocked") })
+			if foci.KindOf(err) != want {
+				t.Errorf("got %v, want the kind %v", err, want)
+			}
+		}
+	})
 }
 
 // TestCheckDoesNotWaitForStoppedNode fails by its deadline if the check waits for the timeout.
 func TestCheckDoesNotWaitForStoppedNode(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	f := newCodedRig(t)
-	f.put("small", 10)
-	f.must(nil, f.Stop(5))
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
-	sum, err := bucketcheck.Run(ctx, f.client, bucketcheck.Options{Bucket: codedBucket, Timeout: time.Hour}, func(bucketcheck.Result) error { return nil })
-	if err != nil || len(sum.Unavailable) != 1 || !strings.Contains(sum.Unavailable[0], "node n6") || sum.Versions[bucketcheck.Reduced] != 1 {
-		t.Errorf("got %+v, %v", sum, err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		f := newCodedRig(t)
+		f.put("small", 10)
+		f.must(nil, f.Stop(5))
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+		defer cancel()
+		sum, err := bucketcheck.Run(ctx, f.client, bucketcheck.Options{Bucket: codedBucket, Timeout: time.Hour}, func(bucketcheck.Result) error { return nil })
+		if err != nil || len(sum.Unavailable) != 1 || !strings.Contains(sum.Unavailable[0], "node n6") || sum.Versions[bucketcheck.Reduced] != 1 {
+			t.Errorf("got %+v, %v", sum, err)
+		}
+	})
 }
 
 func TestCheckOfCompressedCodedBucket(t *testing.T) {
-	f := newCodedRig(t)
-	f.must(nil, f.client.SetBucket(t.Context(), codedBucket, client.BucketSettings{Compression: client.CompressionOn}))
-	f.put("put", 200<<10)
-	f.put("chunked", largeSize)
-	testwait.Until(t, time.Minute, "the objects are compressed", func() error {
-		u, err := f.s.Usage(t.Context(), codedBucket)
-		if err == nil && (u.TotalBytes() < largeSize || u.StoredBytes > u.TotalBytes()/2) {
-			return fmt.Errorf("the usage is %+v", u)
-		}
-		return err
-	})
-	await := func(want string) {
-		t.Helper()
-		testwait.Until(t, time.Minute, want, func() error {
-			got, results, _ := f.check("", time.Second)
-			if got != want {
-				return fmt.Errorf("got %s from %+v", got, results)
+	bubble.Test(t, func(t *testing.T) {
+		f := newCodedRig(t)
+		f.must(nil, f.client.SetBucket(t.Context(), codedBucket, client.BucketSettings{Compression: client.CompressionOn}))
+		f.put("put", 200<<10)
+		f.put("chunked", largeSize)
+		testwait.Until(t, time.Minute, "the objects are compressed", func() error {
+			u, err := f.s.Usage(t.Context(), codedBucket)
+			if err == nil && (u.TotalBytes() < largeSize || u.StoredBytes > u.TotalBytes()/2) {
+				return fmt.Errorf("the usage is %+v", u)
 			}
-			return nil
+			return err
 		})
-	}
-	await("[healthy 2:[chunked put]]")
-	f.must(nil, errors.Join(f.Stop(0), f.Stop(5)))
-	await("[reduced 0:[chunked put]]")
+		await := func(want string) {
+			t.Helper()
+			testwait.Until(t, time.Minute, want, func() error {
+				got, results, _ := f.check("", time.Second)
+				if got != want {
+					return fmt.Errorf("got %s from %+v", got, results)
+				}
+				return nil
+			})
+		}
+		await("[healthy 2:[chunked put]]")
+		f.must(nil, errors.Join(f.Stop(0), f.Stop(5)))
+		await("[reduced 0:[chunked put]]")
+	})
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -44,60 +45,64 @@ func (p stoppingProgress) SaveMemo(ctx context.Context, memo json.RawMessage) er
 // TestAnotherNodeContinuesRun stops a node in the middle of a bucket. The next node must continue at once, after the saved key.
 func TestAnotherNodeContinuesRun(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, testcluster.Config{Dir: "/data", Tables: testcluster.Nodes(1), Groups: 1, Change: func(_ int, cfg *node.Config) { cfg.FS = vfs.NewCrashable() }})
-	own := client.Hosted(c.Nodes[0].Peer())
-	s := own.Session(client.SessionOptions{})
-	put := func(n foci.Name, text string) error {
-		_, err := s.Put(t.Context(), n, strings.NewReader(text), int64(len(text)), client.PutOptions{})
-		return err
-	}
-	expiring := func() (keys []string) {
-		for item, err := range s.List(t.Context(), "logs", client.ListOptions{}) {
-			check(t, err)
-			if item.Size > 0 {
-				keys = append(keys, item.Key)
-			}
+	bubble.Test(t, func(t *testing.T) {
+		c := testcluster.Start(t, testcluster.Config{Dir: "/data", Tables: testcluster.Nodes(1), Change: func(_ int, cfg *node.Config) { cfg.FS = vfs.NewCrashable() }})
+		own := client.Hosted(c.Nodes[0].Peer())
+		s := own.Session(client.SessionOptions{})
+		put := func(n foci.Name, text string) error {
+			_, err := s.Put(t.Context(), n, strings.NewReader(text), int64(len(text)), client.PutOptions{})
+			return err
 		}
-		return keys
-	}
-	var puts errgroup.Group
-	puts.SetLimit(16)
-	for i := range 1000 {
-		puts.Go(func() error { return put(foci.Name{Bucket: "logs", Key: fmt.Sprint("m", i)}, "") })
-	}
-	check(t, puts.Wait())
-	check(t, put(foci.Name{Bucket: "logs", Key: "a"}, "x"))
-	check(t, put(foci.Name{Bucket: "logs", Key: "z"}, "x"))
-	check(t, put(reserved.Name(reserved.Lifecycle, "logs"), expireLarge))
-	jobs := job.Store{Session: s}
-	check(t, jobs.SetLifecycle(t.Context(), true))
+		expiring := func() (keys []string) {
+			for item, err := range s.List(t.Context(), "logs", client.ListOptions{}) {
+				check(t, err)
+				if item.Size > 0 {
+					keys = append(keys, item.Key)
+				}
+			}
+			return keys
+		}
+		var puts errgroup.Group
+		puts.SetLimit(16)
+		for i := range 1000 {
+			puts.Go(func() error { return put(foci.Name{Bucket: "logs", Key: fmt.Sprint("m", i)}, "") })
+		}
+		check(t, puts.Wait())
+		check(t, put(foci.Name{Bucket: "logs", Key: "a"}, "x"))
+		check(t, put(foci.Name{Bucket: "logs", Key: "z"}, "x"))
+		check(t, put(reserved.Name(reserved.Lifecycle, "logs"), expireLarge))
+		jobs := job.Store{Session: s}
+		check(t, jobs.SetLifecycle(t.Context(), true))
 
-	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
-	defer stop()
-	runner.Runner{Client: own, Node: "first", Kinds: map[job.Kind]runner.Open{job.Lifecycle: func(ctx context.Context, env runner.Env) (runner.Worker, error) {
-		env.Progress = stoppingProgress{env.Progress, stop}
-		return expiry.Open(ctx, env)
-	}}}.Run(ctx)
-	if got := expiring(); !slices.Equal(got, []string{"z"}) {
-		t.Fatalf("after the first node, %v have yet to expire; want z", got)
-	}
+		time.Sleep(time.Second) // A run leaves out the objects that are not older than the run.
+		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+		defer stop()
+		runner.Runner{Client: own, Node: "first", Kinds: map[job.Kind]runner.Open{job.Lifecycle: func(ctx context.Context, env runner.Env) (runner.Worker, error) {
+			env.Progress = stoppingProgress{env.Progress, stop}
+			return expiry.Open(ctx, env)
+		}}}.Run(ctx)
+		if got := expiring(); !slices.Equal(got, []string{"z"}) {
+			t.Fatalf("after the first node, %v have yet to expire; want z", got)
+		}
 
-	stopped := time.Now()
-	check(t, put(foci.Name{Bucket: "logs", Key: "b"}, "x"))
-	var second errgroup.Group
-	t.Cleanup(func() { check(t, second.Wait()) })
-	second.Go(func() error {
-		runner.Runner{Client: own, Node: "second", Kinds: map[job.Kind]runner.Open{job.Lifecycle: expiry.Open}}.Run(t.Context())
-		return nil
+		stopped := time.Now()
+		check(t, put(foci.Name{Bucket: "logs", Key: "b"}, "x"))
+		time.Sleep(time.Second)
+		var second errgroup.Group
+		t.Cleanup(func() { check(t, second.Wait()) })
+		second.Go(func() error {
+			runner.Runner{Client: own, Node: "second", Kinds: map[job.Kind]runner.Open{job.Lifecycle: expiry.Open}}.Run(t.Context())
+			return nil
+		})
+		testwait.True(t, time.Minute, "the second node has finished the run", func() bool {
+			status, err := jobs.Status(t.Context(), "lifecycle")
+			return err == nil && !status.State.CursorTime.IsZero()
+		})
+		if got := expiring(); !slices.Equal(got, []string{"b"}) {
+			t.Errorf("after the second node, %v have yet to expire; want b, which is before the saved key", got)
+		}
+		if status, err := jobs.Status(t.Context(), "lifecycle"); err != nil || status.State.CursorTime.After(stopped) {
+			t.Errorf("the interval counts from %v, not from the beginning of the run: %v", status.State.CursorTime, err)
+		}
 	})
-	testwait.True(t, time.Minute, "the second node has finished the run", func() bool {
-		status, err := jobs.Status(t.Context(), "lifecycle")
-		return err == nil && !status.State.CursorTime.IsZero()
-	})
-	if got := expiring(); !slices.Equal(got, []string{"b"}) {
-		t.Errorf("after the second node, %v have yet to expire; want b, which is before the saved key", got)
-	}
-	if status, err := jobs.Status(t.Context(), "lifecycle"); err != nil || status.State.CursorTime.After(stopped) {
-		t.Errorf("the interval counts from %v, not from the beginning of the run: %v", status.State.CursorTime, err)
-	}
 }

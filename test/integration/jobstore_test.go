@@ -10,14 +10,15 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 func newJobStore(t *testing.T, count int) (job.Store, *testcluster.Cluster) {
-	c := startCluster(t, nodes(count))
+	c := testcluster.Start(t, nodes(count))
 	cl := dial(t, client.Config{Remotes: c.Addrs})
-	return job.Store{Session: cl.Session(client.SessionOptions{Timeout: patience})}, c
+	return job.Store{Session: cl.Session(client.SessionOptions{})}, c
 }
 
 func mirrorOf(bucket string) job.Job {
@@ -42,11 +43,13 @@ func wantKindOf(t *testing.T, what string, err error, want foci.Kind) {
 
 func TestJobStore(t *testing.T) {
 	t.Parallel()
-	s, c := newJobStore(t, 3)
-	t.Run("definitions", func(t *testing.T) { testJobDefinitions(t, s) })
-	t.Run("rules", func(t *testing.T) { testRules(t, s) })
-	t.Run("fences and sweeps", func(t *testing.T) { testJobRecords(t, s) })
-	t.Run("a confirmed marker is the same bucket", func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s, c := newJobStore(t, 3)
+		testJobDefinitions(t, s)
+		testRules(t, s)
+		testJobRecords(t, s)
+
+		// A confirmed marker is the same bucket.
 		ctx := t.Context()
 		check(t, c.Stop(2))
 		checked(s.Session.RegisterBucket(ctx, "confirmed"))(t)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -18,25 +19,15 @@ func TestMain(m *testing.M) {
 // patience is a timeout that only a hang can reach.
 const patience = 5 * time.Minute
 
-// nodes describes a cluster with one group for each node.
-func nodes(count int) testcluster.Config {
-	return testcluster.Config{Tables: testcluster.Nodes(count), Groups: count}
-}
-
-// startCluster starts a cluster that ends with the test. The default of cfg.Dir is a temporary directory.
-func startCluster(t *testing.T, cfg testcluster.Config) *testcluster.Cluster {
-	t.Helper()
-	if cfg.Dir == "" {
-		cfg.Dir = t.TempDir()
-	}
-	c := checked(testcluster.New(cfg))(t)
-	t.Cleanup(func() { check(t, c.Close()) })
-	return c
-}
+// nodes describes a cluster of machines with one disk each.
+func nodes(count int) testcluster.Config { return testcluster.Config{Tables: testcluster.Nodes(count)} }
 
 // dial returns a client that is closed when the test ends.
 func dial(t *testing.T, cfg client.Config) *client.Client {
 	t.Helper()
+	if cfg.Network == nil {
+		cfg.Network = bubble.Net(t)
+	}
 	c := checked(client.Dial(t.Context(), cfg))(t)
 	t.Cleanup(func() { check(t, c.Close()) })
 	return c

@@ -18,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/node/identity"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -29,7 +30,7 @@ var beforeUpgrade = foci.Name{Bucket: "photos", Key: "before"}
 // stoppedOldCluster returns a stopped cluster whose nodes all have the object beforeUpgrade, and a layout of release 0.8.0.
 func stoppedOldCluster(t *testing.T, cfg testcluster.Config) *testcluster.Cluster {
 	t.Helper()
-	c := startCluster(t, cfg)
+	c := testcluster.Start(t, cfg)
 	cl := dial(t, client.Config{Remotes: c.Addrs})
 	s := cl.Session(client.SessionOptions{Ack: foci.All})
 	checked(s.Put(t.Context(), beforeUpgrade, strings.NewReader("x"), 1, client.PutOptions{}))(t)
@@ -53,100 +54,111 @@ func awaitMigrated(t *testing.T, c *testcluster.Cluster, i int) {
 
 func TestLayoutMigratesWithAMajorityOfTheKeepers(t *testing.T) {
 	t.Parallel()
-	c := stoppedOldCluster(t, nodes(3))
-	check(t, c.Start(0))
-	s := dial(t, client.Config{Remotes: c.Addrs[:1]}).Session(client.SessionOptions{Read: foci.One, Ack: foci.One})
-	checked(s.Stat(t.Context(), beforeUpgrade))(t)
-	testwait.True(t, patience, "a write names the unfinished upgrade", func() bool {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second) // The write waits for the other replicas until its deadline.
-		defer cancel()
-		_, err := s.Remove(ctx, foci.Name{Bucket: "photos", Key: "other"})
-		if err == nil {
-			t.Fatal("the node has accepted a write before the migration")
+	bubble.Test(t, func(t *testing.T) {
+		c := stoppedOldCluster(t, nodes(3))
+		check(t, c.Start(0))
+		s := dial(t, client.Config{Remotes: c.Addrs[:1]}).Session(client.SessionOptions{Read: foci.One, Ack: foci.One})
+		checked(s.Stat(t.Context(), beforeUpgrade))(t)
+		testwait.True(t, patience, "a write names the unfinished upgrade", func() bool {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second) // The write waits for the other replicas until its deadline.
+			defer cancel()
+			_, err := s.Remove(ctx, foci.Name{Bucket: "photos", Key: "other"})
+			if err == nil {
+				t.Fatal("the node has accepted a write before the migration")
+			}
+			return strings.Contains(err.Error(), "the upgrade has not finished")
+		})
+		if why := c.Nodes[0].Unready(); !strings.Contains(why, "upgrade") {
+			t.Errorf("before the migration, the node's readiness is %q", why)
 		}
-		return strings.Contains(err.Error(), "the upgrade has not finished")
-	})
-	if why := c.Nodes[0].Unready(); !strings.Contains(why, "upgrade") {
-		t.Errorf("before the migration, the node's readiness is %q", why)
-	}
-	check(t, c.Start(1))
-	awaitMigrated(t, c, 0)
-	awaitMigrated(t, c, 1)
-	checked(dial(t, client.Config{Remotes: c.Addrs[:2]}).Session(client.SessionOptions{}).Stat(t.Context(), beforeUpgrade))(t)
+		check(t, c.Start(1))
+		awaitMigrated(t, c, 0)
+		awaitMigrated(t, c, 1)
+		checked(dial(t, client.Config{Remotes: c.Addrs[:2]}).Session(client.SessionOptions{}).Stat(t.Context(), beforeUpgrade))(t)
 
-	check(t, c.Start(2))
-	awaitMigrated(t, c, 2)
-	testwait.True(t, patience, "the late node is ready", func() bool { return c.Nodes[2].Unready() == "" })
+		check(t, c.Start(2))
+		awaitMigrated(t, c, 2)
+		testwait.True(t, patience, "the late node is ready", func() bool { return c.Nodes[2].Unready() == "" })
+	})
 }
 
 func TestSingleNodeMigratesDuringItsStart(t *testing.T) {
 	t.Parallel()
-	c := stoppedOldCluster(t, nodes(1))
-	check(t, c.Start(0))
-	if c.Nodes[0].Layout().Unmigrated != nil {
-		t.Error("the start has returned before the migration")
-	}
+	bubble.Test(t, func(t *testing.T) {
+		c := stoppedOldCluster(t, nodes(1))
+		check(t, c.Start(0))
+		if c.Nodes[0].Layout().Unmigrated != nil {
+			t.Error("the start has returned before the migration")
+		}
+	})
 }
 
 func TestFullDiskDelaysOnlyTheWrites(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	var isFull atomic.Bool
-	cfg := nodes(1)
-	cfg.Change = func(_ int, c *node.Config) {
-		c.FS = vfs.WithErrors(c.FS, func(op vfs.Op) error {
-			if isFull.Load() && op.Kind == errorfs.OpFileWrite && strings.Contains(op.Path, identity.LayoutFile) {
-				return syscall.ENOSPC
-			}
-			return nil
-		})
-	}
-	c := stoppedOldCluster(t, cfg)
-	isFull.Store(true)
-	check(t, c.Start(0))
-	s := dial(t, client.Config{Remotes: c.Addrs}).Session(client.SessionOptions{})
-	checked(s.Stat(t.Context(), beforeUpgrade))(t)
-	testwait.True(t, patience, "the node asks for space", func() bool { return strings.Contains(c.Nodes[0].Status().NotVoting, "free space") })
-	isFull.Store(false)
-	awaitMigrated(t, c, 0)
-	checked(s.Remove(t.Context(), beforeUpgrade))(t)
+	bubble.Test(t, func(t *testing.T) {
+		var isFull atomic.Bool
+		cfg := nodes(1)
+		cfg.Change = func(_ int, c *node.Config) {
+			c.FS = vfs.WithErrors(c.FS, func(op vfs.Op) error {
+				if isFull.Load() && op.Kind == errorfs.OpFileWrite && strings.Contains(op.Path, identity.LayoutFile) {
+					return syscall.ENOSPC
+				}
+				return nil
+			})
+		}
+		c := stoppedOldCluster(t, cfg)
+		isFull.Store(true)
+		check(t, c.Start(0))
+		s := dial(t, client.Config{Remotes: c.Addrs}).Session(client.SessionOptions{})
+		checked(s.Stat(t.Context(), beforeUpgrade))(t)
+		testwait.True(t, patience, "the node asks for space", func() bool { return strings.Contains(c.Nodes[0].Status().NotVoting, "free space") })
+		isFull.Store(false)
+		awaitMigrated(t, c, 0)
+		checked(s.Remove(t.Context(), beforeUpgrade))(t)
+	})
 }
 
 func TestKeepersAreRecoveredBeforeTheMigration(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := stoppedOldCluster(t, nodes(3))
-	check(t, c.Start(0))
-	cl := dial(t, client.Config{Remotes: c.Addrs[:1]})
-	checked(cl.RecoverLayout(t.Context(), foci.NodeID{}, false, "two nodes are lost"))(t)
-	awaitMigrated(t, c, 0)
-	checked(cl.Session(client.SessionOptions{Read: foci.One}).Stat(t.Context(), beforeUpgrade))(t)
+	bubble.Test(t, func(t *testing.T) {
+		c := stoppedOldCluster(t, nodes(3))
+		check(t, c.Start(0))
+		cl := dial(t, client.Config{Remotes: c.Addrs[:1]})
+		checked(cl.RecoverLayout(t.Context(), foci.NodeID{}, false, "two nodes are lost"))(t)
+		awaitMigrated(t, c, 0)
+		checked(cl.Session(client.SessionOptions{Read: foci.One}).Stat(t.Context(), beforeUpgrade))(t)
+	})
 }
 
 func TestNodeOfAnotherProtocolIsNotHealedAway(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := startCluster(t, testcluster.Config{Tables: testcluster.Nodes(4), Groups: 3})
-	admin := dial(t, client.Config{Remotes: c.Addrs[:3]}).Admin()
-	old := c.Layout.Nodes[3]
-	check(t, c.Stop(3))
-	m := checked(mesh.New(mesh.Config{
-		Cluster: "test", Node: old.ID, Incarnation: 1, Role: foci.RoleData, Protocol: wire.Protocol - 1,
-		Listen: []mesh.Listener{{Addr: old.Addrs[0].HostPort()}}, Handler: mesh.HandlerFunc(func(in *mesh.Incoming) { in.Reply(nil, nil) }),
-	}))(t)
-	defer m.Close()
-	awaitsUpgrade := func() bool {
-		h, err := admin.Healing(t.Context())
-		return err == nil && slices.ContainsFunc(h.Waits, func(w client.HealingWait) bool { return strings.Contains(w.Why, "another protocol") })
-	}
-	checked(admin.SetHealing(t.Context(), client.HealingChange{Margin: new(1)}))(t) // The keepers elect a leader.
-	testwait.True(t, patience, "healing knows the node's protocol", awaitsUpgrade)
-	checked(admin.SetHealing(t.Context(), client.HealingChange{NodeDelay: new(layout.MinHealingDelay)}))(t)
-	testwait.True(t, patience, "healing still waits for the upgrade", awaitsUpgrade)
-	if l := c.Nodes[0].Layout(); len(l.Vacancies) > 0 {
-		t.Fatalf("healing drains the node: %+v", l.Vacancies)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		c := testcluster.Start(t, testcluster.Config{Tables: testcluster.Nodes(4), Groups: 3})
+		admin := dial(t, client.Config{Remotes: c.Addrs[:3]}).Admin()
+		old := c.Layout.Nodes[3]
+		check(t, c.Stop(3))
+		m := checked(mesh.New(mesh.Config{
+			Network: c.Network, Cluster: "test", Node: old.ID, Incarnation: 1, Role: foci.RoleData, Protocol: wire.Protocol - 1,
+			Listen: []mesh.Listener{{Addr: old.Addrs[0].HostPort()}}, Handler: mesh.HandlerFunc(func(in *mesh.Incoming) { in.Reply(nil, nil) }),
+		}))(t)
+		defer m.Close()
+		awaitsUpgrade := func() bool {
+			h, err := admin.Healing(t.Context())
+			return err == nil && slices.ContainsFunc(h.Waits, func(w client.HealingWait) bool { return strings.Contains(w.Why, "another protocol") })
+		}
+		checked(admin.SetHealing(t.Context(), client.HealingChange{Margin: new(1)}))(t) // The keepers elect a leader.
+		testwait.True(t, patience, "healing knows the node's protocol", awaitsUpgrade)
+		checked(admin.SetHealing(t.Context(), client.HealingChange{NodeDelay: new(layout.MinHealingDelay)}))(t)
+		bubble.Sleep(layout.MinHealingDelay + 10*time.Second)
+		testwait.True(t, patience, "healing still waits for the upgrade", awaitsUpgrade)
+		if l := c.Nodes[0].Layout(); len(l.Vacancies) > 0 {
+			t.Fatalf("healing drains the node: %+v", l.Vacancies)
+		}
 
-	check(t, m.Close())
-	testwait.True(t, patience, "healing drains the node once it is down", func() bool { return len(c.Nodes[0].Layout().Vacancies) > 0 })
+		check(t, m.Close())
+		testwait.True(t, patience, "healing drains the node once it is down", func() bool { return len(c.Nodes[0].Layout().Vacancies) > 0 })
+	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/bucketadmin"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -26,8 +27,8 @@ type provisionRig struct {
 }
 
 func newProvisionRig(t *testing.T, cfg testcluster.Config) provisionRig {
-	cl := client.Hosted(startCluster(t, cfg).Nodes[0].Peer())
-	return provisionRig{t, cl, account.Users{Session: cl.Session(client.SessionOptions{Timeout: 2 * time.Minute})}}
+	cl := client.Hosted(testcluster.Start(t, cfg).Nodes[0].Peer())
+	return provisionRig{t, cl, account.Users{Session: cl.Session(client.SessionOptions{})}}
 }
 
 func (f provisionRig) must(err error) {
@@ -68,189 +69,206 @@ func (f provisionRig) wantRights(name, want string) {
 
 func TestDeclaredUsers(t *testing.T) {
 	t.Parallel()
-	f, ctx := newProvisionRig(t, nodes(1)), t.Context()
-	declare := func(may, secret string) provision.Declaration {
-		return provision.Declaration{Users: []provision.User{{Name: "app", Rights: may, Secret: secret}}}
-	}
-	f.apply(declare("docs=r", "first-secret"))
-	f.wantRights("app", "docs=r")
+	bubble.Test(t, func(t *testing.T) {
+		f, ctx := newProvisionRig(t, nodes(1)), t.Context()
+		declare := func(may, secret string) provision.Declaration {
+			return provision.Declaration{Users: []provision.User{{Name: "app", Rights: may, Secret: secret}}}
+		}
+		f.apply(declare("docs=r", "first-secret"))
+		f.wantRights("app", "docs=r")
 
-	f.must(f.users.SetRights(ctx, "app", rights.Data()))
-	f.must(f.users.Renew(ctx, "app", "own-secret", true))
-	_, own := f.user("app")
-	f.apply(declare("docs=r", "first-secret"))
-	if may, renewed := f.user("app"); may != "*=rw" || !renewed.Equal(own) {
-		t.Errorf("an unchanged declaration has undone the administrator's changes: %q, %v", may, renewed)
-	}
-	f.apply(declare("docs=rw", "first-secret"))
-	if may, renewed := f.user("app"); may != "docs=rw" || !renewed.Equal(own) {
-		t.Errorf("after a change of the declared rights, the user has %q and a secret of %v", may, renewed)
-	}
-	f.must(f.users.SetRights(ctx, "app", rights.Data()))
-	f.apply(declare("docs=rw", "second-secret"))
-	if may, renewed := f.user("app"); may != "*=rw" || renewed.Equal(own) {
-		t.Errorf("after a change of the declared secret, the user has %q and a secret of %v", may, renewed)
-	}
-	f.apply(provision.Declaration{})
-	f.wantRights("app", "*=rw")
+		f.must(f.users.SetRights(ctx, "app", rights.Data()))
+		f.must(f.users.Renew(ctx, "app", "own-secret", true))
+		_, own := f.user("app")
+		time.Sleep(time.Second) // Their times tell the secrets apart.
+		f.apply(declare("docs=r", "first-secret"))
+		if may, renewed := f.user("app"); may != "*=rw" || !renewed.Equal(own) {
+			t.Errorf("an unchanged declaration has undone the administrator's changes: %q, %v", may, renewed)
+		}
+		f.apply(declare("docs=rw", "first-secret"))
+		if may, renewed := f.user("app"); may != "docs=rw" || !renewed.Equal(own) {
+			t.Errorf("after a change of the declared rights, the user has %q and a secret of %v", may, renewed)
+		}
+		f.must(f.users.SetRights(ctx, "app", rights.Data()))
+		f.apply(declare("docs=rw", "second-secret"))
+		if may, renewed := f.user("app"); may != "*=rw" || renewed.Equal(own) {
+			t.Errorf("after a change of the declared secret, the user has %q and a secret of %v", may, renewed)
+		}
+		f.apply(provision.Declaration{})
+		f.wantRights("app", "*=rw")
 
-	f.must(f.users.Remove(ctx, "app"))
-	f.apply(declare("docs=r", "third-secret"))
-	f.wantRights("app", "missing")
+		f.must(f.users.Remove(ctx, "app"))
+		f.apply(declare("docs=r", "third-secret"))
+		f.wantRights("app", "missing")
+	})
 }
 
 func TestUserKeepsPoliciesAndDisabledState(t *testing.T) {
 	t.Parallel()
-	f, ctx := newProvisionRig(t, nodes(1)), t.Context()
-	f.apply(provision.Declaration{Root: &provision.User{Name: "app", Rights: "docs=r", Secret: "first-secret"}})
-	f.must(f.users.Change(ctx, "app", func(a *account.Access) { a.Policies, a.Disabled = []string{"backup"}, true }))
-	f.apply(provision.Declaration{Root: &provision.User{Name: "app", Rights: "docs=rw", Secret: "second-secret"}})
-	u, err := f.users.Find(ctx, "app")
-	if f.must(err); u.Rights != "docs=rw" || len(u.Policies) != 1 || !u.Disabled {
-		t.Errorf("the user has the rights %q and the policies %q, and disabled is %t", u.Rights, u.Policies, u.Disabled)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		f, ctx := newProvisionRig(t, nodes(1)), t.Context()
+		f.apply(provision.Declaration{Root: &provision.User{Name: "app", Rights: "docs=r", Secret: "first-secret"}})
+		f.must(f.users.Change(ctx, "app", func(a *account.Access) { a.Policies, a.Disabled = []string{"backup"}, true }))
+		f.apply(provision.Declaration{Root: &provision.User{Name: "app", Rights: "docs=rw", Secret: "second-secret"}})
+		u, err := f.users.Find(ctx, "app")
+		if f.must(err); u.Rights != "docs=rw" || len(u.Policies) != 1 || !u.Disabled {
+			t.Errorf("the user has the rights %q and the policies %q, and disabled is %t", u.Rights, u.Policies, u.Disabled)
+		}
+	})
 }
 
 func TestDeclaredRoot(t *testing.T) {
 	t.Parallel()
-	f, ctx := newProvisionRig(t, nodes(1)), t.Context()
-	root := func(name string) {
-		f.apply(provision.Declaration{Root: &provision.User{Name: name, Rights: "docs=r", Secret: "root-secret"}})
-	}
-	root("first")
-	root("second")
-	f.wantRights("first", "missing")
-	root("first")
-	f.wantRights("first", "docs=r")
-	f.wantRights("second", "missing")
+	bubble.Test(t, func(t *testing.T) {
+		f, ctx := newProvisionRig(t, nodes(1)), t.Context()
+		root := func(name string) {
+			f.apply(provision.Declaration{Root: &provision.User{Name: name, Rights: "docs=r", Secret: "root-secret"}})
+		}
+		root("first")
+		root("second")
+		f.wantRights("first", "missing")
+		root("first")
+		f.wantRights("first", "docs=r")
+		f.wantRights("second", "missing")
 
-	// An administrator removes the root user. Declaring another root user and then the first again must not revive it.
-	f.must(f.users.Remove(ctx, "first"))
-	root("first")
-	f.wantRights("first", "missing")
-	root("second")
-	root("first")
-	f.wantRights("first", "missing")
-	f.wantRights("second", "docs=r")
+		// An administrator removes the root user. Declaring another root user and then the first again must not revive it.
+		f.must(f.users.Remove(ctx, "first"))
+		root("first")
+		f.wantRights("first", "missing")
+		root("second")
+		root("first")
+		f.wantRights("first", "missing")
+		f.wantRights("second", "docs=r")
 
-	// A user that an administrator has created is neither changed nor removed.
-	f.must(f.users.Add(ctx, "alice", rights.Data(), "alice-secret"))
-	root("alice")
-	root("third")
-	f.wantRights("alice", "*=rw")
+		// A user that an administrator has created is neither changed nor removed.
+		f.must(f.users.Add(ctx, "alice", rights.Data(), "alice-secret"))
+		root("alice")
+		root("third")
+		f.wantRights("alice", "*=rw")
+	})
 }
 
 func TestDeclaredBuckets(t *testing.T) {
 	t.Parallel()
-	f, ctx := newProvisionRig(t, nodes(1)), t.Context()
-	declare := func(b ...provision.Bucket) provision.Declaration { return provision.Declaration{Buckets: b} }
-	f.apply(declare(provision.Bucket{Name: "docs", Versioning: true, Quota: 1000}, provision.Bucket{Name: "scratch"}, provision.Bucket{Name: "vault", ObjectLock: true}))
-	if docs, vault := f.cl.Bucket("docs"), f.cl.Bucket("vault"); docs.Versioning != client.VersioningEnabled || docs.Quota == nil || vault.ObjectLock == nil {
-		t.Fatalf("the buckets are %+v and %+v", docs, vault)
-	}
-	f.must(f.cl.SetBucket(ctx, "docs", client.BucketSettings{Versioning: client.VersioningSuspended}))
-	f.must(bucketadmin.Remove(ctx, f.cl, "scratch", client.BucketOptions{}))
+	bubble.Test(t, func(t *testing.T) {
+		f, ctx := newProvisionRig(t, nodes(1)), t.Context()
+		declare := func(b ...provision.Bucket) provision.Declaration { return provision.Declaration{Buckets: b} }
+		f.apply(declare(provision.Bucket{Name: "docs", Versioning: true, Quota: 1000}, provision.Bucket{Name: "scratch"}, provision.Bucket{Name: "vault", ObjectLock: true}))
+		if docs, vault := f.cl.Bucket("docs"), f.cl.Bucket("vault"); docs.Versioning != client.VersioningEnabled || docs.Quota == nil || vault.ObjectLock == nil {
+			t.Fatalf("the buckets are %+v and %+v", docs, vault)
+		}
+		f.must(f.cl.SetBucket(ctx, "docs", client.BucketSettings{Versioning: client.VersioningSuspended}))
+		f.must(bucketadmin.Remove(ctx, f.cl, "scratch", client.BucketOptions{}))
 
-	err := f.try(declare(provision.Bucket{Name: "vault"}, provision.Bucket{Name: "docs", Versioning: true, Quota: 2000}, provision.Bucket{Name: "scratch", Versioning: true}))
-	if !provision.IsRefusal(err) {
-		t.Errorf("turning off object lock returns %v", err)
-	}
-	if docs := f.cl.Bucket("docs"); docs.Versioning != client.VersioningSuspended || docs.Quota.Bytes != 2000 {
-		t.Errorf("after a change of the declared quota, the bucket is %+v", docs)
-	}
-	if exists, err := f.users.BucketExists(ctx, "scratch"); exists || err != nil {
-		t.Errorf("the removed bucket exists: %v, %v", exists, err)
-	}
+		err := f.try(declare(provision.Bucket{Name: "vault"}, provision.Bucket{Name: "docs", Versioning: true, Quota: 2000}, provision.Bucket{Name: "scratch", Versioning: true}))
+		if !provision.IsRefusal(err) {
+			t.Errorf("turning off object lock returns %v", err)
+		}
+		if docs := f.cl.Bucket("docs"); docs.Versioning != client.VersioningSuspended || docs.Quota.Bytes != 2000 {
+			t.Errorf("after a change of the declared quota, the bucket is %+v", docs)
+		}
+		if exists, err := f.users.BucketExists(ctx, "scratch"); exists || err != nil {
+			t.Errorf("the removed bucket exists: %v, %v", exists, err)
+		}
+	})
 }
 
 func TestErasureMinSize(t *testing.T) {
 	t.Parallel()
-	f := newProvisionRig(t, nodes(3))
-	declare := func(b provision.Bucket) provision.Declaration {
-		return provision.Declaration{Buckets: []provision.Bucket{b}}
-	}
-	if err := f.try(declare(provision.Bucket{Name: "plain", ErasureMinSize: 16 << 10})); !provision.IsRefusal(err) {
-		t.Errorf("a minimum size for a replicated bucket returns %v", err)
-	}
-	f.must(f.cl.SetDefaultErasure(t.Context(), "2+1", nil, client.GroupOptions{AcceptLowerRedundancy: true}))
-	for _, b := range []provision.Bucket{{Name: "photos", ErasureMinSize: 16 << 10}, {Name: "photos"}} {
-		f.apply(declare(b))
-		if e := f.cl.Bucket("photos").Erasure; e == nil || e.MinSize != cmp.Or(int64(b.ErasureMinSize), 256<<10) {
-			t.Errorf("the declaration %+v gives the code %+v", b, e)
+	bubble.Test(t, func(t *testing.T) {
+		f := newProvisionRig(t, nodes(3))
+		declare := func(b provision.Bucket) provision.Declaration {
+			return provision.Declaration{Buckets: []provision.Bucket{b}}
 		}
-	}
+		if err := f.try(declare(provision.Bucket{Name: "plain", ErasureMinSize: 16 << 10})); !provision.IsRefusal(err) {
+			t.Errorf("a minimum size for a replicated bucket returns %v", err)
+		}
+		f.must(f.cl.SetDefaultErasure(t.Context(), "2+1", nil, client.GroupOptions{AcceptLowerRedundancy: true}))
+		for _, b := range []provision.Bucket{{Name: "photos", ErasureMinSize: 16 << 10}, {Name: "photos"}} {
+			f.apply(declare(b))
+			if e := f.cl.Bucket("photos").Erasure; e == nil || e.MinSize != cmp.Or(int64(b.ErasureMinSize), 256<<10) {
+				t.Errorf("the declaration %+v gives the code %+v", b, e)
+			}
+		}
+	})
 }
 
 func TestDeclaredRedundancy(t *testing.T) {
 	t.Parallel()
-	f := newProvisionRig(t, testcluster.Config{Disks: [][]int64{{0, 0, 0}}})
-	d := provision.Declaration{Buckets: []provision.Bucket{{Name: "few", Replicas: 2}, {Name: "coded", Erasure: "2+1"}}}
-	f.apply(d)
-	if few, coded := f.cl.Bucket("few"), f.cl.Bucket("coded"); len(few.Groups) != 2 || coded.Erasure == nil {
-		t.Errorf("the declaration creates %+v and %+v", few, coded)
-	}
-	d.Buckets[0].Replicas = 1
-	if err := f.try(d); !provision.IsRefusal(err) {
-		t.Errorf("a declaration of fewer replicas returns %v", err)
-	}
-	d.Buckets[0].Replicas = 3
-	f.apply(d)
-	testwait.True(t, time.Minute, "three replicas", func() bool { return len(f.cl.Bucket("few").Groups) == 3 })
+	bubble.Test(t, func(t *testing.T) {
+		f := newProvisionRig(t, testcluster.Config{Disks: [][]int64{{0, 0, 0}}})
+		d := provision.Declaration{Buckets: []provision.Bucket{{Name: "few", Replicas: 2}, {Name: "coded", Erasure: "2+1"}}}
+		f.apply(d)
+		if few, coded := f.cl.Bucket("few"), f.cl.Bucket("coded"); len(few.Groups) != 2 || coded.Erasure == nil {
+			t.Errorf("the declaration creates %+v and %+v", few, coded)
+		}
+		d.Buckets[0].Replicas = 1
+		if err := f.try(d); !provision.IsRefusal(err) {
+			t.Errorf("a declaration of fewer replicas returns %v", err)
+		}
+		d.Buckets[0].Replicas = 3
+		f.apply(d)
+		testwait.True(t, time.Minute, "three replicas", func() bool { return len(f.cl.Bucket("few").Groups) == 3 })
+	})
 }
 
 func TestDeclaredCompression(t *testing.T) {
 	t.Parallel()
-	f := newProvisionRig(t, nodes(1))
-	want := func(bucket string, want client.Compression) {
-		t.Helper()
-		if got := f.cl.Bucket(bucket).Compression; got != want {
-			t.Errorf("bucket %s has the compression %q, want %q", bucket, got, want)
+	bubble.Test(t, func(t *testing.T) {
+		f := newProvisionRig(t, nodes(1))
+		want := func(bucket string, want client.Compression) {
+			t.Helper()
+			if got := f.cl.Bucket(bucket).Compression; got != want {
+				t.Errorf("bucket %s has the compression %q, want %q", bucket, got, want)
+			}
 		}
-	}
-	d := provision.Declaration{
-		Compress: client.CompressionOn,
-		Buckets:  []provision.Bucket{{Name: "logs"}, {Name: "photos", Compress: client.CompressionOff}, {Name: "dumps", Compress: client.CompressionAll}},
-	}
-	f.apply(d)
-	want("logs", client.CompressionOn)
-	want("photos", "")
-	want("dumps", client.CompressionAll)
+		d := provision.Declaration{
+			Compress: client.CompressionOn,
+			Buckets:  []provision.Bucket{{Name: "logs"}, {Name: "photos", Compress: client.CompressionOff}, {Name: "dumps", Compress: client.CompressionAll}},
+		}
+		f.apply(d)
+		want("logs", client.CompressionOn)
+		want("photos", "")
+		want("dumps", client.CompressionAll)
 
-	// A default that an administrator sets stays until the declared default changes. Removing the declared default
-	// changes nothing.
-	f.must(f.cl.SetDefaultCompression(t.Context(), client.CompressionOff, "a test"))
-	d.Buckets = []provision.Bucket{{Name: "later"}, {Name: "photos", Compress: client.CompressionOn}, {Name: "dumps"}}
-	f.apply(d)
-	want("later", "")
-	want("photos", client.CompressionOn)
-	want("dumps", client.CompressionAll)
-	f.apply(provision.Declaration{Compress: client.CompressionAll})
-	if got := f.cl.DefaultCompression(); got != client.CompressionAll {
-		t.Errorf("the default compression is %q, want all", got)
-	}
+		// A default that an administrator sets stays until the declared default changes. Removing the declared default
+		// changes nothing.
+		f.must(f.cl.SetDefaultCompression(t.Context(), client.CompressionOff, "a test"))
+		d.Buckets = []provision.Bucket{{Name: "later"}, {Name: "photos", Compress: client.CompressionOn}, {Name: "dumps"}}
+		f.apply(d)
+		want("later", "")
+		want("photos", client.CompressionOn)
+		want("dumps", client.CompressionAll)
+		f.apply(provision.Declaration{Compress: client.CompressionAll})
+		if got := f.cl.DefaultCompression(); got != client.CompressionAll {
+			t.Errorf("the default compression is %q, want all", got)
+		}
+	})
 }
 
 func TestNodesApplyAtOnce(t *testing.T) {
 	t.Parallel()
-	f := newProvisionRig(t, nodes(1))
-	d := provision.Declaration{Root: &provision.User{Name: "root", Rights: "*=r", Secret: "root-secret"}, Buckets: []provision.Bucket{{Name: "docs", Versioning: true}}}
-	var nodes sync.WaitGroup
-	for range 3 {
-		nodes.Go(func() {
-			if err := f.try(d); provision.IsRefusal(err) {
-				t.Errorf("a lost race counts as a refusal: %v", err)
-			}
-		})
-	}
-	nodes.Wait()
-	f.apply(d)
-	f.wantRights("root", "*=r")
-	d.Root = &provision.User{Name: "next", Rights: "*=r", Secret: "root-secret"}
-	f.apply(d)
-	f.wantRights("root", "missing") // No node has concluded that an administrator created the user.
-	if got := f.cl.Bucket("docs").Versioning; got != client.VersioningEnabled {
-		t.Errorf("the versioning state is %q", got)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		f := newProvisionRig(t, nodes(1))
+		d := provision.Declaration{Root: &provision.User{Name: "root", Rights: "*=r", Secret: "root-secret"}, Buckets: []provision.Bucket{{Name: "docs", Versioning: true}}}
+		var nodes sync.WaitGroup
+		for range 3 {
+			nodes.Go(func() {
+				if err := f.try(d); provision.IsRefusal(err) {
+					t.Errorf("a lost race counts as a refusal: %v", err)
+				}
+			})
+		}
+		nodes.Wait()
+		f.apply(d)
+		f.wantRights("root", "*=r")
+		d.Root = &provision.User{Name: "next", Rights: "*=r", Secret: "root-secret"}
+		f.apply(d)
+		f.wantRights("root", "missing") // No node has concluded that an administrator created the user.
+		if got := f.cl.Bucket("docs").Versioning; got != client.VersioningEnabled {
+			t.Errorf("the versioning state is %q", got)
+		}
+	})
 }
 
 func TestInvalidDeclarations(t *testing.T) {

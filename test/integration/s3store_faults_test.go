@@ -15,6 +15,7 @@ import (
 
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/s3store"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/s3fault"
 )
 
@@ -143,26 +144,26 @@ func TestPrivateAuthority(t *testing.T) {
 	check(t, remove(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})))
 }
 
-// The test checks only a lower bound on the time, which a busy machine cannot break.
 func TestBandwidthLimitCoversBothDirections(t *testing.T) {
 	t.Parallel()
-	var moved atomic.Int64
-	content := random(30_000)
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("ETag", `"e"`)
-		w.Header().Set("Last-Modified", time.Now().UTC().Format(http.TimeFormat))
-		n, _ := io.Copy(io.Discard, r.Body)
-		if moved.Add(n); r.Method == http.MethodGet {
-			http.ServeContent(w, r, "", time.Time{}, strings.NewReader(string(content)))
+	bubble.Test(t, func(t *testing.T) {
+		var moved atomic.Int64
+		content := random(30_000)
+		server := bubble.Server(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("ETag", `"e"`)
+			w.Header().Set("Last-Modified", time.Now().UTC().Format(http.TimeFormat))
+			n, _ := io.Copy(io.Discard, r.Body)
+			if moved.Add(n); r.Method == http.MethodGet {
+				http.ServeContent(w, r, "", time.Time{}, strings.NewReader(string(content)))
+			}
+		}))
+		r := &storeRig{t: t, bucket: "bucket"}
+		r.Store = openStore(t, destination.Destination{Address: server.URL, Region: "here"}, destination.Secret{}, s3store.Options{BytesPerSecond: 100_000})
+		began := time.Now()
+		r.put("key", content)
+		r.wantContent("key", content)
+		if took := time.Since(began); took < 450*time.Millisecond || took > 650*time.Millisecond || moved.Load() != int64(len(content)) {
+			t.Errorf("60 kB took %v at 100 kB/s, and %d bytes arrived", took, moved.Load())
 		}
-	}))
-	defer server.Close()
-	r := &storeRig{t: t, bucket: "bucket"}
-	r.Store = openStore(t, destination.Destination{Address: server.URL, Region: "here"}, destination.Secret{}, s3store.Options{BytesPerSecond: 100_000})
-	began := time.Now()
-	r.put("key", content)
-	r.wantContent("key", content)
-	if took := time.Since(began); took < 450*time.Millisecond || moved.Load() != int64(len(content)) {
-		t.Errorf("60 kB took %v at 100 kB/s, and %d bytes arrived", took, moved.Load())
-	}
+	})
 }

@@ -18,7 +18,9 @@ import (
 	"github.com/foci-store/foci/internal/remote/s3store"
 	"github.com/foci-store/foci/internal/s3"
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/s3fault"
+	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/test/process"
 )
@@ -39,45 +41,53 @@ var scenarios = map[string]func(*storeRig){
 	"multipart": multipart, "conditions": conditions, "bad sources": badSources,
 }
 
-func runScenarios(t *testing.T, addr string, secret destination.Secret) {
-	var buckets atomic.Int32
-	for name, scenario := range scenarios {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			r := &storeRig{t: t, proxy: s3fault.Start(t, addr), secret: secret, bucket: fmt.Sprint("bucket-", buckets.Add(1))}
-			r.Store = r.with(s3store.Options{})
-			check(t, r.Client.MakeBucket(t.Context(), r.bucket, minio.MakeBucketOptions{}))
-			scenario(r)
-		})
-	}
+var numBuckets atomic.Int32
+
+// newStoreRig creates a bucket in the store at addr.
+func newStoreRig(t *testing.T, addr string, secret destination.Secret) *storeRig {
+	r := &storeRig{t: t, proxy: s3fault.Start(t, addr), secret: secret, bucket: fmt.Sprint("bucket-", numBuckets.Add(1))}
+	r.Store = r.with(s3store.Options{})
+	check(t, r.Client.MakeBucket(t.Context(), r.bucket, minio.MakeBucketOptions{}))
+	return r
 }
 
 func TestMinIO(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
 	m := process.StartMinIO(t)
-	runScenarios(t, m.Addr, destination.Secret{AccessKey: m.AccessKey, SecretKey: m.SecretKey})
+	for name, scenario := range scenarios {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			scenario(newStoreRig(t, m.Addr, destination.Secret{AccessKey: m.AccessKey, SecretKey: m.SecretKey}))
+		})
+	}
 }
 
 func TestFociGateway(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, nodes(1))
+	for name, scenario := range scenarios {
+		bubble.Run(t, name, func(t *testing.T) { scenario(newGatewayRig(t)) })
+	}
+}
+
+func newGatewayRig(t *testing.T) *storeRig {
+	c := testcluster.Start(t, nodes(1))
 	users := account.Users{Session: client.Hosted(c.Nodes[0].Peer()).Session(client.SessionOptions{})}
 	secret := destination.Secret{AccessKey: "tester", SecretKey: "the-secret-key"}
 	check(t, users.Add(t.Context(), secret.AccessKey, rights.Full(), secret.SecretKey))
 	gateway, err := s3.Serve(s3.Config{
-		Listen: "127.0.0.1:0", Session: users.Session, Ready: func() bool { return true }, Log: slog.New(slog.DiscardHandler),
+		Network: c.Network, Listen: "127.0.0.1:0", Session: users.Session, Ready: func() bool { return true }, Log: slog.New(slog.DiscardHandler),
 		Clients: account.NewDirectory(nil, users), Denied: func(rights.Principal) error { return nil },
 	})
 	check(t, err)
 	t.Cleanup(func() { check(t, gateway.Close()) })
-	runScenarios(t, gateway.Addr().String(), secret)
+	return newStoreRig(t, gateway.Addr().String(), secret)
 }
 
 // openStore returns the Store for an address on loopback.
 func openStore(t *testing.T, d destination.Destination, secret destination.Secret, o s3store.Options) *s3store.Store {
 	d.Name, d.Kind = "there", destination.S3
-	s, err := s3store.New(&destination.Opened{Destination: d, Secret: secret}, o)
+	s, err := s3store.New(&destination.Opened{Destination: d, Secret: secret, Network: bubble.Net(t)}, o)
 	check(t, err)
 	t.Cleanup(s.Close)
 	return s

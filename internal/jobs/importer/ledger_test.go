@@ -3,7 +3,6 @@ package importer
 import (
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"testing"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/s3store"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -43,15 +43,13 @@ func serveOneVersion(w http.ResponseWriter, r *http.Request, content string) {
 
 // startWithSource returns a client of a new cluster, and a source whose only version has the given content.
 func startWithSource(t *testing.T, content string, change func(int, *node.Config)) (*client.Client, *s3store.Store) {
-	cluster, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1, Change: change})
-	must(t, err)
-	t.Cleanup(func() { must(t, cluster.Close()) })
-	c, err := client.Dial(t.Context(), client.Config{Remotes: cluster.Addrs, Logger: testcluster.Logger()})
+	cluster := testcluster.Start(t, testcluster.Config{Tables: testcluster.Nodes(1), Change: change})
+	c, err := client.Dial(t.Context(), client.Config{Remotes: cluster.Addrs, Network: cluster.Network, Logger: testcluster.Logger()})
 	must(t, err)
 	t.Cleanup(func() { must(t, c.Close()) })
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { serveOneVersion(w, r, content) }))
-	t.Cleanup(server.Close)
-	store, err := s3store.New(&destination.Opened{Destination: destination.Destination{Name: "old", Kind: destination.S3, Address: server.URL, Region: "here"}}, s3store.Options{})
+	server := bubble.Server(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { serveOneVersion(w, r, content) }))
+	old := destination.Destination{Name: "old", Kind: destination.S3, Address: server.URL, Region: "here"}
+	store, err := s3store.New(&destination.Opened{Destination: old, Network: cluster.Network}, s3store.Options{})
 	must(t, err)
 	t.Cleanup(store.Close)
 	return c, store
@@ -60,26 +58,28 @@ func startWithSource(t *testing.T, content string, change func(int, *node.Config
 // A trial import was removed with its bucket, and Foci has forgotten the deletions. The next import needs new IDs,
 // because an index rebuild could bring back the deletion of the old IDs.
 func TestImportAfterTheTombstoneIsDestroyed(t *testing.T) {
-	forgetQuickly := func(_ int, cfg *node.Config) { cfg.UploadAge, cfg.HistoryAge = 2*time.Second, time.Millisecond }
-	c, store := startWithSource(t, "x", forgetQuickly)
-	ctx := t.Context()
+	bubble.Test(t, func(t *testing.T) {
+		forgetQuickly := func(_ int, cfg *node.Config) { cfg.UploadAge, cfg.HistoryAge = 2*time.Second, time.Millisecond }
+		c, store := startWithSource(t, "x", forgetQuickly)
+		ctx := t.Context()
 
-	s, n, began := c.Session(client.SessionOptions{}), foci.Name{Bucket: "books", Key: "key"}, time.Now()
-	trial := ledger{session: s, prefix: ledgerName(n.Bucket, testOrigin)}
-	trial.add(ctx, n.Key, 1)
-	must(t, trial.flush(ctx))
-	_, err := s.Remove(ctx, n) // The key has no other record, so the tombstone is destroyed without a compaction.
-	must(t, err)
-	testwait.True(t, 5*time.Minute, "the tombstone is destroyed", func() bool {
-		page, err := s.ListPage(ctx, n.Bucket, client.ListOptions{Removed: true})
-		return err == nil && len(page.Items) == 0
+		s, n, began := c.Session(client.SessionOptions{}), foci.Name{Bucket: "books", Key: "key"}, time.Now()
+		trial := ledger{session: s, prefix: ledgerName(n.Bucket, testOrigin)}
+		trial.add(ctx, n.Key, 1)
+		must(t, trial.flush(ctx))
+		_, err := s.Remove(ctx, n) // The key has no other record, so the tombstone is destroyed without a compaction.
+		must(t, err)
+		testwait.True(t, 5*time.Minute, "the tombstone is destroyed", func() bool {
+			page, err := s.ListPage(ctx, n.Bucket, client.ListOptions{Removed: true})
+			return err == nil && len(page.Items) == 0
+		})
+
+		o := Options{Bucket: n.Bucket, Parallel: 1, Progress: new(Progress), Report: func(f Finding) { t.Log(f) }}
+		must(t, Run(ctx, store, s, &o))
+		info, err := s.Stat(ctx, n)
+		must(t, err)
+		if id, err := foci.ParseVersion(string(info.VersionID)); err != nil || id.Time < began.UnixNano() {
+			t.Errorf("the copy has the ID %s, which the deletion may cover: %v", info.VersionID, err)
+		}
 	})
-
-	o := Options{Bucket: n.Bucket, Parallel: 1, Progress: new(Progress), Report: func(f Finding) { t.Log(f) }}
-	must(t, Run(ctx, store, s, &o))
-	info, err := s.Stat(ctx, n)
-	must(t, err)
-	if id, err := foci.ParseVersion(string(info.VersionID)); err != nil || id.Time < began.UnixNano() {
-		t.Errorf("the copy has the ID %s, which the deletion may cover: %v", info.VersionID, err)
-	}
 }

@@ -8,28 +8,31 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 func TestMirrorBetweenCompressedAndPlainBuckets(t *testing.T) {
 	t.Parallel()
-	s := (&fociRig{T: t}).cluster(1, true)
-	for from, to := range map[client.Compression]client.Compression{"on": "off", "off": "on"} {
-		r := &fociRig{T: t, from: s, to: (&fociRig{T: t}).cluster(1, true), bucket: "from-" + string(from)}
-		r.spec = Spec{ID: "id-" + r.bucket, Bucket: r.bucket}
-		r.must(r.from.Client().CreateBucket(t.Context(), r.bucket, client.BucketOptions{Compression: from}))
-		r.must(r.from.Client().SetBucket(t.Context(), r.bucket, client.BucketSettings{Versioning: client.VersioningEnabled}))
-		r.must(r.to.Client().CreateBucket(t.Context(), r.bucket, client.BucketOptions{Compression: to}))
-		_, err := r.target().Prepare(t.Context())
-		r.must(err)
-		r.put("a" + strings.Repeat(" ", 100_000))
-		r.put("b" + strings.Repeat(" ", foci.MaxPayload))
-		r.sync()
-		r.want("b a")
-		r.wantEqual()
-		r.wantCompressed(r.from, from == client.CompressionOn)
-		r.wantCompressed(r.to, to == client.CompressionOn)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		s := (&fociRig{T: t}).cluster(1, true)
+		for from, to := range map[client.Compression]client.Compression{"on": "off", "off": "on"} {
+			r := &fociRig{T: t, from: s, to: (&fociRig{T: t}).cluster(1, true), bucket: "from-" + string(from)}
+			r.spec = Spec{ID: "id-" + r.bucket, Bucket: r.bucket}
+			r.must(r.from.Client().CreateBucket(t.Context(), r.bucket, client.BucketOptions{Compression: from}))
+			r.must(r.from.Client().SetBucket(t.Context(), r.bucket, client.BucketSettings{Versioning: client.VersioningEnabled}))
+			r.must(r.to.Client().CreateBucket(t.Context(), r.bucket, client.BucketOptions{Compression: to}))
+			_, err := r.target().Prepare(t.Context())
+			r.must(err)
+			r.put("a" + strings.Repeat(" ", 100_000))
+			r.put("b" + strings.Repeat(" ", foci.MaxPayload))
+			r.sync()
+			r.want("b a")
+			r.wantEqual()
+			r.wantCompressed(r.from, from == client.CompressionOn)
+			r.wantCompressed(r.to, to == client.CompressionOn)
+		}
+	})
 }
 
 func (r *fociRig) wantCompressed(s *client.Session, want bool) {

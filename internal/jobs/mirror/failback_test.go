@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/jobs/importer"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -19,10 +20,8 @@ import (
 func TestFailoverAndFailback(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	site := newS3SiteOf(t, 1, nil)
-	site.runJobs(t)
 	for seed := range testmain.Size[uint64](1, 20) {
-		tests := map[string]func(*testing.T){}
+		tests := siteTests{}
 		for _, kind := range destinationKinds {
 			for name, c := range map[string]struct {
 				settings         client.BucketSettings
@@ -33,10 +32,10 @@ func TestFailoverAndFailback(t *testing.T) {
 				"locked":      {s3Locked, false, false},
 				"archive":     {s3Plain, false, true},
 			} {
-				tests[fmt.Sprint(kind, " ", name, " ", seed)] = func(t *testing.T) {
+				tests[fmt.Sprint(kind, " ", name, " ", seed)] = func(t *testing.T, site *s3Site) {
 					d := site.drill(t, site, kind, c.settings, seed)
 					if c.archive {
-						d.changingLayout(func() { d.to.create(true) })
+						d.to.create(true)
 					}
 					d.fill(d.from, "stable")
 					d.add(Spec{Delete: c.deletes})
@@ -45,7 +44,7 @@ func TestFailoverAndFailback(t *testing.T) {
 				}
 			}
 		}
-		s3Together(t, tests)
+		tests.run(t, newSiteWithJobs)
 	}
 }
 
@@ -67,7 +66,7 @@ func (d *drill) failBackToNewBucket(history bool) {
 	d.from.name += "-new"
 	d.name = d.from.name
 	o := FailbackOptions{Destination: d.destination, Bucket: d.to.name, Delete: true}
-	d.changingLayout(func() { d.wantOnly(d.failBack(o), Fetched) })
+	d.wantOnly(d.failBack(o), Fetched)
 	d.fetchAll(testmain.Size(1, 2), history, o)
 	d.continueMirror(history)
 	d.remove()
@@ -110,56 +109,58 @@ func awaitAll(drills []*drill) {
 func TestResumeAfterRestore(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	lost, second, restored, dir := newS3SiteOf(t, 1, nil), newS3SiteOf(t, 1, nil), newS3SiteOf(t, 1, nil), t.TempDir()
-	lost.runJobs(t)
-	var drills []*drill
-	for _, kind := range destinationKinds {
-		for _, settings := range []client.BucketSettings{s3Plain, s3Versioned} {
-			d := lost.drill(t, second, kind, settings, 1)
-			d.fill(d.from, "stable", "deleted")
-			d.add(Spec{Delete: true})
-			drills = append(drills, d)
+	bubble.Test(t, func(t *testing.T) {
+		lost, second, restored, dir := newS3SiteOf(t, 1, nil), newS3SiteOf(t, 1, nil), newS3SiteOf(t, 1, nil), t.TempDir()
+		lost.runJobs(t)
+		var drills []*drill
+		for _, kind := range destinationKinds {
+			for _, settings := range []client.BucketSettings{s3Plain, s3Versioned} {
+				d := lost.drill(t, second, kind, settings, 1)
+				d.fill(d.from, "stable", "deleted")
+				d.add(Spec{Delete: true})
+				drills = append(drills, d)
+			}
 		}
-	}
-	each := func(do func(*drill)) {
-		for _, d := range drills {
-			do(d)
+		each := func(do func(*drill)) {
+			for _, d := range drills {
+				do(d)
+			}
 		}
-	}
-	awaitAll(drills)
-	_, err := backup.Save(t.Context(), lost.client, dir, backup.Options{})
-	s3Must(t, err)
-	each(func(d *drill) {
-		d.change(lost, d.from, 12, true)
-		d.from.put("a", "today")
-		d.from.remove("deleted")
-	})
-	awaitAll(drills)
-	each(func(d *drill) { s3Must(t, d.admin.jobs().Pause(t.Context(), d.name)) })
-	each((*drill).pause)
+		awaitAll(drills)
+		_, err := backup.Save(t.Context(), lost.client, dir, backup.Options{})
+		s3Must(t, err)
+		each(func(d *drill) {
+			d.change(lost, d.from, 12, true)
+			d.from.put("a", "today")
+			d.from.remove("deleted")
+		})
+		awaitAll(drills)
+		each(func(d *drill) { s3Must(t, d.admin.jobs().Pause(t.Context(), d.name)) })
+		each((*drill).pause)
 
-	_, err = backup.Restore(t.Context(), restored.client, dir, backup.Options{})
-	s3Must(t, err)
-	restored.runJobs(t)
-	pictures := map[*drill]string{}
-	each(func(d *drill) {
-		pictures[d] = d.picture(d.from, d.src.Settings().Versioning != client.VersioningOff)
-		d.src, d.from.Store = NewSource(restored.client, d.from.name), restored.gateway.store(t)
-		d.admin = Admin{restored.client, destination.OnNode(d.src.Session, nil)}
-		if err := d.resume(false); !errors.Is(err, foci.Conflict) {
-			t.Fatalf("resuming the restored mirror %s returned %v", d.name, err)
-		}
-		d.wantOnly(d.failBack(FailbackOptions{Delete: true}), Fetched, Updated, Removed)
-		s3Must(t, d.resume(false))
-	})
-	awaitAll(drills)
-	each(func(d *drill) {
-		history := d.src.Settings().Versioning != client.VersioningOff
-		d.wantPicture("the restored source", d.from, history, pictures[d])
-		d.wantPicture("the destination", d.to, history, pictures[d])
-		if _, err := d.src.Session.Stat(t.Context(), d.src.Name("deleted")); !errors.Is(err, foci.NotFound) {
-			t.Errorf("reading an object that was deleted after the backup returned %v", err)
-		}
+		_, err = backup.Restore(t.Context(), restored.client, dir, backup.Options{})
+		s3Must(t, err)
+		restored.runJobs(t)
+		pictures := map[*drill]string{}
+		each(func(d *drill) {
+			pictures[d] = d.picture(d.from, d.src.Settings().Versioning != client.VersioningOff)
+			d.src, d.from.Store = NewSource(restored.client, d.from.name), restored.gateway.store(t)
+			d.admin = Admin{restored.client, destination.OnNode(d.src.Session, nil)}
+			if err := d.resume(false); !errors.Is(err, foci.Conflict) {
+				t.Fatalf("resuming the restored mirror %s returned %v", d.name, err)
+			}
+			d.wantOnly(d.failBack(FailbackOptions{Delete: true}), Fetched, Updated, Removed)
+			s3Must(t, d.resume(false))
+		})
+		awaitAll(drills)
+		each(func(d *drill) {
+			history := d.src.Settings().Versioning != client.VersioningOff
+			d.wantPicture("the restored source", d.from, history, pictures[d])
+			d.wantPicture("the destination", d.to, history, pictures[d])
+			if _, err := d.src.Session.Stat(t.Context(), d.src.Name("deleted")); !errors.Is(err, foci.NotFound) {
+				t.Errorf("reading an object that was deleted after the backup returned %v", err)
+			}
+		})
 	})
 }
 
@@ -167,9 +168,7 @@ func TestResumeAfterRestore(t *testing.T) {
 func TestDestinationRecovery(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	site := newS3SiteOf(t, 1, nil)
-	site.runJobs(t)
-	tests := map[string]func(*testing.T){}
+	tests := siteTests{}
 	for _, kind := range destinationKinds {
 		for name, c := range map[string]struct {
 			settings client.BucketSettings
@@ -180,20 +179,20 @@ func TestDestinationRecovery(t *testing.T) {
 			"adopted":         {s3Plain, (*drill).adopted},
 			"added again":     {s3Versioned, (*drill).addedAgain},
 		} {
-			tests[fmt.Sprint(kind, " ", name)] = func(t *testing.T) {
+			tests[fmt.Sprint(kind, " ", name)] = func(t *testing.T, site *s3Site) {
 				d := site.drill(t, site, kind, c.settings, 0)
 				c.run(d)
 				d.remove()
 			}
 		}
 	}
-	tests["versioning after the failover"] = func(t *testing.T) { site.drill(t, site, destination.S3, s3Versioned, 0).versionedLater() }
-	s3Together(t, tests)
+	tests["versioning after the failover"] = func(t *testing.T, site *s3Site) { site.drill(t, site, destination.S3, s3Versioned, 0).versionedLater() }
+	tests.run(t, newSiteWithJobs)
 }
 
 // versionedLater checks that the versions which an unversioned destination never got do not count as deleted.
 func (d *drill) versionedLater() {
-	d.changingLayout(func() { d.to.create(false) })
+	d.to.create(false)
 	d.edit("replaced", "a b")
 	d.edit("deleted", "a")
 	d.add(Spec{})
@@ -201,7 +200,7 @@ func (d *drill) versionedLater() {
 	d.edit("deleted", "-")
 	d.catchUp()
 	d.pause()
-	d.changingLayout(func() { s3Must(d.t, d.client.SetBucket(d.t.Context(), d.to.name, s3Versioned)) })
+	s3Must(d.t, d.client.SetBucket(d.t.Context(), d.to.name, s3Versioned))
 	d.to.put("replaced", "c")
 	d.wantOnly(d.failBack(FailbackOptions{Delete: true}), Fetched, Unsent)
 	d.from.want("replaced", "a b c")
@@ -222,10 +221,8 @@ func (d *drill) rebuilt() {
 	d.from.put("old", "2")
 	d.add(Spec{})
 	d.catchUp()
-	d.changingLayout(func() {
-		d.to.drop("oldest", "old")
-		d.to.create(false)
-	})
+	d.to.drop("oldest", "old")
+	d.to.create(false)
 	if d.kind == destination.Foci { // A restore of the second site has brought back some of the copies.
 		d.to.put("oldest", "1")
 	}
@@ -234,12 +231,10 @@ func (d *drill) rebuilt() {
 	d.to.want("old", "2")
 
 	d.pause()
-	d.changingLayout(func() { d.to.drop("oldest", "old", "new") })
+	d.to.drop("oldest", "old", "new")
 	s3WantError(d.t, d.admin.Failback(d.t.Context(), d.name, &FailbackOptions{}), "foci mirror resync")
-	d.changingLayout(func() {
-		_, err := d.admin.Resync(d.t.Context(), d.name, false)
-		s3Must(d.t, err)
-	})
+	_, err := d.admin.Resync(d.t.Context(), d.name, false)
+	s3Must(d.t, err)
 	d.wantOnly(d.failBack(FailbackOptions{Delete: true}), Unsent) // An empty destination must not empty the source.
 	s3Must(d.t, d.resume(false))
 	d.wantComplete()
@@ -252,10 +247,8 @@ func (d *drill) replacedSource() {
 	d.add(Spec{})
 	d.catchUp()
 	d.pause()
-	d.changingLayout(func() {
-		d.from.drop("fetched")
-		d.from.create(false)
-	})
+	d.from.drop("fetched")
+	d.from.create(false)
 	d.from.put("fetched", "yesterday")
 	s3WantError(d.t, d.resume(false), "foci mirror failback")
 	d.wantOnly(d.failBack(FailbackOptions{}), Conflict)
@@ -271,7 +264,7 @@ func (d *drill) replacedSource() {
 }
 
 func (d *drill) adopted() {
-	d.changingLayout(func() { d.to.create(false) })
+	d.to.create(false)
 	for _, b := range []s3Bucket{d.from, d.to} {
 		b.put("equal", "1")
 		b.put("deleted", "1")
@@ -320,25 +313,27 @@ func (d *drill) addedAgain() {
 // TestImportFromMirror imports the destination of a mirror into the mirror's own bucket.
 func TestImportFromMirror(t *testing.T) {
 	t.Parallel()
-	site := newS3SiteOf(t, 1, nil)
-	for _, c := range []struct {
-		settings     client.BucketSettings
-		doc, changed string
-	}{{s3Versioned, "a b - c", "x y"}, {s3Plain, "c", "y"}} {
-		r := site.rig(t, site.gateway, c.settings).with(Spec{})
-		r.sync(r.edit("doc", "a b - c"))
-		r.to.put("new", "x")
-		o := importer.Options{Bucket: r.to.name, Into: r.from.name, Parallel: 1, Progress: new(importer.Progress), Report: func(importer.Finding) {}}
-		s3Must(t, importer.Run(t.Context(), r.to.Store, r.src.Session, &o))
-		if s := o.Progress.Summary(); s.Copied != 1 || s.Failed+s.Kept > 0 {
-			t.Errorf("the import ended with %+v, want one copy", s)
+	bubble.Test(t, func(t *testing.T) {
+		site := newS3SiteOf(t, 1, nil)
+		for _, c := range []struct {
+			settings     client.BucketSettings
+			doc, changed string
+		}{{s3Versioned, "a b - c", "x y"}, {s3Plain, "c", "y"}} {
+			r := site.rig(t, site.gateway, c.settings).with(Spec{})
+			r.sync(r.edit("doc", "a b - c"))
+			r.to.put("new", "x")
+			o := importer.Options{Bucket: r.to.name, Into: r.from.name, Parallel: 1, Progress: new(importer.Progress), Report: func(importer.Finding) {}}
+			s3Must(t, importer.Run(t.Context(), r.to.Store, r.src.Session, &o))
+			if s := o.Progress.Summary(); s.Copied != 1 || s.Failed+s.Kept > 0 {
+				t.Errorf("the import ended with %+v, want one copy", s)
+			}
+			r.from.want("doc", c.doc)
+			r.sync(Work{Key: "new", Full: true})
+			r.to.want("new", "x")
+			r.sync(r.edit("new", "y"))
+			r.to.want("new", c.changed)
 		}
-		r.from.want("doc", c.doc)
-		r.sync(Work{Key: "new", Full: true})
-		r.to.want("new", "x")
-		r.sync(r.edit("new", "y"))
-		r.to.want("new", c.changed)
-	}
+	})
 }
 
 func FuzzLedgerRecords(f *testing.F) {

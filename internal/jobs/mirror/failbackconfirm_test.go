@@ -16,9 +16,7 @@ import (
 func TestFailbackDiscardsOnlyConfirmed(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	site := newS3SiteOf(t, 1, nil)
-	site.runJobs(t)
-	tests := map[string]func(*testing.T){}
+	tests := siteTests{}
 	for _, kind := range destinationKinds {
 		for name, c := range map[string]struct {
 			settings client.BucketSettings
@@ -29,10 +27,10 @@ func TestFailbackDiscardsOnlyConfirmed(t *testing.T) {
 			"older content":     {s3Plain, (*drill).olderContent},
 			"unsent attributes": {s3Locked, (*drill).unsentAttributes},
 		} {
-			tests[fmt.Sprint(kind, " ", name)] = func(t *testing.T) { c.run(site.drill(t, site, kind, c.settings, 0)) }
+			tests[fmt.Sprint(kind, " ", name)] = func(t *testing.T, site *s3Site) { c.run(site.drill(t, site, kind, c.settings, 0)) }
 		}
 	}
-	s3Together(t, tests)
+	tests.run(t, newSiteWithJobs)
 }
 
 // confirming returns the options of a failback that may discard only the given findings.
@@ -70,7 +68,7 @@ func (d *drill) lostCopies() {
 
 // olderContent fails back into an unversioned bucket from a destination that has lost the newest version of a key.
 func (d *drill) olderContent() {
-	d.changingLayout(func() { d.to.create(true) })
+	d.to.create(true)
 	d.from.put("a stable", "1")
 	d.from.put("k", "old")
 	d.add(Spec{})

@@ -47,20 +47,11 @@ func (s *s3Site) drill(t *testing.T, second *s3Site, kind destination.Kind, sett
 	return d
 }
 
-// changingLayout runs a step that may change the settings of a bucket.
-func (d *drill) changingLayout(step func()) {
-	d.second.layout.Lock()
-	defer d.second.layout.Unlock()
-	step()
-}
-
 func (d *drill) add(spec Spec) {
 	d.t.Helper()
 	spec.Bucket = d.to.name
-	d.changingLayout(func() {
-		_, _, err := d.admin.Add(d.t.Context(), Definition{Name: d.name, Bucket: d.from.name, Destination: d.destination, Spec: spec})
-		s3Must(d.t, err)
-	})
+	_, _, err := d.admin.Add(d.t.Context(), Definition{Name: d.name, Bucket: d.from.name, Destination: d.destination, Spec: spec})
+	s3Must(d.t, err)
 }
 
 func (d *drill) pause() {

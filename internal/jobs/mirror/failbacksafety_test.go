@@ -14,15 +14,12 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/testing/testcluster"
-	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // TestFailbackLosesNothing covers the states in which a failback could destroy or expose data.
 func TestFailbackLosesNothing(t *testing.T) {
 	t.Parallel()
-	site := newS3SiteOf(t, 1, nil)
-	site.runJobs(t)
-	tests := map[string]func(*testing.T){}
+	tests := siteTests{}
 	for name, c := range map[string]struct {
 		kind     destination.Kind
 		settings client.BucketSettings
@@ -40,9 +37,9 @@ func TestFailbackLosesNothing(t *testing.T) {
 		"overwritten archive":   {destination.Foci, s3Plain, (*drill).overwrittenArchive},
 		"unversioned encrypted": {destination.Foci, s3Plain, (*drill).encryptedContent},
 	} {
-		tests[name] = func(t *testing.T) { c.run(site.drill(t, site, c.kind, c.settings, 0)) }
+		tests[name] = func(t *testing.T, site *s3Site) { c.run(site.drill(t, site, c.kind, c.settings, 0)) }
 	}
-	s3Together(t, tests)
+	tests.run(t, newSiteWithJobs)
 }
 
 // failOver adds a mirror, and pauses it once everything has arrived.
@@ -109,12 +106,7 @@ func (d *drill) repeatedNonce() {
 	d.to.put("k", "one")
 	k := d.target.newKey(Work{Key: "k", Full: true})
 	s3Must(d.t, k.load(ctx))
-	testwait.Until(d.t, s3Patience, "the first copy's second has passed", func() error {
-		if age := time.Since(time.Unix(0, k.Copies[0].Modified)); age < time.Second {
-			return fmt.Errorf("the copy is %v old", age)
-		}
-		return nil
-	})
+	time.Sleep(time.Second) // The first copy's second passes.
 	id := foci.Version{Time: time.Now().UnixNano(), Nonce: nonceOf(identityOf(&k.Copies[0]))}
 	_, err := d.src.Session.PutVersion(ctx, d.src.Name("k"), strings.NewReader("two"), 3, client.PutVersionOptions{ID: id})
 	s3Must(d.t, err)
@@ -123,7 +115,7 @@ func (d *drill) repeatedNonce() {
 	d.from.name += "-new"
 	d.name = d.from.name
 	o := FailbackOptions{Destination: d.destination, Bucket: d.to.name, Delete: true}
-	d.changingLayout(func() { d.wantOnly(d.failBack(o), Fetched) })
+	d.wantOnly(d.failBack(o), Fetched)
 	d.wantOnly(d.failBack(o))
 	d.from.want("k", "one two")
 }
@@ -133,10 +125,8 @@ func (d *drill) replacedStore() {
 	d.from.put("shared", "ours")
 	d.from.put("missing", "ours")
 	d.failOver(Spec{})
-	d.changingLayout(func() {
-		d.to.drop("shared", "missing")
-		d.to.create(false)
-	})
+	d.to.drop("shared", "missing")
+	d.to.create(false)
 	d.to.put("shared", "theirs")
 	for range 2 {
 		d.wantFinding(d.failBack(FailbackOptions{Delete: true, Overwrite: true}), Unsent, "missing")
@@ -156,9 +146,7 @@ func (d *drill) skippedContent() {
 	d.from.put("public", "1")
 	d.putEncrypted(d.from, "secret", client.Encryption{Key: client.DefaultKey})
 	d.failOver(Spec{SkipEncrypted: true})
-	d.changingLayout(func() {
-		s3Must(d.t, d.to.Client.SetBucketEncryption(d.t.Context(), d.to.name, sse.NewConfigurationSSES3()))
-	})
+	s3Must(d.t, d.to.Client.SetBucketEncryption(d.t.Context(), d.to.name, sse.NewConfigurationSSES3()))
 	d.wantFinding(d.failBack(FailbackOptions{Delete: true}), Unsent, "secret")
 	d.from.want("secret", "secret")
 }
@@ -188,6 +176,7 @@ func (d *drill) encryptedContent() {
 
 func (d *drill) appendTo(b s3Bucket, key, content string) {
 	d.t.Helper()
+	defer tick()
 	_, err := d.src.Session.Append(d.t.Context(), foci.Name{Bucket: b.name, Key: key}, strings.NewReader(content), int64(len(content)))
 	s3Must(d.t, err)
 }
@@ -241,7 +230,7 @@ func (d *drill) unversionedTags() {
 
 // overwrittenArchive gives up a client's version that has the size of a retagged object.
 func (d *drill) overwrittenArchive() {
-	d.changingLayout(func() { d.to.create(true) })
+	d.to.create(true)
 	d.from.put("k", "one")
 	d.failOver(Spec{})
 	d.to.put("k", "two")

@@ -8,15 +8,16 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/jobs/runner"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
@@ -37,15 +38,13 @@ func (r *fociRig) must(err error) {
 	}
 }
 
-func (r *fociRig) cluster(groups int, hasKeys bool) *client.Session {
-	nodes, err := testcluster.New(testcluster.Config{Dir: r.TempDir(), Tables: testcluster.Nodes(groups), Groups: groups, Change: func(_ int, c *node.Config) {
-		if c.KeepersNow = true; !hasKeys {
+func (r *fociRig) cluster(count int, hasKeys bool) *client.Session {
+	nodes := startS3Cluster(r.T, count, func(_ int, c *node.Config) {
+		if !hasKeys {
 			c.MasterKeys = nil
 		}
-	}})
-	r.must(err)
-	r.Cleanup(func() { r.must(nodes.Close()) })
-	c, err := client.Dial(r.Context(), client.Config{Remotes: nodes.Addrs, Logger: testcluster.Logger(), Timeout: 3 * time.Minute})
+	})
+	c, err := client.Dial(r.Context(), client.Config{Remotes: nodes.Addrs, Network: nodes.Network, Logger: testcluster.Logger()})
 	r.must(err)
 	r.Cleanup(func() { _ = c.Close() })
 	return c.Session(client.SessionOptions{CustomerSealed: true, BypassGovernance: true})
@@ -53,36 +52,36 @@ func (r *fociRig) cluster(groups int, hasKeys bool) *client.Session {
 
 func TestFociTarget(t *testing.T) {
 	t.Parallel()
-	site := &fociRig{T: t}
-	from, to, keyless := site.cluster(1, true), site.cluster(3, true), site.cluster(1, false)
 	versioned := client.BucketSettings{Versioning: client.VersioningEnabled}
 	for name, c := range map[string]struct {
 		source client.BucketSettings
-		to     *client.Session
 		run    func(*fociRig)
 	}{
-		"history":     {versioned, to, (*fociRig).history},
-		"deletions":   {versioned, to, (*fociRig).deletions},
-		"adoption":    {versioned, to, (*fociRig).adoption},
-		"loop":        {versioned, to, (*fociRig).loop},
-		"plain-loop":  {client.BucketSettings{}, to, (*fociRig).loop},
-		"unversioned": {client.BucketSettings{}, to, (*fociRig).unversioned},
-		"archive":     {client.BucketSettings{}, to, (*fociRig).archive},
-		"encrypted":   {versioned, to, (*fociRig).encrypted},
-		"keyless":     {versioned, keyless, (*fociRig).keyless},
-		"locks":       {client.BucketSettings{Versioning: client.VersioningEnabled, ObjectLock: &client.BucketLock{}}, to, (*fociRig).locks},
-		"stale-lock":  {client.BucketSettings{Versioning: client.VersioningEnabled, ObjectLock: &client.BucketLock{}}, to, (*fociRig).staleLock},
+		"history":     {versioned, (*fociRig).history},
+		"deletions":   {versioned, (*fociRig).deletions},
+		"adoption":    {versioned, (*fociRig).adoption},
+		"loop":        {versioned, (*fociRig).loop},
+		"plain-loop":  {client.BucketSettings{}, (*fociRig).loop},
+		"unversioned": {client.BucketSettings{}, (*fociRig).unversioned},
+		"archive":     {client.BucketSettings{}, (*fociRig).archive},
+		"encrypted":   {versioned, (*fociRig).encrypted},
+		"keyless":     {versioned, (*fociRig).keyless},
+		"locks":       {client.BucketSettings{Versioning: client.VersioningEnabled, ObjectLock: &client.BucketLock{}}, (*fociRig).locks},
+		"stale-lock":  {client.BucketSettings{Versioning: client.VersioningEnabled, ObjectLock: &client.BucketLock{}}, (*fociRig).staleLock},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := &fociRig{T: t, from: from, to: c.to, bucket: name, spec: Spec{ID: "id-" + name, Bucket: name}}
-			_, err := from.RegisterBucket(t.Context(), name)
-			if r.must(err); c.source.Versioning != client.VersioningOff {
-				r.must(from.Client().SetBucket(t.Context(), name, c.source))
-			}
-			_, err = r.target().Prepare(t.Context())
-			r.must(err)
-			c.run(r)
+			bubble.Test(t, func(t *testing.T) {
+				r := &fociRig{T: t, bucket: name, spec: Spec{ID: "id-" + name, Bucket: name}}
+				r.from, r.to = r.cluster(1, true), r.cluster(3, name != "keyless")
+				_, err := r.from.RegisterBucket(t.Context(), name)
+				if r.must(err); c.source.Versioning != client.VersioningOff {
+					r.must(r.from.Client().SetBucket(t.Context(), name, c.source))
+				}
+				_, err = r.target().Prepare(t.Context())
+				r.must(err)
+				c.run(r)
+			})
 		})
 	}
 }
@@ -98,7 +97,9 @@ func (p fociProgress) Report(string) { p.report() }
 func (r *fociRig) target() Target {
 	src := NewSource(r.from.Client(), r.bucket)
 	if r.during != nil {
-		src.Progress, r.during = fociProgress{report: sync.OnceFunc(r.during)}, nil
+		var once wait.Once
+		during := r.during
+		src.Progress, r.during = fociProgress{report: func() { once.Do(during) }}, nil
 	}
 	return newFociTarget(src, r.to.Client(), r.spec)
 }
@@ -107,6 +108,7 @@ func (r *fociRig) name() foci.Name { return foci.Name{Bucket: r.bucket, Key: "ke
 
 func (r *fociRig) putWith(s *client.Session, text string, o client.PutOptions) client.VersionID {
 	r.Helper()
+	defer tick()
 	res, err := s.Put(r.Context(), r.name(), strings.NewReader(text), int64(len(text)), o)
 	r.must(err)
 	return res.VersionID
@@ -119,6 +121,7 @@ func (r *fociRig) put(text string) client.VersionID {
 // remove adds a delete marker, or deletes the given version.
 func (r *fociRig) remove(ids ...client.VersionID) (marker client.VersionID) {
 	r.Helper()
+	defer tick()
 	for _, id := range ids {
 		_, err := r.from.DeleteVersion(r.Context(), r.name(), id)
 		r.must(err)

@@ -11,20 +11,21 @@ import (
 	"github.com/foci-store/foci/internal/jobs/runner"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func TestRestrictedMirrors(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	site := newS3SiteOf(t, 1, nil)
-	site.runJobs(t)
-	tests := map[string]func(*testing.T){}
+	tests := siteTests{}
 	for _, kind := range destinationKinds {
-		tests[string(kind)] = func(t *testing.T) { site.drill(t, site, kind, s3Plain, 0).staysWithinPrefix() }
-		tests[string(kind)+" with versions"] = func(t *testing.T) { site.drill(t, site, kind, s3Versioned, 0).keepsVersionsWithinPrefix() }
+		tests[string(kind)] = func(t *testing.T, site *s3Site) { site.drill(t, site, kind, s3Plain, 0).staysWithinPrefix() }
+		tests[string(kind)+" with versions"] = func(t *testing.T, site *s3Site) {
+			site.drill(t, site, kind, s3Versioned, 0).keepsVersionsWithinPrefix()
+		}
 	}
-	s3Together(t, tests)
+	tests.run(t, newSiteWithJobs)
 }
 
 func (d *drill) set(change func(*Spec)) job.Job {
@@ -112,46 +113,48 @@ func (d *drill) keepsVersionsWithinPrefix() {
 func TestWiderPrefixAfterRestore(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	ctx, dir := t.Context(), t.TempDir()
-	lost, restored := newS3SiteOf(t, 1, nil), newS3SiteOf(t, 1, nil)
-	lost.runJobs(t)
-	d := lost.drill(t, newS3SiteOf(t, 1, nil), destination.S3, s3Plain, 0)
-	d.from.put("a/k", "old")
-	d.from.put("b/k", "old")
-	d.add(Spec{Prefix: "a/", Delete: true})
-	_, err := backup.Save(ctx, lost.client, dir, backup.Options{})
-	s3Must(t, err)
-	d.set(func(s *Spec) { s.Prefix = "" })
-	d.from.put("b/k", "new")
-	d.from.put("b/later", "new")
-	d.wantComplete()
-	d.pause()
+	bubble.Test(t, func(t *testing.T) {
+		ctx, dir := t.Context(), t.TempDir()
+		lost, restored := newS3SiteOf(t, 1, nil), newS3SiteOf(t, 1, nil)
+		lost.runJobs(t)
+		d := lost.drill(t, newS3SiteOf(t, 1, nil), destination.S3, s3Plain, 0)
+		d.from.put("a/k", "old")
+		d.from.put("b/k", "old")
+		d.add(Spec{Prefix: "a/", Delete: true})
+		_, err := backup.Save(ctx, lost.client, dir, backup.Options{})
+		s3Must(t, err)
+		d.set(func(s *Spec) { s.Prefix = "" })
+		d.from.put("b/k", "new")
+		d.from.put("b/later", "new")
+		d.wantComplete()
+		d.pause()
 
-	_, err = backup.Restore(ctx, restored.client, dir, backup.Options{})
-	s3Must(t, err)
-	restored.runJobs(t)
-	d.src, d.from.Store = NewSource(restored.client, d.from.name), restored.gateway.store(t)
-	d.admin = Admin{restored.client, destination.OnNode(d.src.Session, nil)}
-	d.wantOnly(d.failBack(FailbackOptions{}))
-	d.set(func(s *Spec) { s.Prefix = "" })
-	s3WantError(t, d.resume(false), "the destination has changes")
-	d.set(func(s *Spec) { s.Prefix = "a/" })
-	s3Must(t, d.resume(false))
-	_, err = d.admin.Change(ctx, d.name, func(s *Spec, _ *time.Duration) { s.Prefix = "" })
-	d.catchUp()
-	d.to.want("b/k", "new")
-	d.to.want("b/later", "new")
-	s3WantError(t, err, "--adopt")
-	d.set(func(s *Spec) { s.Prefix = "a/k" })
+		_, err = backup.Restore(ctx, restored.client, dir, backup.Options{})
+		s3Must(t, err)
+		restored.runJobs(t)
+		d.src, d.from.Store = NewSource(restored.client, d.from.name), restored.gateway.store(t)
+		d.admin = Admin{restored.client, destination.OnNode(d.src.Session, nil)}
+		d.wantOnly(d.failBack(FailbackOptions{}))
+		d.set(func(s *Spec) { s.Prefix = "" })
+		s3WantError(t, d.resume(false), "the destination has changes")
+		d.set(func(s *Spec) { s.Prefix = "a/" })
+		s3Must(t, d.resume(false))
+		_, err = d.admin.Change(ctx, d.name, func(s *Spec, _ *time.Duration) { s.Prefix = "" })
+		d.catchUp()
+		d.to.want("b/k", "new")
+		d.to.want("b/later", "new")
+		s3WantError(t, err, "--adopt")
+		d.set(func(s *Spec) { s.Prefix = "a/k" })
 
-	// The error's remedy keeps the copies.
-	d.remove()
-	d.add(Spec{Adopt: true, Delete: true})
-	d.until("the newer copy makes its key fail", func(s *job.Status) bool { return s.Failing > 0 })
-	d.pause()
-	d.wantOnly(d.failBack(FailbackOptions{Overwrite: true}), Fetched)
-	d.from.want("b/k", "new")
-	d.from.want("b/later", "new")
+		// The error's remedy keeps the copies.
+		d.remove()
+		d.add(Spec{Adopt: true, Delete: true})
+		d.until("the newer copy makes its key fail", func(s *job.Status) bool { return s.Failing > 0 })
+		d.pause()
+		d.wantOnly(d.failBack(FailbackOptions{Overwrite: true}), Fetched)
+		d.from.want("b/k", "new")
+		d.from.want("b/later", "new")
+	})
 }
 
 func TestRetriesOutsideThePrefixAreSkipped(t *testing.T) {

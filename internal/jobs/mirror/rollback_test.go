@@ -18,9 +18,7 @@ import (
 func TestRolledBackSource(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	site := newS3SiteOf(t, 1, nil)
-	site.runJobs(t)
-	tests := map[string]func(*testing.T){}
+	tests := siteTests{}
 	for name, c := range map[string]struct {
 		settings  client.BucketSettings
 		overwrite bool
@@ -30,7 +28,7 @@ func TestRolledBackSource(t *testing.T) {
 		"versioned":   {s3Versioned, false, "yesterday today"},
 		"given up":    {s3Versioned, true, "yesterday"},
 	} {
-		tests[name] = func(t *testing.T) {
+		tests[name] = func(t *testing.T, site *s3Site) {
 			d := site.drill(t, site, destination.S3, c.settings, 0)
 			d.from.put("changed", "yesterday")
 			d.failOver(Spec{Delete: true})
@@ -47,9 +45,9 @@ func TestRolledBackSource(t *testing.T) {
 			d.remove()
 		}
 	}
-	tests["locks"] = func(t *testing.T) { site.drill(t, site, destination.Foci, s3Locked, 0).lostLocks() }
-	tests["holds in a store"] = func(t *testing.T) { site.rig(t, site.gateway, s3Locked).with(Spec{}).lostHold() }
-	s3Together(t, tests)
+	tests["locks"] = func(t *testing.T, site *s3Site) { site.drill(t, site, destination.Foci, s3Locked, 0).lostLocks() }
+	tests["holds in a store"] = func(t *testing.T, site *s3Site) { site.rig(t, site.gateway, s3Locked).with(Spec{}).lostHold() }
+	tests.run(t, newSiteWithJobs)
 }
 
 // deliverLostWrites makes the paused mirror's copies of writes that its source lacks. The source of lost takes the place of

@@ -23,30 +23,27 @@ import (
 )
 
 // TestS3Target drives the target without a runner, against MinIO and against Foci's own gateway.
+// storeTests run against each kind of store.
+var storeTests = map[string]func(func(client.BucketSettings) *s3Rig){
+	"histories": s3Histories, "unversioned": s3Unversioned, "attributes": s3Attributes, "large": s3Large, "locks": s3Locks,
+	"adoption": s3Adoption, "encryption": s3Encryption, "requests": s3Requests, "former runner": s3FormerRunner,
+	"retention extended": s3ExtendedMeanwhile, "retention renewed": s3RenewedMeanwhile, "compressed": s3Compressed,
+}
+
 func TestS3Target(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	site := newS3Site(t)
-	on := func(t *testing.T, to s3Endpoint) {
-		tests := map[string]func(*testing.T){}
-		for name, test := range map[string]func(func(client.BucketSettings) *s3Rig){
-			"histories": s3Histories, "unversioned": s3Unversioned, "attributes": s3Attributes, "large": s3Large, "locks": s3Locks,
-			"adoption": s3Adoption, "encryption": s3Encryption, "requests": s3Requests, "former runner": s3FormerRunner,
-			"retention extended": s3ExtendedMeanwhile, "retention renewed": s3RenewedMeanwhile, "compressed": s3Compressed,
-		} {
-			tests[name] = func(t *testing.T) {
-				test(func(settings client.BucketSettings) *s3Rig { return site.rig(t, to, settings) })
-			}
-		}
-		s3Together(t, tests)
-	}
-	t.Run("MinIO", func(t *testing.T) { on(t, s3StartMinIO(t)) })
-	t.Run("gateway", func(t *testing.T) { on(t, site.gateway) })
-	t.Run("the source itself", func(t *testing.T) {
+	tests := siteTests{"the source itself": func(t *testing.T, site *s3Site) {
 		r := site.rig(t, site.gateway, s3Plain)
 		r.to.name = r.from.name
 		s3WantError(t, r.prepare(Spec{}), "is the source itself")
-	})
+	}}
+	for name, test := range storeTests {
+		tests[name] = func(t *testing.T, site *s3Site) {
+			test(func(settings client.BucketSettings) *s3Rig { return site.rig(t, site.gateway, settings) })
+		}
+	}
+	tests.run(t, newS3Site)
 }
 
 func s3WantError(t *testing.T, err error, text string) {

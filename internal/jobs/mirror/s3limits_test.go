@@ -16,11 +16,11 @@ import (
 // TestS3StoreLimits imitates the limits of other stores in front of Foci's gateway.
 func TestS3StoreLimits(t *testing.T) {
 	t.Parallel()
-	site := newS3Site(t)
-	s3Together(t, map[string]func(*testing.T){
-		"no tags":     func(t *testing.T) { s3WithoutTags(site.rig(t, site.gateway, s3Versioned)) },
-		"hidden keys": func(t *testing.T) { s3HiddenKeys(site.rig(t, site.gateway, s3Versioned)) },
-	})
+	tests := siteTests{
+		"no tags":     func(t *testing.T, site *s3Site) { s3WithoutTags(site.rig(t, site.gateway, s3Versioned)) },
+		"hidden keys": func(t *testing.T, site *s3Site) { s3HiddenKeys(site.rig(t, site.gateway, s3Versioned)) },
+	}
+	tests.run(t, newS3Site)
 }
 
 // Garage refuses the calls for tags. Other stores also refuse an upload with tags.

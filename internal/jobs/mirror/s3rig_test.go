@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -24,10 +22,10 @@ import (
 	"github.com/foci-store/foci/internal/remote/s3store"
 	"github.com/foci-store/foci/internal/s3"
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/s3fault"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
-	"github.com/foci-store/foci/test/process"
 )
 
 // s3Patience bounds every wait for something that must happen.
@@ -40,14 +38,18 @@ func s3Must(t *testing.T, err error) {
 	}
 }
 
-// s3Site is a source cluster with an S3 gateway, which subtests share.
+// tick lets time pass, because only timestamps order the writes of different clients.
+func tick() { time.Sleep(time.Millisecond) }
+
+// s3Site is a source cluster with an S3 gateway.
 type s3Site struct {
 	cluster *testcluster.Cluster
 	client  *client.Client
 	gateway s3Endpoint
-	names   atomic.Int64
-	layout  sync.Mutex // layout serializes the changes of bucket settings.
 }
+
+// s3Names makes the names of buckets unique, because tests share a MinIO.
+var s3Names atomic.Int64
 
 // s3Endpoint is the address and the key pair of a store.
 type s3Endpoint struct {
@@ -58,43 +60,32 @@ type s3Endpoint struct {
 
 func (e s3Endpoint) store(t *testing.T) *s3store.Store {
 	d := destination.Destination{Name: "store", Kind: destination.S3, Address: e.url, Region: "us-east-1"}
-	s, err := s3store.New(&destination.Opened{Destination: d, Secret: e.secret}, s3store.Options{Attempts: s3Attempts, Stall: s3Patience})
+	opened := &destination.Opened{Destination: d, Secret: e.secret, Network: bubble.Net(t)}
+	s, err := s3store.New(opened, s3store.Options{Attempts: s3Attempts, Stall: s3Patience})
 	s3Must(t, err)
 	t.Cleanup(s.Close)
 	return s
-}
-
-func s3StartMinIO(t *testing.T) s3Endpoint {
-	m := process.StartMinIO(t)
-	return s3Endpoint{m.URL, destination.Secret{AccessKey: m.AccessKey, SecretKey: m.SecretKey}, true}
 }
 
 // newS3Site starts a site for a test that does not depend on replication.
 func newS3Site(t *testing.T) *s3Site { return newS3SiteOf(t, testmain.Size(1, 3), nil) }
 
 // newS3SiteOf starts a site. A site of one node uses the node's hosted client, which saves the CPU cost of network calls.
-func newS3SiteOf(t *testing.T, nodes int, change func(*node.Config)) *s3Site {
+func newS3SiteOf(t *testing.T, nodes int, change func(int, *node.Config)) *s3Site {
 	cluster := startS3Cluster(t, nodes, change)
 	if nodes > 1 {
 		return serveS3Site(t, cluster)
 	}
-	return serveS3SiteWith(t, cluster, client.HostedWith(cluster.Nodes[0].Peer(), client.SessionOptions{Timeout: s3Patience}))
+	return serveS3SiteWith(t, cluster, client.Hosted(cluster.Nodes[0].Peer()))
 }
 
-func startS3Cluster(t *testing.T, nodes int, change func(*node.Config)) *testcluster.Cluster {
-	cluster, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(nodes), Groups: nodes, Change: func(_ int, cfg *node.Config) {
-		if cfg.KeepersNow = true; change != nil {
-			change(cfg)
-		}
-	}})
-	s3Must(t, err)
-	t.Cleanup(func() { s3Must(t, cluster.Close()) })
-	return cluster
+func startS3Cluster(t *testing.T, nodes int, change func(int, *node.Config)) *testcluster.Cluster {
+	return testcluster.Start(t, testcluster.Config{Tables: testcluster.Nodes(nodes), Change: change})
 }
 
 // serveS3Site starts a client and a gateway for a running cluster.
 func serveS3Site(t *testing.T, cluster *testcluster.Cluster) *s3Site {
-	c, err := client.Dial(t.Context(), client.Config{Remotes: cluster.Addrs, Logger: testcluster.Logger(), Timeout: s3Patience})
+	c, err := client.Dial(t.Context(), client.Config{Remotes: cluster.Addrs, Network: cluster.Network, Logger: testcluster.Logger(), Timeout: s3Patience})
 	s3Must(t, err)
 	t.Cleanup(func() { s3Must(t, c.Close()) })
 	return serveS3SiteWith(t, cluster, c)
@@ -103,7 +94,7 @@ func serveS3Site(t *testing.T, cluster *testcluster.Cluster) *s3Site {
 func serveS3SiteWith(t *testing.T, cluster *testcluster.Cluster, c *client.Client) *s3Site {
 	session := c.Session(client.SessionOptions{})
 	gateway, err := s3.Serve(s3.Config{
-		Listen: "127.0.0.1:0", Session: session, Ready: func() bool { return true }, Log: testcluster.Logger(),
+		Network: cluster.Network, Listen: "127.0.0.1:0", Session: session, Ready: func() bool { return true }, Log: testcluster.Logger(),
 		Clients: account.NewDirectory(nil, account.Users{Session: session}), Denied: cluster.Nodes[0].Denied,
 	})
 	s3Must(t, err)
@@ -113,14 +104,24 @@ func serveS3SiteWith(t *testing.T, cluster *testcluster.Cluster, c *client.Clien
 	return &s3Site{cluster: cluster, client: c, gateway: s3Endpoint{"http://" + gateway.Addr().String(), destination.Secret{AccessKey: pair.AccessKey, SecretKey: pair.SecretKey}, false}}
 }
 
-// s3Together runs subtests at the same time. They wait more than they compute, so the limit of t.Parallel is
-// too low for them.
-func s3Together(t *testing.T, tests map[string]func(*testing.T)) {
-	var all sync.WaitGroup
-	for _, name := range slices.Sorted(maps.Keys(tests)) {
-		all.Go(func() { t.Run(name, tests[name]) })
+// siteTests maps the names of subtests to their functions.
+type siteTests map[string]func(*testing.T, *s3Site)
+
+// run runs each subtest in its own bubble, on a site from start.
+func (tests siteTests) run(t *testing.T, start func(*testing.T) *s3Site) {
+	for name, test := range tests {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			bubble.Test(t, func(t *testing.T) { test(t, start(t)) })
+		})
 	}
-	all.Wait()
+}
+
+// newSiteWithJobs starts a site of one node that runs its mirrors.
+func newSiteWithJobs(t *testing.T) *s3Site {
+	site := newS3SiteOf(t, 1, nil)
+	site.runJobs(t)
+	return site
 }
 
 // s3Bucket is a bucket on either side, as an S3 client sees it.
@@ -151,13 +152,11 @@ type s3Rig struct {
 
 // rig creates the source bucket. The destination bucket does not exist yet.
 func (s *s3Site) rig(t *testing.T, to s3Endpoint, settings client.BucketSettings) *s3Rig {
-	n := s.names.Add(1)
+	n := s3Names.Add(1)
 	r := &s3Rig{s3Site: s, t: t, proxy: s3fault.Start(t, to.url)}
 	r.from = s3Bucket{s.gateway.store(t), t, t.Context(), fmt.Sprint("source-", n)}
 	r.to = s3Bucket{to.store(t), t, t.Context(), fmt.Sprint("copy-", n)}
 	r.src, r.proxied = NewSource(s.client, r.from.name), s3Endpoint{r.proxy.URL, to.secret, to.minIO}
-	s.layout.Lock()
-	defer s.layout.Unlock()
 	r.from.create(false)
 	if settings != s3Plain {
 		s3Must(t, s.client.SetBucket(t.Context(), r.from.name, settings))
@@ -167,7 +166,7 @@ func (s *s3Site) rig(t *testing.T, to s3Endpoint, settings client.BucketSettings
 
 // prepare prepares a target that the test drives without a runner.
 func (r *s3Rig) prepare(spec Spec) (err error) {
-	spec.ID, spec.Bucket, spec.Created = fmt.Sprintf("%016x", r.names.Add(1)), r.to.name, time.Now()
+	spec.ID, spec.Bucket, spec.Created = fmt.Sprintf("%016x", s3Names.Add(1)), r.to.name, time.Now()
 	if r.target, err = newS3Target(r.src, r.proxied.store(r.t), spec); err == nil {
 		_, err = r.target.Prepare(r.t.Context())
 	}
@@ -259,6 +258,7 @@ func (b s3Bucket) put(key, content string) {
 
 func (b s3Bucket) putWith(key string, content []byte, o minio.PutObjectOptions) minio.UploadInfo {
 	b.t.Helper()
+	defer tick()
 	info, err := b.Put(b.ctx, b.name, key, bytes.NewReader(content), int64(len(content)), s3store.PutOptions{PutObjectOptions: o})
 	s3Must(b.t, err)
 	return info
@@ -266,6 +266,7 @@ func (b s3Bucket) putWith(key string, content []byte, o minio.PutObjectOptions) 
 
 func (b s3Bucket) remove(key string) {
 	b.t.Helper()
+	defer tick()
 	s3Must(b.t, b.Remove(b.ctx, b.name, key, minio.RemoveObjectOptions{}))
 }
 

@@ -22,38 +22,35 @@ import (
 func TestTagChanges(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	site := newS3Site(t)
-	rig := func(t *testing.T, versioned bool) *s3Rig {
+	rig := func(t *testing.T, site *s3Site, versioned bool) *s3Rig {
 		r := site.rig(t, site.gateway, s3Plain)
-		site.layout.Lock()
-		defer site.layout.Unlock()
 		r.to.create(versioned)
 		return r
 	}
-	tests := map[string]func(*testing.T){
-		"an old version": func(t *testing.T) { tagsOfOldVersion(site.rig(t, site.gateway, s3Versioned).with(Spec{})) },
+	tests := siteTests{
+		"an old version": func(t *testing.T, site *s3Site) {
+			tagsOfOldVersion(site.rig(t, site.gateway, s3Versioned).with(Spec{}))
+		},
 	}
 	for _, versioned := range []bool{false, true} {
 		for _, deletes := range []bool{false, true} {
 			name := fmt.Sprintf("versioned=%t delete=%t", versioned, deletes)
-			tests["S3 "+name] = func(t *testing.T) {
-				r := rig(t, versioned).with(Spec{Delete: deletes})
+			tests["S3 "+name] = func(t *testing.T, site *s3Site) {
+				r := rig(t, site, versioned).with(Spec{Delete: deletes})
 				tagsOfUnversioned(r, r.target)
 			}
-			tests["Foci "+name] = func(t *testing.T) { tagsAtFoci(rig(t, versioned), deletes) }
+			tests["Foci "+name] = func(t *testing.T, site *s3Site) { tagsAtFoci(rig(t, site, versioned), deletes) }
 		}
 	}
-	tests["a multipart copy"] = func(t *testing.T) { tagsOfMultipart(site.rig(t, site.gateway, s3Plain).with(Spec{})) }
-	tests["a large version"] = func(t *testing.T) { tagsOfLargeVersion(rig(t, true)) }
-	tests["Foci with object lock"] = func(t *testing.T) {
+	tests["a multipart copy"] = func(t *testing.T, site *s3Site) { tagsOfMultipart(site.rig(t, site.gateway, s3Plain).with(Spec{})) }
+	tests["a large version"] = func(t *testing.T, site *s3Site) { tagsOfLargeVersion(rig(t, site, true)) }
+	tests["Foci with object lock"] = func(t *testing.T, site *s3Site) {
 		r := site.rig(t, site.gateway, s3Plain)
-		site.layout.Lock()
 		err := r.to.Client.MakeBucket(t.Context(), r.to.name, minio.MakeBucketOptions{ObjectLocking: true})
-		site.layout.Unlock()
 		s3Must(t, err)
 		tagsAtFoci(r, false)
 	}
-	s3Together(t, tests)
+	tests.run(t, newS3Site)
 }
 
 func (b s3Bucket) tag(key, version, value string) {
@@ -207,13 +204,11 @@ func tagsOfLargeVersion(r *s3Rig) {
 func TestFailbackKeepsUnsentTags(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	site := newS3SiteOf(t, 1, nil)
-	site.runJobs(t)
-	tests := map[string]func(*testing.T){}
+	tests := siteTests{}
 	for _, kind := range destinationKinds {
-		tests[fmt.Sprint(kind)] = func(t *testing.T) {
+		tests[fmt.Sprint(kind)] = func(t *testing.T, site *s3Site) {
 			d := site.drill(t, site, kind, s3Plain, 0)
-			d.changingLayout(func() { d.to.create(true) })
+			d.to.create(true)
 			d.from.put("k", "one")
 			d.add(Spec{})
 			d.catchUp()
@@ -224,5 +219,5 @@ func TestFailbackKeepsUnsentTags(t *testing.T) {
 			d.remove()
 		}
 	}
-	s3Together(t, tests)
+	tests.run(t, newSiteWithJobs)
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/s3fault"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -81,22 +82,22 @@ func (j *s3Job) until(what string, holds func(*job.Status) bool) (s job.Status) 
 func TestDestinationFaults(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	site := newS3Site(t)
-	site.runJobs(t)
-	tests := map[string]func(*testing.T){}
+	tests := siteTests{}
 	for name, test := range map[string]func(*s3Rig){"slow": s3Slow, "refuses one key": s3RefusesOneKey, "broken listing": s3BrokenListing, "idle": s3Idle} {
-		tests[name] = func(t *testing.T) { test(site.rig(t, site.gateway, s3Versioned)) }
+		tests[name] = func(t *testing.T, site *s3Site) { test(site.rig(t, site.gateway, s3Versioned)) }
 	}
 	for name, fault := range map[string]s3fault.Fault{
 		"down": s3fault.Drop, "throttles": s3fault.Throttle, "error inside a 200": s3fault.ErrorIn200,
 		"full": s3fault.Fail(http.StatusInsufficientStorage, "XMinioStorageFull"),
 	} {
-		tests[name] = func(t *testing.T) { s3Outage(site.rig(t, site.gateway, s3Versioned), fault) }
+		tests[name] = func(t *testing.T, site *s3Site) { s3Outage(site.rig(t, site.gateway, s3Versioned), fault) }
 	}
 	for name, settings := range map[string]client.BucketSettings{"loop": s3Plain, "versioned loop": s3Versioned} {
-		tests[name] = func(t *testing.T) { s3Loop(site.rig(t, site.gateway, settings), site.rig(t, site.gateway, settings)) }
+		tests[name] = func(t *testing.T, site *s3Site) {
+			s3Loop(site.rig(t, site.gateway, settings), site.rig(t, site.gateway, settings))
+		}
 	}
-	s3Together(t, tests)
+	tests.run(t, newSiteWithJobs)
 }
 
 // s3Outage makes all writes fail for a while. The status must show the problem, and nothing may be lost.
@@ -207,47 +208,49 @@ func s3Loop(a, b *s3Rig) {
 func TestOutageLongerThanTombstones(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	site := newS3SiteOf(t, 3, func(cfg *node.Config) {
-		cfg.UploadAge, cfg.HistoryAge, cfg.SegmentBytes, cfg.CompactGarbage = 7*time.Second, time.Millisecond, 64<<10, 5
-	})
-	site.runJobs(t)
-	ctx, r := t.Context(), site.rig(t, s3StartMinIO(t), s3Plain)
-	r.to.create(true)
-	r.edit("deleted", "a")
-	r.edit("changed", "a")
-	j := r.start(Spec{})
-	j.await()
+	bubble.Test(t, func(t *testing.T) {
+		site := newS3SiteOf(t, 3, func(_ int, cfg *node.Config) {
+			cfg.UploadAge, cfg.HistoryAge, cfg.SegmentBytes, cfg.CompactGarbage = 7*time.Second, time.Millisecond, 64<<10, 5
+		})
+		site.runJobs(t)
+		ctx, r := t.Context(), site.rig(t, newS3SiteOf(t, 1, nil).gateway, s3Plain)
+		r.to.create(true)
+		r.edit("deleted", "a")
+		r.edit("changed", "a")
+		j := r.start(Spec{})
+		j.await()
 
-	down := r.proxy.Down()
-	r.edit("changed", "b")
-	j.until("the status shows the outage", func(s *job.Status) bool { return s.Health == job.Failing })
-	s3Must(t, j.admin.jobs().Pause(ctx, j.name))
-	_, err := j.admin.jobs().AwaitStopped(ctx, j.name)
-	s3Must(t, err)
-	r.edit("deleted", "-")
-	poll := time.Tick(500 * time.Millisecond)
-	testwait.Until(t, s3Patience, "the tombstone is destroyed", func() error {
-		<-poll
-		// Compaction skips the newest segment, so each poll fills a segment.
-		if _, err := r.src.Session.Put(ctx, foci.Name{Bucket: "litter", Key: "k"}, strings.NewReader(strings.Repeat("x", 70<<10)), 70<<10, client.PutOptions{}); err != nil {
+		down := r.proxy.Down()
+		r.edit("changed", "b")
+		j.until("the status shows the outage", func(s *job.Status) bool { return s.Health == job.Failing })
+		s3Must(t, j.admin.jobs().Pause(ctx, j.name))
+		_, err := j.admin.jobs().AwaitStopped(ctx, j.name)
+		s3Must(t, err)
+		r.edit("deleted", "-")
+		poll := time.Tick(500 * time.Millisecond)
+		testwait.Until(t, s3Patience, "the tombstone is destroyed", func() error {
+			<-poll
+			// Compaction skips the newest segment, so each poll fills a segment.
+			if _, err := r.src.Session.Put(ctx, foci.Name{Bucket: "litter", Key: "k"}, strings.NewReader(strings.Repeat("x", 70<<10)), 70<<10, client.PutOptions{}); err != nil {
+				return err
+			}
+			if _, err := site.client.Compactions(ctx, true); err != nil {
+				return err
+			}
+			page, err := r.src.Session.With(client.SessionOptions{Read: foci.All}).ListPage(ctx, r.from.name, client.ListOptions{Prefix: "deleted", Removed: true})
+			if err == nil && len(page.Items) > 0 {
+				err = fmt.Errorf("a replica still has %+v", page.Items)
+			}
 			return err
+		})
+		s3Must(t, j.admin.jobs().Resume(ctx, j.name))
+		down.Remove()
+		if s := j.await(); s.Gaps == 0 {
+			t.Error("the feed reported no gap, so the test did not reach the comparison")
 		}
-		if _, err := site.client.Compactions(ctx, true); err != nil {
-			return err
-		}
-		page, err := r.src.Session.With(client.SessionOptions{Read: foci.All}).ListPage(ctx, r.from.name, client.ListOptions{Prefix: "deleted", Removed: true})
-		if err == nil && len(page.Items) > 0 {
-			err = fmt.Errorf("a replica still has %+v", page.Items)
-		}
-		return err
+		r.to.want("deleted", "a -")
+		r.to.want("changed", "a b")
 	})
-	s3Must(t, j.admin.jobs().Resume(ctx, j.name))
-	down.Remove()
-	if s := j.await(); s.Gaps == 0 {
-		t.Error("the feed reported no gap, so the test did not reach the comparison")
-	}
-	r.to.want("deleted", "a -")
-	r.to.want("changed", "a b")
 }
 
 // hungTarget is a destination whose checks time out.

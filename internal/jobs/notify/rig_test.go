@@ -32,8 +32,6 @@ type rig struct {
 	feed   *client.ChangeFeed
 	owner  job.Owner
 	denied error // denied is the response of the deny list.
-	// layoutChanges lets only one rig at a time change the layout.
-	layoutChanges *sync.Mutex
 
 	mu     sync.Mutex
 	events []eventRecord
@@ -66,8 +64,12 @@ func (r *rig) ServeHTTP(_ http.ResponseWriter, req *http.Request) {
 	}
 }
 
+// tick lets time pass, because the worker orders writes and rules by their timestamps.
+func tick() { time.Sleep(time.Millisecond) }
+
 // start stores a rule as its owner, and opens its worker.
 func (r *rig) start(rule notification.Rule) {
+	defer tick()
 	t, ctx := r.t, r.t.Context()
 	rule.ID, rule.ARN = "rule", notification.ARN(r.bucket, "webhook")
 	if rule.Events == nil {
@@ -112,7 +114,7 @@ func (r *rig) notify(c client.Change) {
 // read returns the changes so far that the worker admits.
 func (r *rig) read() (admitted []client.Change) {
 	r.t.Helper()
-	for now, batch := time.Now(), (client.ChangeBatch{}); batch.Through.Before(now); {
+	for now, batch := time.Now(), (client.ChangeBatch{}); !batch.Through.After(now); {
 		r.retry("the feed", func() (err error) { batch, err = r.feed.Next(r.t.Context()); return err })
 		for _, c := range batch.Changes {
 			if r.worker.Admit(&c) {
@@ -165,22 +167,23 @@ func (r *rig) name(key string) foci.Name { return foci.Name{Bucket: r.bucket, Ke
 // put stores "content" with the given metadata, and returns the version ID.
 func (r *rig) put(key, meta string) string {
 	r.t.Helper()
+	defer tick()
 	return string(must(r.s.Put(r.t.Context(), r.name(key), strings.NewReader("content"), 7, client.PutOptions{Meta: client.Meta([]byte(meta))}))(r.t).VersionID)
 }
 
 func (r *rig) remove(key string) string {
 	r.t.Helper()
+	defer tick()
 	return string(must(r.s.Delete(r.t.Context(), r.name(key), client.Condition{}))(r.t).VersionID)
 }
 
 func (r *rig) deleteVersion(key, id string) {
 	r.t.Helper()
+	defer tick()
 	must(r.s.DeleteVersion(r.t.Context(), r.name(key), client.VersionID(id)))(r.t)
 }
 
 func (r *rig) set(s client.BucketSettings) {
 	r.t.Helper()
-	r.layoutChanges.Lock()
-	defer r.layoutChanges.Unlock()
 	check(r.t, r.s.Client().SetBucket(r.t.Context(), r.bucket, s))
 }

@@ -1,10 +1,8 @@
 package notify
 
 import (
-	"net/http/httptest"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -14,17 +12,12 @@ import (
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/s3/notification"
 	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
 func TestEvents(t *testing.T) {
 	t.Parallel()
-	// With one replica, the feed has exactly the order of the writes. A slow third replica could list them in another order.
-	cluster, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1})
-	check(t, err)
-	t.Cleanup(func() { check(t, cluster.Close()) })
-	s := client.Hosted(cluster.Nodes[0].Peer()).Session(client.SessionOptions{Timeout: patience})
-	var layoutChanges sync.Mutex
 	for name, test := range map[string]func(*rig){
 		"unversioned": testUnversioned, "tags": testTags, "filter": testFilter, "versions": testVersions,
 		"deleted-versions": testDeletedVersions, "null-versions": testNullVersions, "failed-writes": testFailedWrites,
@@ -35,17 +28,19 @@ func TestEvents(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			test(newRig(t, s, name, &layoutChanges))
+			bubble.Test(t, func(t *testing.T) { test(newRig(t, name)) })
 		})
 	}
 }
 
-// newRig creates a bucket and a webhook with the given name.
-func newRig(t *testing.T, s *client.Session, name string, layoutChanges *sync.Mutex) *rig {
-	r := &rig{t: t, s: s, bucket: name, layoutChanges: layoutChanges, ids: map[string]bool{}, owner: job.Owner{Name: "alice", Rights: "*=rw"}}
+// newRig starts a cluster that has a bucket and a webhook with the given name.
+func newRig(t *testing.T, name string) *rig {
+	// With one replica, the feed has exactly the order of the writes. A slow third replica could list them in another order.
+	cluster := testcluster.Start(t, testcluster.Config{Tables: testcluster.Nodes(1)})
+	s := client.Hosted(cluster.Nodes[0].Peer()).Session(client.SessionOptions{})
+	r := &rig{t: t, s: s, bucket: name, ids: map[string]bool{}, owner: job.Owner{Name: "alice", Rights: "*=rw"}}
 	must(s.RegisterBucket(t.Context(), name))(t)
-	server := httptest.NewServer(r)
-	t.Cleanup(server.Close)
+	server := bubble.Server(t, r)
 	hook := destination.Destination{Name: name, Kind: destination.Webhook, Address: server.URL, Users: []string{"alice"}}
 	check(t, destination.NewStore(s).Add(t.Context(), hook, destination.Secret{SigningKey: testKey}))
 	return r

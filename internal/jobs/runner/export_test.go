@@ -1,7 +1,4 @@
 package runner
 
-// These periods decide what a test may expect of a takeover.
-const (
-	Grace          = grace
-	PartingTimeout = partingTimeout
-)
+// Grace decides what a test may expect of a takeover.
+const Grace = grace

@@ -19,8 +19,8 @@ func (d *sleepingDisks) MaySleep() bool { return !d.mustWake.Load() }
 func (d *sleepingDisks) IsAsleep() bool { return d.MaySleep() }
 
 // idleMirror reads the status through another client than the runner's.
-func idleMirror(t *testing.T, _ *rig) {
-	r, disks := newRig(t), new(sleepingDisks)
+func idleMirror(t *testing.T, r *rig) {
+	disks := new(sleepingDisks)
 	f := r.bucket(t, "idle").define(job.Mirror)
 	kinds := map[job.Kind]runner.Open{job.Mirror: func(_ context.Context, env runner.Env) (runner.Worker, error) { return &worker{f, env}, nil }}
 	var running sync.WaitGroup

@@ -48,9 +48,9 @@ type rig struct {
 }
 
 func newRig(t *testing.T) *rig {
-	c := must(testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1}))
-	cl := must(client.Dial(t.Context(), client.Config{Remotes: c.Addrs, Timeout: patience}))
-	t.Cleanup(func() { check(errors.Join(cl.Close(), c.Close())) })
+	c := testcluster.Start(t, testcluster.Config{Tables: testcluster.Nodes(1)})
+	cl := must(client.Dial(t.Context(), client.Config{Remotes: c.Addrs, Network: c.Network}))
+	t.Cleanup(func() { check(cl.Close()) })
 	return &rig{Store: job.Store{Session: cl.Session(client.SessionOptions{})}, own: client.Hosted(c.Nodes[0].Peer())}
 }
 

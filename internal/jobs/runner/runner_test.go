@@ -15,7 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/jobs/runner"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
-	"github.com/foci-store/foci/internal/testing/testmain"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -24,12 +24,8 @@ var (
 	errRefused = runner.Refused(errors.New("the key is\nnot allowed"))
 )
 
-// The stories mostly wait for timers, so they all run at once, whatever the limit of t.Parallel is.
 func TestRunner(t *testing.T) {
-	testmain.Slow(t)
-	shared := newRig(t)
-	shared.start(t, "n1")
-	var stories sync.WaitGroup
+	t.Parallel()
 	for name, story := range map[string]func(*testing.T, *rig){
 		"a refused key":                   refusedKey,
 		"deferred keys":                   deferredKeys,
@@ -45,12 +41,12 @@ func TestRunner(t *testing.T) {
 		"an idle mirror":                  idleMirror,
 		"a restore":                       restore,
 	} {
-		stories.Go(func() { t.Run(name, func(t *testing.T) { story(t, shared) }) })
+		bubble.Run(t, name, func(t *testing.T) { story(t, newRig(t)) })
 	}
-	stories.Wait()
 }
 
 func refusedKey(t *testing.T, r *rig) {
+	r.start(t, "n1")
 	f := r.bucket(t, "refused")
 	f.put("old", "1")
 	f.fail("bad", errRefused)
@@ -72,6 +68,7 @@ func refusedKey(t *testing.T, r *rig) {
 }
 
 func deferredKeys(t *testing.T, r *rig) {
+	r.start(t, "n1")
 	f := r.bucket(t, "deferred")
 	f.fail("", runner.Deferred(errors.New("a node is down")))
 	f.define(job.Mirror)
@@ -84,6 +81,7 @@ func deferredKeys(t *testing.T, r *rig) {
 }
 
 func outage(t *testing.T, r *rig) {
+	r.start(t, "n1")
 	f := r.bucket(t, "outage")
 	f.locked(func() { f.intercept = func(context.Context, string) error { panic("a bug in the worker") } })
 	f.put("a", "1") // A mirror of an empty bucket could advance before the first key arrives.
@@ -104,6 +102,7 @@ func outage(t *testing.T, r *rig) {
 }
 
 func newAddress(t *testing.T, r *rig) {
+	r.start(t, "n1")
 	f := r.bucket(t, "moved")
 	f.put("a", "1")
 	f.define(job.Mirror).drain("a:1")
@@ -123,6 +122,7 @@ func newAddress(t *testing.T, r *rig) {
 }
 
 func recordedEvents(t *testing.T, r *rig) {
+	r.start(t, "n1")
 	ctx := t.Context()
 	f := r.bucket(t, "events")
 	check(r.Session.Client().SetBucket(ctx, "events", client.BucketSettings{Versioning: client.VersioningEnabled}))
@@ -157,12 +157,15 @@ func recordedEvents(t *testing.T, r *rig) {
 // replace removes the bucket, whose only key is "old", and creates a bucket with the key "secret" in its place.
 func (f *fake) replace() {
 	must(f.Session.Remove(f.t.Context(), foci.Name{Bucket: f.bucket, Key: "old"}))
+	time.Sleep(time.Millisecond) // Timestamps decide to which bucket a change belongs.
 	check(f.Session.Client().RemoveBucket(f.t.Context(), f.bucket, client.BucketOptions{}))
+	time.Sleep(time.Millisecond)
 	must(f.Session.RegisterBucket(f.t.Context(), f.bucket))
 	f.put("secret", "1")
 }
 
 func replacedBucketOfRule(t *testing.T, r *rig) {
+	r.start(t, "n1")
 	f := r.bucket(t, "rule-replaced")
 	f.put("old", "1")
 	f.define(job.Notification).replace()
@@ -188,6 +191,7 @@ func replacedBucketOfRule(t *testing.T, r *rig) {
 }
 
 func replacedBucketOfMirror(t *testing.T, r *rig) {
+	r.start(t, "n1")
 	f := r.bucket(t, "mirror-replaced")
 	f.put("old", "1")
 	f.define(job.Mirror).await("the comparison ends", func(*job.Status) bool { return f.compares > 0 && len(f.objects) == 1 })
@@ -200,6 +204,7 @@ func replacedBucketOfMirror(t *testing.T, r *rig) {
 }
 
 func rounds(t *testing.T, r *rig) {
+	r.start(t, "n1")
 	f := r.bucket(t, "rounds")
 	f.fail("", errDown)
 	f.define(job.FileSystemMirror).await("the error is shown", func(s *job.Status) bool { return s.Reason == errDown.Error() })
@@ -213,8 +218,7 @@ func rounds(t *testing.T, r *rig) {
 	}
 }
 
-func costlyRounds(t *testing.T, _ *rig) {
-	r := newRig(t)
+func costlyRounds(t *testing.T, r *rig) {
 	f := r.bucket(t, "costly")
 	f.intercept = func(ctx context.Context, _ string) error {
 		if s, err := r.Status(ctx, f.name); err == nil && (s.State.Attempts.Count == 0 || s.State.Attempts.Failed) {
@@ -235,8 +239,7 @@ func costlyRounds(t *testing.T, _ *rig) {
 	f.await("the failures are forgotten", func(s *job.Status) bool { return s.State.Attempts.Count == 0 && s.Health == job.Running })
 }
 
-func lateRequest(t *testing.T, _ *rig) {
-	r := newRig(t)
+func lateRequest(t *testing.T, r *rig) {
 	f := r.bucket(t, "late")
 	sent := make(chan struct{})
 	hang := sync.OnceFunc(func() { close(sent) })
@@ -253,27 +256,26 @@ func lateRequest(t *testing.T, _ *rig) {
 		if f.objects["k"] != "fresh" {
 			return false
 		}
-		if time.Since(began) < runner.Grace { // The first node's request arrives, unless this test is too late for that.
-			f.objects["k"] = "stale"
+		if late := time.Since(began); late >= runner.Grace {
+			t.Fatalf("the second node has sent the key only after %v", late)
 		}
+		f.objects["k"] = "stale" // The first node's request arrives.
 		return true
 	})
 	f.drain("k:fresh")
 }
 
-func cleanHandover(t *testing.T, _ *rig) {
-	r := newRig(t)
+func cleanHandover(t *testing.T, r *rig) {
 	f := r.bucket(t, "handover")
 	f.define(job.Mirror).put("a", "1")
 	stop := r.start(t, "n1")
 	f.drain("a:1")
-	began := time.Now()
 	stop()
-	prompt, compares := time.Since(began) < runner.PartingTimeout, f.compares // A stopping node gives up slow writes.
-	if s := must(r.Status(t.Context(), f.name)); prompt && (s.Health != job.Waiting || !s.State.Settled) {
+	compares := f.compares
+	if s := must(r.Status(t.Context(), f.name)); s.Health != job.Waiting || !s.State.Settled {
 		t.Errorf("without a node, the status is %+v", s)
 	}
-	if left := must(r.Session.ListPage(t.Context(), job.Bucket, client.ListOptions{Prefix: ".sessions/"})); prompt && len(left.Items) > 0 {
+	if left := must(r.Session.ListPage(t.Context(), job.Bucket, client.ListOptions{Prefix: ".sessions/"})); len(left.Items) > 0 {
 		t.Errorf("the node has left the leases %v", left.Items)
 	}
 	f.put("b", "2")
@@ -286,8 +288,8 @@ func cleanHandover(t *testing.T, _ *rig) {
 	})
 }
 
-func restore(t *testing.T, _ *rig) {
-	r, ctx := newRig(t), t.Context()
+func restore(t *testing.T, r *rig) {
+	ctx := t.Context()
 	m, n := r.bucket(t, "mirror").define(job.Mirror), r.bucket(t, "rule").define(job.Notification)
 	m.put("a", "1")
 	definitions := must(r.Session.Get(ctx, job.Definitions, client.GetOptions{}))
