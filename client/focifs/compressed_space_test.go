@@ -9,6 +9,7 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/focifs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testcontent"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -69,29 +70,29 @@ func (m spaceMeter) fileGrowth(name string, o focifs.CreateOptions, setting clie
 func TestCompressionHalvesDiskSpace(t *testing.T) {
 	t.Parallel()
 	testmain.Slow(t)
-	m := spaceMeter{t: t}
-	var err error
-	m.nodes, err = testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(3), Groups: 3})
-	m.check(err)
-	t.Cleanup(func() { m.check(m.nodes.Close()) })
-	m.conn, err = client.Dial(t.Context(), client.Config{Remotes: m.nodes.Addrs, Logger: testcluster.Logger()})
-	m.check(err)
-	t.Cleanup(func() { m.check(m.conn.Close()) })
-	// The coded case comes last, because a compaction of its replaced copies would shrink the logs during a later case.
-	for _, tc := range []struct {
-		name    string
-		options focifs.CreateOptions
-		size    int
-	}{
-		{"small", focifs.CreateOptions{}, 64 << 10},
-		{"replicated", focifs.CreateOptions{}, 1 << 20},
-		{"coded", focifs.CreateOptions{Erasure: "2+1", AcceptLowerRedundancy: true}, 4 << 20},
-	} {
-		content := testcontent.Text(tc.size, 1)
-		compressed := m.fileGrowth(tc.name+"-on", tc.options, client.CompressionOn, content)
-		plain := m.fileGrowth(tc.name+"-off", tc.options, client.CompressionOff, content)
-		if compressed <= 0 || 2*compressed >= plain {
-			t.Errorf("%s: %d bytes take %d bytes on disk, want under half of the plain file system's %d", tc.name, tc.size, compressed, plain)
+	bubble.Test(t, func(t *testing.T) {
+		m := spaceMeter{t: t}
+		var err error
+		m.nodes = testcluster.Start(t, testcluster.Config{})
+		m.conn, err = client.Dial(t.Context(), client.Config{Remotes: m.nodes.Addrs, Network: m.nodes.Network, Logger: testcluster.Logger()})
+		m.check(err)
+		t.Cleanup(func() { m.check(m.conn.Close()) })
+		// The coded case comes last, because a compaction of its replaced copies would shrink the logs during a later case.
+		for _, tc := range []struct {
+			name    string
+			options focifs.CreateOptions
+			size    int
+		}{
+			{"small", focifs.CreateOptions{}, 64 << 10},
+			{"replicated", focifs.CreateOptions{}, 1 << 20},
+			{"coded", focifs.CreateOptions{Erasure: "2+1", AcceptLowerRedundancy: true}, 4 << 20},
+		} {
+			content := testcontent.Text(tc.size, 1)
+			compressed := m.fileGrowth(tc.name+"-on", tc.options, client.CompressionOn, content)
+			plain := m.fileGrowth(tc.name+"-off", tc.options, client.CompressionOff, content)
+			if compressed <= 0 || 2*compressed >= plain {
+				t.Errorf("%s: %d bytes take %d bytes on disk, want under half of the plain file system's %d", tc.name, tc.size, compressed, plain)
+			}
 		}
-	}
+	})
 }

@@ -19,7 +19,7 @@ func exampleClient() (*client.Client, func()) {
 	if err != nil {
 		log.Fatal(err)
 	}
-	cluster, err := testcluster.New(testcluster.Config{Dir: dir, Tables: testcluster.Nodes(1), Groups: 1})
+	cluster, err := testcluster.New(testcluster.Config{Dir: dir, Tables: testcluster.Nodes(1)})
 	if err != nil {
 		log.Fatal(err)
 	}

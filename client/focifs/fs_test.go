@@ -17,19 +17,20 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client/focifs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestOneMount runs the tests that need one mount and no faults, each in its own directory.
 func TestOneMount(t *testing.T) {
 	t.Parallel()
-	fsys := newFixture(t, focifs.CreateOptions{}).open(focifs.Options{Owner: &focifs.Owner{UID: 7, GID: 8}})
-	t.Run("errors", func(t *testing.T) { testErrors(t, fsys) })
-	t.Run("symlinks", func(t *testing.T) { testSymlinks(t, fsys) })
-	t.Run("rename", func(t *testing.T) { testRename(t, fsys) })
-	t.Run("file", func(t *testing.T) { testFile(t, fsys) })
-	t.Run("remove all", func(t *testing.T) { testRemoveAll(t, fsys) })
-	t.Run("owner", func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		fsys := newFixture(t, focifs.CreateOptions{}).open(focifs.Options{Owner: &focifs.Owner{UID: 7, GID: 8}})
+		testErrors(t, fsys)
+		testSymlinks(t, fsys)
+		testRename(t, fsys)
+		testFile(t, fsys)
+		testRemoveAll(t, fsys)
 		info, err := fsys.Stat("errors")
 		must(t, err)
 		if s := info.Sys().(*focifs.Stat); s.UID != 7 || s.GID != 8 {
@@ -158,47 +159,49 @@ func testRemoveAll(t *testing.T, fsys *focifs.FS) {
 func TestRemount(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	x := newFixture(t, focifs.CreateOptions{})
-	fsys := x.open(focifs.Options{})
-	long, latin1 := strings.Repeat("n", 255), "caf\xe9"
-	mtime := time.Unix(1_700_000_000, 123_456_789)
-	large := randomBytes(1, testmain.Size(4, 9)*mib+17)
-	must(t, errors.Join(
-		fsys.MkdirAll("tree/dir/empty", 0o750), fsys.WriteFile("tree/small", []byte("small"), 0o644),
-		fsys.WriteFile("tree/dir/medium", randomBytes(2, 3000), 0o600), fsys.WriteFile("tree/"+long, nil, 0o644),
-		fsys.Symlink("small", "tree/link"), fsys.Link("tree/small", "tree/dir/hard"),
-		fsys.WriteFile("large", large, 0o644), fsys.WriteFile(latin1, []byte("latin"), 0o644),
-		fsys.Chmod("large", 0o751|fs.ModeSticky), fsys.Chown("large", 11, 12), fsys.Chown("large", -1, 13), fsys.Chtimes("large", time.Time{}, mtime),
-		fsys.SetXattr("large", "user.a", []byte("1")), fsys.SetXattr("large", "user.b", nil), fsys.RemoveXattr("large", "user.b"),
-	))
-	check := func(fsys *focifs.FS) {
-		tree, err := fs.Sub(fsys, "tree")
-		must(t, err)
-		must(t, fstest.TestFS(tree, "dir/empty", "dir/medium", "dir/hard", "small", "link", long))
-		wantContent(t, fsys, "large", large)
-		info, err := fsys.Stat("large")
-		must(t, err)
-		if s := info.Sys().(*focifs.Stat); info.Mode() != 0o751|fs.ModeSticky || !info.ModTime().Equal(mtime) || s.UID != 11 || s.GID != 13 {
-			t.Errorf("the attributes are %v, %+v", info, s)
+	bubble.Test(t, func(t *testing.T) {
+		x := newFixture(t, focifs.CreateOptions{})
+		fsys := x.open(focifs.Options{})
+		long, latin1 := strings.Repeat("n", 255), "caf\xe9"
+		mtime := time.Unix(1_700_000_000, 123_456_789)
+		large := randomBytes(1, testmain.Size(4, 9)*mib+17)
+		must(t, errors.Join(
+			fsys.MkdirAll("tree/dir/empty", 0o750), fsys.WriteFile("tree/small", []byte("small"), 0o644),
+			fsys.WriteFile("tree/dir/medium", randomBytes(2, 3000), 0o600), fsys.WriteFile("tree/"+long, nil, 0o644),
+			fsys.Symlink("small", "tree/link"), fsys.Link("tree/small", "tree/dir/hard"),
+			fsys.WriteFile("large", large, 0o644), fsys.WriteFile(latin1, []byte("latin"), 0o644),
+			fsys.Chmod("large", 0o751|fs.ModeSticky), fsys.Chown("large", 11, 12), fsys.Chown("large", -1, 13), fsys.Chtimes("large", time.Time{}, mtime),
+			fsys.SetXattr("large", "user.a", []byte("1")), fsys.SetXattr("large", "user.b", nil), fsys.RemoveXattr("large", "user.b"),
+		))
+		check := func(fsys *focifs.FS) {
+			tree, err := fs.Sub(fsys, "tree")
+			must(t, err)
+			must(t, fstest.TestFS(tree, "dir/empty", "dir/medium", "dir/hard", "small", "link", long))
+			wantContent(t, fsys, "large", large)
+			info, err := fsys.Stat("large")
+			must(t, err)
+			if s := info.Sys().(*focifs.Stat); info.Mode() != 0o751|fs.ModeSticky || !info.ModTime().Equal(mtime) || s.UID != 11 || s.GID != 13 {
+				t.Errorf("the attributes are %v, %+v", info, s)
+			}
+			attrs, _ := fsys.ListXattr("large")
+			if value, err := fsys.GetXattr("large", "user.a"); string(value) != "1" || !slices.Equal(attrs, []string{"user.a"}) {
+				t.Errorf("the xattrs are %q, and user.a is %q, %v", attrs, value, err)
+			}
+			wantError(t, "Open of a name that is not UTF-8", errorOf(fsys.Open(latin1)), fs.ErrInvalid)
+			f := openFile(t, fsys, latin1, os.O_RDONLY)
+			if b, err := io.ReadAll(f); string(b) != "latin" || errors.Join(err, f.Close()) != nil {
+				t.Errorf("OpenFile of a name that is not UTF-8 reads %q, %v", b, err)
+			}
 		}
-		attrs, _ := fsys.ListXattr("large")
-		if value, err := fsys.GetXattr("large", "user.a"); string(value) != "1" || !slices.Equal(attrs, []string{"user.a"}) {
-			t.Errorf("the xattrs are %q, and user.a is %q, %v", attrs, value, err)
-		}
-		wantError(t, "Open of a name that is not UTF-8", errorOf(fsys.Open(latin1)), fs.ErrInvalid)
-		f := openFile(t, fsys, latin1, os.O_RDONLY)
-		if b, err := io.ReadAll(f); string(b) != "latin" || errors.Join(err, f.Close()) != nil {
-			t.Errorf("OpenFile of a name that is not UTF-8 reads %q, %v", b, err)
-		}
-	}
-	check(fsys)
-	must(t, fsys.Close())
-	wantError(t, "a closed file system", errorOf(fsys.Stat(".")), fs.ErrClosed)
-	fsys = x.open(focifs.Options{})
-	check(fsys)
-	must(t, fsys.Remove(latin1)) // TestFS opens every name.
-	must(t, fsys.Remove("large"))
-	must(t, fstest.TestFS(fsys, "tree/small"))
+		check(fsys)
+		must(t, fsys.Close())
+		wantError(t, "a closed file system", errorOf(fsys.Stat(".")), fs.ErrClosed)
+		fsys = x.open(focifs.Options{})
+		check(fsys)
+		must(t, fsys.Remove(latin1)) // TestFS opens every name.
+		must(t, fsys.Remove("large"))
+		must(t, fstest.TestFS(fsys, "tree/small"))
+	})
 }
 
 // TestRandomAccess compares a file that is written and read at random with a slice. The cache is
@@ -206,65 +209,69 @@ func TestRemount(t *testing.T) {
 func TestRandomAccess(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	x := newFixture(t, focifs.CreateOptions{})
-	writer, reader := x.open(focifs.Options{CacheBytes: mib}), x.open(focifs.Options{CacheBytes: mib, ReadOnly: true})
-	random := rand.New(rand.NewPCG(1, 2))
-	want := make([]byte, 10*mib)
-	w := openFile(t, writer, "file", os.O_RDWR|os.O_CREATE)
-	must(t, w.Truncate(int64(len(want))))
-	pick := func() (off, n int) {
-		off = random.IntN(len(want))
-		return off, min(1+random.IntN(1<<random.IntN(22)), len(want)-off)
-	}
-	for round := range testmain.Size[byte](4, 8) {
-		for i := range byte(12) {
-			off, n := pick()
-			copy(want[off:], randomBytes(round*12+i, n))
-			must(t, errorOf(w.WriteAt(want[off:off+n], int64(off))))
+	bubble.Test(t, func(t *testing.T) {
+		x := newFixture(t, focifs.CreateOptions{})
+		writer, reader := x.open(focifs.Options{CacheBytes: mib}), x.open(focifs.Options{CacheBytes: mib, ReadOnly: true})
+		random := rand.New(rand.NewPCG(1, 2))
+		want := make([]byte, 10*mib)
+		w := openFile(t, writer, "file", os.O_RDWR|os.O_CREATE)
+		must(t, w.Truncate(int64(len(want))))
+		pick := func() (off, n int) {
+			off = random.IntN(len(want))
+			return off, min(1+random.IntN(1<<random.IntN(22)), len(want)-off)
 		}
-		must(t, w.Sync())
-		r := openFile(t, reader, "file", os.O_RDONLY)
-		for i := range 24 {
-			off, n := pick()
-			got := bytes.Repeat([]byte{0xff}, n)
-			must(t, errorOf([]*focifs.File{r, w}[i%2].ReadAt(got, int64(off))))
-			if !bytes.Equal(got, want[off:off+n]) {
-				t.Fatalf("round %d, read %d: the %d bytes at %d are wrong", round, i, n, off)
+		for round := range testmain.Size[byte](4, 8) {
+			for i := range byte(12) {
+				off, n := pick()
+				copy(want[off:], randomBytes(round*12+i, n))
+				must(t, errorOf(w.WriteAt(want[off:off+n], int64(off))))
 			}
+			must(t, w.Sync())
+			r := openFile(t, reader, "file", os.O_RDONLY)
+			for i := range 24 {
+				off, n := pick()
+				got := bytes.Repeat([]byte{0xff}, n)
+				must(t, errorOf([]*focifs.File{r, w}[i%2].ReadAt(got, int64(off))))
+				if !bytes.Equal(got, want[off:off+n]) {
+					t.Fatalf("round %d, read %d: the %d bytes at %d are wrong", round, i, n, off)
+				}
+			}
+			must(t, r.Close())
 		}
-		must(t, r.Close())
-	}
-	must(t, w.Close())
-	wantContent(t, reader, "file", want)
+		must(t, w.Close())
+		wantContent(t, reader, "file", want)
+	})
 }
 
 func TestSparseFile(t *testing.T) {
 	t.Parallel()
-	const size = 8 << 40
-	x := newFixture(t, focifs.CreateOptions{})
-	fsys := x.open(focifs.Options{})
-	f := openFile(t, fsys, "sparse", os.O_RDWR|os.O_CREATE)
-	offsets := []int64{0, 1 << 30, size/2 - 2, size - 4}
-	for _, off := range offsets {
-		must(t, errorOf(f.WriteAt([]byte("data"), off)))
-	}
-	must(t, errors.Join(f.Close(), fsys.Close()))
-
-	fsys = x.open(focifs.Options{})
-	f = openFile(t, fsys, "sparse", os.O_RDWR)
-	info, err := f.Stat()
-	must(t, err)
-	if used := info.Sys().(*focifs.Stat).Used; info.Size() != size || used > mib {
-		t.Errorf("the size is %d, of which %d bytes are used", info.Size(), used)
-	}
-	for _, off := range offsets[1:] {
-		got := []byte("????????")
-		if _, err := f.ReadAt(got, off-4); string(got) != "\x00\x00\x00\x00data" || err != nil {
-			t.Errorf("at %d: %q, %v", off, got, err)
+	bubble.Test(t, func(t *testing.T) {
+		const size = 8 << 40
+		x := newFixture(t, focifs.CreateOptions{})
+		fsys := x.open(focifs.Options{})
+		f := openFile(t, fsys, "sparse", os.O_RDWR|os.O_CREATE)
+		offsets := []int64{0, 1 << 30, size/2 - 2, size - 4}
+		for _, off := range offsets {
+			must(t, errorOf(f.WriteAt([]byte("data"), off)))
 		}
-	}
-	wantError(t, "ReadFile", errorOf(fsys.ReadFile("sparse")), syscall.EFBIG)
-	wantError(t, "a write beyond the largest size", errorOf(f.WriteAt([]byte("x"), 1<<62)), syscall.EFBIG)
-	must(t, errors.Join(f.Truncate(2), f.Close()))
-	wantContent(t, fsys, "sparse", []byte("da"))
+		must(t, errors.Join(f.Close(), fsys.Close()))
+
+		fsys = x.open(focifs.Options{})
+		f = openFile(t, fsys, "sparse", os.O_RDWR)
+		info, err := f.Stat()
+		must(t, err)
+		if used := info.Sys().(*focifs.Stat).Used; info.Size() != size || used > mib {
+			t.Errorf("the size is %d, of which %d bytes are used", info.Size(), used)
+		}
+		for _, off := range offsets[1:] {
+			got := []byte("????????")
+			if _, err := f.ReadAt(got, off-4); string(got) != "\x00\x00\x00\x00data" || err != nil {
+				t.Errorf("at %d: %q, %v", off, got, err)
+			}
+		}
+		wantError(t, "ReadFile", errorOf(fsys.ReadFile("sparse")), syscall.EFBIG)
+		wantError(t, "a write beyond the largest size", errorOf(f.WriteAt([]byte("x"), 1<<62)), syscall.EFBIG)
+		must(t, errors.Join(f.Truncate(2), f.Close()))
+		wantContent(t, fsys, "sparse", []byte("da"))
+	})
 }

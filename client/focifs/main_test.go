@@ -54,9 +54,7 @@ func newFixtureWith(t testing.TB, nodes int, o focifs.CreateOptions, change func
 // startFixture starts a cluster without a file system.
 func startFixture(t testing.TB, nodes int, change func(int, *node.Config), credential string) *fixture {
 	t.Helper()
-	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(nodes), Groups: nodes, Change: change})
-	must(t, err)
-	t.Cleanup(func() { must(t, c.Close()) })
+	c := testcluster.Start(t, testcluster.Config{Tables: testcluster.Nodes(nodes), Change: change})
 	x := &fixture{Cluster: c, t: t}
 	x.admin = x.dial(credential)
 	return x
@@ -64,7 +62,7 @@ func startFixture(t testing.TB, nodes int, change func(int, *node.Config), crede
 
 func (x *fixture) dial(credential string) *client.Client {
 	x.t.Helper()
-	c, err := client.Dial(x.t.Context(), client.Config{Remotes: x.Addrs, Credential: credential, Logger: testcluster.Logger()})
+	c, err := client.Dial(x.t.Context(), client.Config{Remotes: x.Addrs, Network: x.Network, Credential: credential, Logger: testcluster.Logger()})
 	must(x.t, err)
 	x.t.Cleanup(func() { must(x.t, c.Close()) })
 	return c

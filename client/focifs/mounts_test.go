@@ -20,6 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/testing/authtest"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/oldfs"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -29,19 +30,19 @@ import (
 // TestTwoMounts uses mounts that would cache for an hour, so only revalidation can make it pass.
 func TestTwoMounts(t *testing.T) {
 	t.Parallel()
-	x := newFixtureWith(t, 3, focifs.CreateOptions{}, nil, "")
-	a, b := x.open(focifs.Options{AttrTimeout: time.Hour}), x.open(focifs.Options{AttrTimeout: time.Hour})
-	t.Run("close to open", func(t *testing.T) {
-		for i := range byte(6) {
+	bubble.Test(t, func(t *testing.T) {
+		x := newFixtureWith(t, 3, focifs.CreateOptions{}, nil, "")
+		a, b := x.open(focifs.Options{AttrTimeout: time.Hour}), x.open(focifs.Options{AttrTimeout: time.Hour})
+		for i := range byte(6) { // Opening a file shows what the other mount has closed.
 			content := randomBytes(i, 10<<(2*i))
 			must(t, a.WriteFile("file", content, 0o644))
 			wantContent(t, b, "file", content)
 			a, b = b, a
 		}
+		testReplacedDirectory(t, a, b)
+		testAppend(t, a, b)
+		testLocks(t, a, b)
 	})
-	t.Run("replaced directory", func(t *testing.T) { testReplacedDirectory(t, a, b) })
-	t.Run("append", func(t *testing.T) { testAppend(t, a, b) })
-	t.Run("locks", func(t *testing.T) { testLocks(t, a, b) })
 }
 
 func testReplacedDirectory(t *testing.T, a, b *focifs.FS) {
@@ -126,78 +127,86 @@ func testLocks(t *testing.T, a, b *focifs.FS) {
 // TestCrashedMount checks that another mount takes over and finds everything that was synced.
 func TestCrashedMount(t *testing.T) {
 	t.Parallel()
-	x := newFixture(t, focifs.CreateOptions{LeaseTTL: 2 * time.Second})
-	c := x.dial("")
-	crashed, err := focifs.Open(t.Context(), c, bucket, focifs.Options{})
-	must(t, err)
-	content := randomBytes(1, 100_000)
-	must(t, errors.Join(crashed.WriteFile("synced", content, 0o644), crashed.Sync(), c.Close()))
-	err = testwait.Return(t, patience, "a sync without a client", func() error { return errors.Join(crashed.Mkdir("late", 0o755), crashed.Sync()) })
-	wantError(t, "a sync without a client", err, fs.ErrClosed)
-	if err := crashed.Close(); err == nil {
-		t.Error("Close did not report that changes may be lost")
-	}
-	fsys := x.open(focifs.Options{})
-	wantContent(t, fsys, "synced", content)
-	must(t, fsys.Mkdir("late", 0o755))
+	bubble.Test(t, func(t *testing.T) {
+		x := newFixture(t, focifs.CreateOptions{})
+		c := x.dial("")
+		crashed, err := focifs.Open(t.Context(), c, bucket, focifs.Options{})
+		must(t, err)
+		content := randomBytes(1, 100_000)
+		must(t, errors.Join(crashed.WriteFile("synced", content, 0o644), crashed.Sync(), c.Close()))
+		err = testwait.Return(t, patience, "a sync without a client", func() error { return errors.Join(crashed.Mkdir("late", 0o755), crashed.Sync()) })
+		wantError(t, "a sync without a client", err, fs.ErrClosed)
+		if err := crashed.Close(); err == nil {
+			t.Error("Close did not report that changes may be lost")
+		}
+		fsys := x.open(focifs.Options{})
+		wantContent(t, fsys, "synced", content)
+		must(t, fsys.Mkdir("late", 0o755))
+	})
 }
 
 // A read-only FS sees only the changes that are in the journal.
 func TestChangesAreDurableOnReturn(t *testing.T) {
 	t.Parallel()
-	x := newFixture(t, focifs.CreateOptions{})
-	writer, reader := x.open(focifs.Options{}), x.open(focifs.Options{ReadOnly: true})
-	must(t, writer.WriteFile("temporary", []byte("content"), 0o644))
-	wantContent(t, reader, "temporary", []byte("content"))
-	must(t, writer.Rename("temporary", "file"))
-	wantContent(t, reader, "file", []byte("content"))
-	must(t, writer.Symlink("file", "link"))
-	wantContent(t, reader, "link", []byte("content"))
+	bubble.Test(t, func(t *testing.T) {
+		x := newFixture(t, focifs.CreateOptions{})
+		writer, reader := x.open(focifs.Options{}), x.open(focifs.Options{ReadOnly: true})
+		must(t, writer.WriteFile("temporary", []byte("content"), 0o644))
+		wantContent(t, reader, "temporary", []byte("content"))
+		must(t, writer.Rename("temporary", "file"))
+		wantContent(t, reader, "file", []byte("content"))
+		must(t, writer.Symlink("file", "link"))
+		wantContent(t, reader, "link", []byte("content"))
 
-	_, err := focifs.Open(t.Context(), x.admin, bucket, focifs.Options{WriteBack: true, SyncClose: true})
-	wantError(t, "contradicting options", err, foci.Invalid)
+		_, err := focifs.Open(t.Context(), x.admin, bucket, focifs.Options{WriteBack: true, SyncClose: true})
+		wantError(t, "contradicting options", err, foci.Invalid)
+	})
 }
 
 func TestReadOnlyCredential(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	key := auth.Key{1}
-	ca := authtest.Authority(t, key)
-	x := newFixtureWith(t, usualNodes, focifs.CreateOptions{}, func(_ int, c *node.Config) { c.Auth = auth.WithKey(key) }, authtest.File(t, ca, "admin", rights.Full().String()))
-	writer := x.openWith(x.dial(authtest.File(t, ca, "writer", bucket+"=rw")), focifs.Options{})
-	content := randomBytes(1, 100_000)
-	must(t, errors.Join(writer.WriteFile("file", content, 0o644), writer.Sync()))
+	bubble.Test(t, func(t *testing.T) {
+		key := auth.Key{1}
+		ca := authtest.Authority(t, key)
+		x := newFixtureWith(t, usualNodes, focifs.CreateOptions{}, func(_ int, c *node.Config) { c.Auth = auth.WithKey(key) }, authtest.File(t, ca, "admin", rights.Full().String()))
+		writer := x.openWith(x.dial(authtest.File(t, ca, "writer", bucket+"=rw")), focifs.Options{})
+		content := randomBytes(1, 100_000)
+		must(t, errors.Join(writer.WriteFile("file", content, 0o644), writer.Sync()))
 
-	c := x.dial(authtest.File(t, ca, "reader", bucket+"=r"))
-	_, err := focifs.Open(t.Context(), c, bucket, focifs.Options{})
-	if foci.KindOf(err) != foci.Denied || !strings.Contains(err.Error(), "read-only") {
-		t.Errorf("opening for writing: %v, want an error that suggests read-only", err)
-	}
-	reader := x.openWith(c, focifs.Options{ReadOnly: true})
-	wantContent(t, reader, "file", content)
-	wantError(t, "mkdir", reader.Mkdir("dir", 0o755), syscall.EROFS)
-	wantError(t, "open for writing", errorOf(reader.OpenFile("file", os.O_RDWR, 0)), syscall.EROFS)
-	if space, err := reader.Space(); err != nil || space.Free <= 0 || space.Total != space.Used+space.Free {
-		t.Errorf("the space is %+v, %v", space, err)
-	}
+		c := x.dial(authtest.File(t, ca, "reader", bucket+"=r"))
+		_, err := focifs.Open(t.Context(), c, bucket, focifs.Options{})
+		if foci.KindOf(err) != foci.Denied || !strings.Contains(err.Error(), "read-only") {
+			t.Errorf("opening for writing: %v, want an error that suggests read-only", err)
+		}
+		reader := x.openWith(c, focifs.Options{ReadOnly: true})
+		wantContent(t, reader, "file", content)
+		wantError(t, "mkdir", reader.Mkdir("dir", 0o755), syscall.EROFS)
+		wantError(t, "open for writing", errorOf(reader.OpenFile("file", os.O_RDWR, 0)), syscall.EROFS)
+		if space, err := reader.Space(); err != nil || space.Free <= 0 || space.Total != space.Used+space.Free {
+			t.Errorf("the space is %+v, %v", space, err)
+		}
 
-	_, err = focifs.Open(t.Context(), x.dial(authtest.File(t, ca, "stranger", "other=rw")), bucket, focifs.Options{ReadOnly: true})
-	wantError(t, "opening without any right", err, foci.Denied)
+		_, err = focifs.Open(t.Context(), x.dial(authtest.File(t, ca, "stranger", "other=rw")), bucket, focifs.Options{ReadOnly: true})
+		wantError(t, "opening without any right", err, foci.Denied)
+	})
 }
 
 func TestMaxStale(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	for _, format := range []int{1, 2} {
-		x := startFixture(t, usualNodes, nil, "")
-		must(t, oldfs.Create(t.Context(), x.admin, bucket, format, volume.CreateOptions{Mode: 0o777}))
-		writer := x.open(focifs.Options{})
-		must(t, writer.WriteFile("file", []byte("old"), 0o644))
-		stale, current := x.open(focifs.Options{ReadOnly: true, MaxStale: time.Hour}), x.open(focifs.Options{ReadOnly: true})
-		wantContent(t, stale, "file", []byte("old"))
-		wantContent(t, current, "file", []byte("old"))
-		must(t, writer.WriteFile("file", []byte("new"), 0o644))
-		wantContent(t, stale, "file", []byte("old"))
-		wantContent(t, current, "file", []byte("new"))
-	}
+	bubble.Test(t, func(t *testing.T) {
+		for _, format := range []int{1, 2} {
+			x := startFixture(t, usualNodes, nil, "")
+			must(t, oldfs.Create(t.Context(), x.admin, bucket, format, volume.CreateOptions{Mode: 0o777}))
+			writer := x.open(focifs.Options{})
+			must(t, writer.WriteFile("file", []byte("old"), 0o644))
+			stale, current := x.open(focifs.Options{ReadOnly: true, MaxStale: time.Hour}), x.open(focifs.Options{ReadOnly: true})
+			wantContent(t, stale, "file", []byte("old"))
+			wantContent(t, current, "file", []byte("old"))
+			must(t, writer.WriteFile("file", []byte("new"), 0o644))
+			wantContent(t, stale, "file", []byte("old"))
+			wantContent(t, current, "file", []byte("new"))
+		}
+	})
 }

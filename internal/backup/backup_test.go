@@ -2,7 +2,6 @@ package backup
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -17,8 +16,10 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 func TestMain(m *testing.M) {
@@ -32,42 +33,43 @@ var usualNodes = testmain.Size(1, 3)
 // largeSize is the size of an object that a put stores as two chunks.
 var largeSize = testmain.Size(foci.MaxPayload+1000, 5<<20)
 
-// start starts a cluster of n nodes, which are in groups in turn.
-func start(t *testing.T, n, groups int) (*testcluster.Cluster, *client.Client) {
+// start starts a cluster of n nodes.
+func start(t *testing.T, n int) (*testcluster.Cluster, *client.Client) {
 	t.Helper()
-	return startWith(t, n, groups, nil)
+	return startWith(t, n, nil)
 }
 
-func startWith(t *testing.T, n, groups int, change func(int, *node.Config)) (*testcluster.Cluster, *client.Client) {
+func startWith(t *testing.T, n int, change func(int, *node.Config)) (*testcluster.Cluster, *client.Client) {
 	t.Helper()
-	return startCluster(t, testcluster.Config{Tables: testcluster.Nodes(n), Groups: groups, Change: func(i int, cfg *node.Config) {
-		cfg.HistoryAge = time.Hour // The tests compare histories, which must not expire on a slow machine.
-		if change != nil {
-			change(i, cfg)
-		}
-	}})
+	return startManual(t, n, 0, change)
+}
+
+// startManual starts a cluster whose n nodes are in the groups in turn. Zero groups select automatic placement.
+func startManual(t *testing.T, n, groups int, change func(int, *node.Config)) (*testcluster.Cluster, *client.Client) {
+	t.Helper()
+	return startCluster(t, testcluster.Config{Tables: testcluster.Nodes(n), Groups: groups, Change: change})
 }
 
 func startCluster(t *testing.T, cfg testcluster.Config) (*testcluster.Cluster, *client.Client) {
 	t.Helper()
-	cfg.Dir = t.TempDir()
-	c, err := testcluster.New(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := c.Close(); err != nil {
-			t.Errorf("close: %v", err)
-		}
-	})
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	cl, err := client.Dial(ctx, client.Config{Remotes: c.Addrs, Logger: testcluster.Logger()})
+	time.Sleep(time.Second) // A new cluster is younger than the backups that it restores.
+	c := testcluster.Start(t, cfg)
+	return c, dial(t, c, c.Network)
+}
+
+// dialSlow returns a client for a backup that must race with writers.
+func dialSlow(t *testing.T, c *testcluster.Cluster) *client.Client {
+	return dial(t, c, bubble.SlowNet(t, 10*time.Millisecond))
+}
+
+func dial(t *testing.T, c *testcluster.Cluster, n network.Network) *client.Client {
+	t.Helper()
+	cl, err := client.Dial(t.Context(), client.Config{Remotes: c.Addrs, Network: n, Logger: testcluster.Logger()})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = cl.Close() })
-	return c, cl
+	return cl
 }
 
 func key(format string, args ...any) foci.Name {
@@ -76,6 +78,7 @@ func key(format string, args ...any) foci.Name {
 
 func put(t *testing.T, s *client.Session, n foci.Name, content []byte) client.Result {
 	t.Helper()
+	defer time.Sleep(time.Microsecond) // Timestamps order the writes of different clients, and decide when history expires.
 	r, err := s.Put(t.Context(), n, bytes.NewReader(content), int64(len(content)), client.PutOptions{Meta: client.Meta([]byte("of " + n.Key))})
 	if err != nil {
 		t.Fatal(err)

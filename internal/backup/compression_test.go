@@ -13,8 +13,8 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/filesys/volume"
-	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -87,33 +87,35 @@ func fillCompressed(t *testing.T, c *client.Client) map[string]int {
 func TestBackupOfCompressedBuckets(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	_, c := start(t, 1, 1)
-	ctx, s := t.Context(), c.Session(client.SessionOptions{})
-	compressed := fillCompressed(t, c)
-	for kind, from := range bothKinds(t, c) {
-		if got := compressedRecords(t, from); !maps.EqualFunc(got, compressed, func(n, least int) bool { return n >= least }) {
-			t.Fatalf("%s: the backup has the compressed records %v, want at least %v", kind, got, compressed)
-		}
-		check[Report](t)(VerifySource(ctx, from, Options{}))
+	bubble.Test(t, func(t *testing.T) {
+		_, c := start(t, 1)
+		ctx, s := t.Context(), c.Session(client.SessionOptions{})
+		compressed := fillCompressed(t, c)
+		for kind, from := range bothKinds(t, c) {
+			if got := compressedRecords(t, from); !maps.EqualFunc(got, compressed, func(n, least int) bool { return n >= least }) {
+				t.Fatalf("%s: the backup has the compressed records %v, want at least %v", kind, got, compressed)
+			}
+			check[Report](t)(VerifySource(ctx, from, Options{}))
 
-		_, to := start(t, 1, 1)
-		must(t, to.SetDefaultCompression(ctx, client.CompressionAll, ""))
-		check[Report](t)(RestoreFrom(ctx, to, from, Options{}))
-		wantCompression(t, to, map[string]layout.Compression{"books": "on", "former": "", "vault": "all", "plain": ""})
-		for _, bucket := range []string{"books", "former", "plain"} {
-			same(t, bucket, c, to)
+			_, to := start(t, 1)
+			must(t, to.SetDefaultCompression(ctx, client.CompressionAll, ""))
+			check[Report](t)(RestoreFrom(ctx, to, from, Options{}))
+			wantCompression(t, to, map[string]layout.Compression{"books": "on", "former": "", "vault": "all", "plain": ""})
+			for _, bucket := range []string{"books", "former", "plain"} {
+				same(t, bucket, c, to)
+			}
+			if got, want := versionsOf(t, to.Session(client.SessionOptions{}), "vault"), versionsOf(t, s, "vault"); !slices.Equal(got, want) {
+				t.Errorf("%s: the restored versions are %q, want %q", kind, got, want)
+			}
+			restoreAcrossSettings(t, c, from, kind)
 		}
-		if got, want := versionsOf(t, to.Session(client.SessionOptions{}), "vault"), versionsOf(t, s, "vault"); !slices.Equal(got, want) {
-			t.Errorf("%s: the restored versions are %q, want %q", kind, got, want)
+		got := compressedRecords(t, bothKinds(t, c)["repo"])
+		for _, kind := range []string{"single", "repo"} {
+			if got[kind+"-plain"] != 0 || got[kind+"-on"] < 1 || got[kind+"-vault"] < 2 {
+				t.Errorf("%s: the restored buckets have the compressed records %v", kind, got)
+			}
 		}
-		restoreAcrossSettings(t, c, from, kind)
-	}
-	got := compressedRecords(t, bothKinds(t, c)["repo"])
-	for _, kind := range []string{"single", "repo"} {
-		if got[kind+"-plain"] != 0 || got[kind+"-on"] < 1 || got[kind+"-vault"] < 2 {
-			t.Errorf("%s: the restored buckets have the compressed records %v", kind, got)
-		}
-	}
+	})
 }
 
 // restoreAcrossSettings restores parts of the backup of fillCompressed into buckets whose names begin with kind.
@@ -145,36 +147,37 @@ func restoreAcrossSettings(t *testing.T, c *client.Client, from Source, kind str
 
 func TestBackupOfCompressedCodedBucketAndFileSystem(t *testing.T) {
 	t.Parallel()
-	keepersNow := func(_ int, cfg *node.Config) { cfg.KeepersNow = true }
-	_, c := startWith(t, 3, 3, keepersNow)
-	ctx, s := t.Context(), c.Session(client.SessionOptions{})
-	coded := client.BucketOptions{Erasure: "2+1", AcceptLowerRedundancy: true, Compression: client.CompressionOn}
-	must(t, c.CreateBucket(ctx, "books", coded))
-	put(t, s, key("put"), compressible(200_000, "put"))
-	put(t, s, key("chunk"), compressible(600_000, "chunk"))
-	coded.Compression = client.CompressionOff
-	must(t, c.CreateBucket(ctx, "films", coded))
-	must(t, volume.Create(ctx, c, home, volume.CreateOptions{Mode: 0o777, Compression: client.CompressionOn}))
-	m, file := mountHome(t, c), compressible(200_000, "file")
-	must(t, m.WriteFile("file", file, 0o644))
-	must(t, m.Close())
+	bubble.Test(t, func(t *testing.T) {
+		_, c := start(t, 3)
+		ctx, s := t.Context(), c.Session(client.SessionOptions{})
+		coded := client.BucketOptions{Erasure: "2+1", AcceptLowerRedundancy: true, Compression: client.CompressionOn}
+		must(t, c.CreateBucket(ctx, "books", coded))
+		put(t, s, key("put"), compressible(200_000, "put"))
+		put(t, s, key("chunk"), compressible(600_000, "chunk"))
+		coded.Compression = client.CompressionOff
+		must(t, c.CreateBucket(ctx, "films", coded))
+		must(t, volume.Create(ctx, c, home, volume.CreateOptions{Mode: 0o777, Compression: client.CompressionOn}))
+		m, file := mountHome(t, c), compressible(200_000, "file")
+		must(t, m.WriteFile("file", file, 0o644))
+		must(t, m.Close())
 
-	sources := bothKinds(t, c)
-	for kind, from := range sources {
-		if got := compressedRecords(t, from); got["books"] < 2 {
-			t.Fatalf("%s: the backup has the compressed records %v", kind, got)
+		sources := bothKinds(t, c)
+		for kind, from := range sources {
+			if got := compressedRecords(t, from); got["books"] < 2 {
+				t.Fatalf("%s: the backup has the compressed records %v", kind, got)
+			}
 		}
-	}
-	_, to := startWith(t, 3, 3, keepersNow)
-	must(t, to.SetDefaultCompression(ctx, client.CompressionAll, ""))
-	check[Report](t)(RestoreFrom(ctx, to, sources["single"], Options{}))
-	check[PartReport](t)(RestorePart(ctx, to, sources["repo"], Request{Selection: Selection{Bucket: home}, ToBucket: "second"}, Options{}))
-	wantCompression(t, to, map[string]layout.Compression{"books": "on", "films": "", home: "on", "second": "on"})
-	if to.Bucket("books").Erasure == nil || !maps.Equal(contentOf(t, to, "books"), contentOf(t, c, "books")) {
-		t.Error("the restored bucket has no erasure code, or has other content")
-	}
-	requireClean(t, to)
-	if got, err := mountHome(t, to).ReadFile("file"); err != nil || !bytes.Equal(got, file) {
-		t.Errorf("the restored file has %d bytes, %v", len(got), err)
-	}
+		_, to := start(t, 3)
+		must(t, to.SetDefaultCompression(ctx, client.CompressionAll, ""))
+		check[Report](t)(RestoreFrom(ctx, to, sources["single"], Options{}))
+		check[PartReport](t)(RestorePart(ctx, to, sources["repo"], Request{Selection: Selection{Bucket: home}, ToBucket: "second"}, Options{}))
+		wantCompression(t, to, map[string]layout.Compression{"books": "on", "films": "", home: "on", "second": "on"})
+		if to.Bucket("books").Erasure == nil || !maps.Equal(contentOf(t, to, "books"), contentOf(t, c, "books")) {
+			t.Error("the restored bucket has no erasure code, or has other content")
+		}
+		requireClean(t, to)
+		if got, err := mountHome(t, to).ReadFile("file"); err != nil || !bytes.Equal(got, file) {
+			t.Errorf("the restored file has %d bytes, %v", len(got), err)
+		}
+	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/backup/archive"
 	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
@@ -39,33 +40,35 @@ func flipCiphertext(t *testing.T, pattern string, n foci.Name) {
 // A missing master key stops the restore of a damaged backup. With the key, only the damaged object is lost.
 func TestRestoreSalvagesEncryptedBackup(t *testing.T) {
 	t.Parallel()
-	_, from := start(t, 1, 1)
-	ctx, s := t.Context(), from.Session(client.SessionOptions{Encryption: namedKey})
-	lost, want := key("lost"), map[string]string{}
-	put(t, s, lost, []byte("<secret> outdated"))
-	put(t, s, lost, []byte("<secret> current"))
-	for i := 0; len(want) < 4; i++ { // These objects share the damaged file.
-		if n := key("%d", i); foci.ObjectID(n)[0]>>4 == foci.ObjectID(lost)[0]>>4 {
-			want[n.Key] = "<secret> " + n.Key
-			put(t, s, n, []byte(want[n.Key]))
+	bubble.Test(t, func(t *testing.T) {
+		_, from := start(t, 1)
+		ctx, s := t.Context(), from.Session(client.SessionOptions{Encryption: namedKey})
+		lost, want := key("lost"), map[string]string{}
+		put(t, s, lost, []byte("<secret> outdated"))
+		put(t, s, lost, []byte("<secret> current"))
+		for i := 0; len(want) < 4; i++ { // These objects share the damaged file.
+			if n := key("%d", i); foci.ObjectID(n)[0]>>4 == foci.ObjectID(lost)[0]>>4 {
+				want[n.Key] = "<secret> " + n.Key
+				put(t, s, n, []byte(want[n.Key]))
+			}
 		}
-	}
-	sources := bothKinds(t, from)
-	flipCiphertext(t, filepath.Join(sources["single"].String(), "*.foci"), lost)
-	flipCiphertext(t, filepath.Join(sources["repo"].(*stored).store.String(), "data", "*", "*.pack"), lost)
-	_, keyless := startWithKeys(t, keyring.Generate(keyring.Default, testcluster.NamedKey))
-	for _, kind := range slices.Sorted(maps.Keys(sources)) {
-		if _, err := RestoreFrom(ctx, keyless, sources[kind], Options{}); foci.KindOf(err) != foci.Invalid {
-			t.Errorf("%s: the restore without the master key returned %v", kind, err)
+		sources := bothKinds(t, from)
+		flipCiphertext(t, filepath.Join(sources["single"].String(), "*.foci"), lost)
+		flipCiphertext(t, filepath.Join(sources["repo"].(*stored).store.String(), "data", "*", "*.pack"), lost)
+		_, keyless := startWithKeys(t, keyring.Generate(keyring.Default, testcluster.NamedKey))
+		for _, kind := range slices.Sorted(maps.Keys(sources)) {
+			if _, err := RestoreFrom(ctx, keyless, sources[kind], Options{}); foci.KindOf(err) != foci.Invalid {
+				t.Errorf("%s: the restore without the master key returned %v", kind, err)
+			}
+			cluster, to := start(t, 1)
+			r, err := RestoreFrom(ctx, to, sources[kind], Options{})
+			wantLosses(t, kind, r.Failures, err, "books/lost")
+			if got := stateOf(t, to.Session(client.SessionOptions{}), "books").content; !maps.Equal(got, want) {
+				t.Errorf("%s: the cluster has %q, want %q", kind, got, want)
+			}
+			if holds(t, cluster.Dir(0), "<secret>") {
+				t.Errorf("%s: the node has encrypted content in plain text", kind)
+			}
 		}
-		cluster, to := start(t, 1, 1)
-		r, err := RestoreFrom(ctx, to, sources[kind], Options{})
-		wantLosses(t, kind, r.Failures, err, "books/lost")
-		if got := stateOf(t, to.Session(client.SessionOptions{}), "books").content; !maps.Equal(got, want) {
-			t.Errorf("%s: the cluster has %q, want %q", kind, got, want)
-		}
-		if holds(t, cluster.Dir(0), "<secret>") {
-			t.Errorf("%s: the node has encrypted content in plain text", kind)
-		}
-	}
+	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/archive"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -14,27 +15,29 @@ import (
 func TestRestoreSurvivesFlippedBitsInManifestAndCatalogs(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	_, from := start(t, 1, 1)
-	ctx, s := t.Context(), from.Session(client.SessionOptions{Encryption: defaultKey})
-	for i := range 5 {
-		put(t, s, key("%d", i), []byte("<secret>"))
-	}
-	intact := bothKinds(t, from)
-	dir, shared := intact["single"].String(), intact["repo"].(*stored)
-	damage(t, filepath.Join(dir, archive.ManifestName))
-	damage(t, filepath.Join(shared.store.String(), "backups", shared.m.ID+".json"))
-	for _, name := range check[[]string](t)(filepath.Glob(filepath.Join(shared.store.String(), "data", "*", "*.cat"))) {
-		damage(t, name)
-	}
-	for _, source := range []Source{check[Source](t)(OpenDirectory(dir, Options{})), open(t, shared.store, "")} {
-		if _, err := VerifySource(ctx, source, Options{}); err == nil || !strings.Contains(err.Error(), "one copy of the manifest") {
-			t.Errorf("the verification of %v returned %v", source, err)
+	bubble.Test(t, func(t *testing.T) {
+		_, from := start(t, 1)
+		ctx, s := t.Context(), from.Session(client.SessionOptions{Encryption: defaultKey})
+		for i := range 5 {
+			put(t, s, key("%d", i), []byte("<secret>"))
 		}
-		_, to := start(t, 1, 1)
-		r := check[Report](t)(RestoreFrom(ctx, to, source, Options{}))
-		if len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0], "lost nothing") {
-			t.Errorf("the restore of %v gives the warnings %q", source, r.Warnings)
+		intact := bothKinds(t, from)
+		dir, shared := intact["single"].String(), intact["repo"].(*stored)
+		damage(t, filepath.Join(dir, archive.ManifestName))
+		damage(t, filepath.Join(shared.store.String(), "backups", shared.m.ID+".json"))
+		for _, name := range check[[]string](t)(filepath.Glob(filepath.Join(shared.store.String(), "data", "*", "*.cat"))) {
+			damage(t, name)
 		}
-		same(t, "books", from, to)
-	}
+		for _, source := range []Source{check[Source](t)(OpenDirectory(dir, Options{})), open(t, shared.store, "")} {
+			if _, err := VerifySource(ctx, source, Options{}); err == nil || !strings.Contains(err.Error(), "one copy of the manifest") {
+				t.Errorf("the verification of %v returned %v", source, err)
+			}
+			_, to := start(t, 1)
+			r := check[Report](t)(RestoreFrom(ctx, to, source, Options{}))
+			if len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0], "lost nothing") {
+				t.Errorf("the restore of %v gives the warnings %q", source, r.Warnings)
+			}
+			same(t, "books", from, to)
+		}
+	})
 }

@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -28,6 +27,7 @@ import (
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/oldfs"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -55,8 +55,8 @@ func startHome(t *testing.T, nodes int) (*testcluster.Cluster, *client.Client, *
 
 func startHomeOf(t *testing.T, nodes, format int) (*testcluster.Cluster, *client.Client, *focifs.FS) {
 	t.Helper()
-	cluster, c := start(t, nodes, nodes)
-	must(t, oldfs.Create(t.Context(), c, home, format, volume.CreateOptions{TTL: 2 * time.Second, Grace: time.Millisecond, Mode: 0o777, Quota: &client.Quota{Bytes: homeQuota}}))
+	cluster, c := start(t, nodes)
+	must(t, oldfs.Create(t.Context(), c, home, format, volume.CreateOptions{Grace: time.Millisecond, Mode: 0o777, Quota: &client.Quota{Bytes: homeQuota}}))
 	return cluster, c, mountHome(t, c)
 }
 
@@ -98,7 +98,7 @@ func requireClean(t *testing.T, c *client.Client) {
 // restoreHome restores a backup into a new cluster, checks its file system and mounts it.
 func restoreHome(t *testing.T, dir string) (*client.Client, *focifs.FS) {
 	t.Helper()
-	_, to := start(t, 1, 1)
+	_, to := start(t, 1)
 	_, err := Restore(t.Context(), to, dir, Options{})
 	must(t, err)
 	requireClean(t, to)
@@ -107,7 +107,7 @@ func restoreHome(t *testing.T, dir string) (*client.Client, *focifs.FS) {
 
 // onFile returns a file system that calls do once, at the first access to the given file of home's backup.
 func onFile(number int, do func()) vfs.FS {
-	var once sync.Once
+	var once wait.Once
 	return vfs.WithErrors(vfs.OS(), func(op vfs.Op) error {
 		if strings.Contains(op.Path, archive.FileSystemFileName(home, number)) {
 			once.Do(do)
@@ -118,7 +118,7 @@ func onFile(number int, do func()) vfs.FS {
 
 // shuffle moves a directory between two parents, and replaces two files in it, first and then second.
 func shuffle(ctx context.Context, m *focifs.FS, name string, rounds *atomic.Int64) error {
-	const pause = 5 * time.Millisecond // Without a pause, the mounts would take the CPU from the backup.
+	const pause = 5 * time.Millisecond // Without a pause, the mounts would stop the clock.
 	for i := 1; ctx.Err() == nil; i++ {
 		from, to := fmt.Sprint("d", (i-1)%2, "/", name), fmt.Sprint("d", i%2, "/", name)
 		for _, file := range []string{"/first", "/second"} {
@@ -163,195 +163,210 @@ func shuffled(t *testing.T, m *focifs.FS, name string) int64 {
 
 func TestFileSystemIsSavedAsOfOneMoment(t *testing.T) {
 	testmain.Slow(t)
-	_, from, first := startHome(t, usualNodes)
-	put(t, from.Session(client.SessionOptions{}), key("ordinary"), []byte("object"))
-	names, rounds := []string{"alice", "bob"}, make([]atomic.Int64, 2)
-	ctx, stop := context.WithCancel(t.Context())
-	var busy errgroup.Group
-	defer func() {
-		stop()
-		must(t, busy.Wait())
-	}()
-	must(t, first.Mkdir("d1", 0o755))
-	for i, m := range []*focifs.FS{first, mountHome(t, from)} {
-		must(t, m.MkdirAll("d0/"+names[i], 0o755))
-		busy.Go(func() error { return shuffle(ctx, m, names[i], &rounds[i]) })
-	}
-	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}[:testmain.Size(2, 3)]
-	before := make([][2]int64, len(dirs))
-	for k, dir := range dirs {
-		last := [2]int64{rounds[0].Load(), rounds[1].Load()}
-		testwait.True(t, time.Minute, "both mounts make progress", func() bool { return rounds[0].Load() > last[0] && rounds[1].Load() > last[1] })
-		before[k] = [2]int64{rounds[0].Load(), rounds[1].Load()}
-		if r, err := Save(t.Context(), from, dir, Options{}); err != nil || len(r.FileSystems) != 1 || r.Objects != 1 || len(r.Warnings) > 0 {
-			t.Fatalf("report %+v, %v", r, err)
+	bubble.Test(t, func(t *testing.T) {
+		cluster, from, first := startHome(t, usualNodes)
+		slow := dialSlow(t, cluster)
+		put(t, from.Session(client.SessionOptions{}), key("ordinary"), []byte("object"))
+		names, rounds := []string{"alice", "bob"}, make([]atomic.Int64, 2)
+		ctx, stop := context.WithCancel(t.Context())
+		var busy errgroup.Group
+		defer func() {
+			stop()
+			must(t, busy.Wait())
+		}()
+		must(t, first.Mkdir("d1", 0o755))
+		for i, m := range []*focifs.FS{first, mountHome(t, from)} {
+			must(t, m.MkdirAll("d0/"+names[i], 0o755))
+			busy.Go(func() error { return shuffle(ctx, m, names[i], &rounds[i]) })
 		}
-	}
-	stop()
-	for k, dir := range dirs {
-		to, m := restoreHome(t, dir)
-		for i, name := range names {
-			if got := shuffled(t, m, name); got < before[k][i] {
-				t.Errorf("%s is at round %d, but round %d was complete before the backup", name, got, before[k][i])
+		dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}[:testmain.Size(2, 3)]
+		before := make([][2]int64, len(dirs))
+		for k, dir := range dirs {
+			last := [2]int64{rounds[0].Load(), rounds[1].Load()}
+			testwait.True(t, time.Minute, "both mounts make progress", func() bool { return rounds[0].Load() > last[0] && rounds[1].Load() > last[1] })
+			before[k] = [2]int64{rounds[0].Load(), rounds[1].Load()}
+			if r, err := Save(t.Context(), slow, dir, Options{}); err != nil || len(r.FileSystems) != 1 || r.Objects != 1 || len(r.Warnings) > 0 {
+				t.Fatalf("report %+v, %v", r, err)
 			}
 		}
-		if b := to.Bucket(home); !b.FileSystem || b.Quota == nil || b.Quota.Bytes != homeQuota {
-			t.Errorf("bucket %+v", b)
+		stop()
+		for k, dir := range dirs {
+			to, m := restoreHome(t, dir)
+			for i, name := range names {
+				if got := shuffled(t, m, name); got < before[k][i] {
+					t.Errorf("%s is at round %d, but round %d was complete before the backup", name, got, before[k][i])
+				}
+			}
+			if b := to.Bucket(home); !b.FileSystem || b.Quota == nil || b.Quota.Bytes != homeQuota {
+				t.Errorf("bucket %+v", b)
+			}
+			must(t, m.WriteFile("after", generation(0), 0o644))
+			requireClean(t, to)
 		}
-		must(t, m.WriteFile("after", generation(0), 0o644))
-		requireClean(t, to)
-	}
+	})
 }
 
 // While the destination is stalled, a mount deletes all files. The backup must still get their blocks.
 func TestSlowBackupPausesOnlyDeletion(t *testing.T) {
 	testmain.Slow(t)
-	_, from, m := startHomeOf(t, 1, fsformat.Format1)
-	writeBlocks(t, m)
-	janitor, err := volume.Open(t.Context(), from, home, volume.Options{})
-	must(t, err)
-	defer func() { must(t, janitor.Close(t.Context())) }()
-	var changed error
-	stalled := onFile(1, func() {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		defer cancel()
-		for i := 0; i < numBlocks && changed == nil; i++ {
-			changed = m.WithContext(ctx).Remove(fmt.Sprint("file", i))
+	bubble.Test(t, func(t *testing.T) {
+		_, from, m := startHomeOf(t, 1, fsformat.Format1)
+		writeBlocks(t, m)
+		janitor, err := volume.Open(t.Context(), from, home, volume.Options{})
+		must(t, err)
+		defer func() { must(t, janitor.Close(t.Context())) }()
+		var changed error
+		stalled := onFile(1, func() {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			for i := 0; i < numBlocks && changed == nil; i++ {
+				changed = m.WithContext(ctx).Remove(fmt.Sprint("file", i))
+			}
+			_ = m.Close() // This moves the files to the trash.
+			ctx, cancel = context.WithTimeout(ctx, time.Second)
+			defer cancel()
+			_ = janitor.Do(ctx, func(c *mount.Call) error { return c.Reclaim(true) }) // It must not succeed.
+		})
+		dir := t.TempDir()
+		r, err := Save(t.Context(), from, dir, Options{fs: stalled, Parallel: 1})
+		if err != nil || changed != nil || len(r.Warnings) > 0 {
+			t.Fatalf("backup: %+v, %v; changes during the backup: %v", r, err, changed)
 		}
-		_ = m.Close() // This moves the files to the trash.
-		ctx, cancel = context.WithTimeout(ctx, time.Second)
-		defer cancel()
-		_ = janitor.Do(ctx, func(c *mount.Call) error { return c.Reclaim(true) }) // It must not succeed.
+		_, restored := restoreHome(t, dir)
+		checkBlocks(t, restored, 0)
 	})
-	dir := t.TempDir()
-	r, err := Save(t.Context(), from, dir, Options{fs: stalled, Parallel: 1})
-	if err != nil || changed != nil || len(r.Warnings) > 0 {
-		t.Fatalf("backup: %+v, %v; changes during the backup: %v", r, err, changed)
-	}
-	_, restored := restoreHome(t, dir)
-	checkBlocks(t, restored, 0)
 }
 
 func TestDeadBackupIsResumed(t *testing.T) {
 	testmain.Slow(t)
-	cluster, from, m := startHome(t, 1)
-	writeBlocks(t, m)
-	dying, err := client.Dial(t.Context(), client.Config{Remotes: cluster.Addrs, Logger: testcluster.Logger()})
-	must(t, err)
-	dir := t.TempDir()
-	if _, err := Save(t.Context(), dying, dir, Options{Parallel: 1, FileBytes: 1, Patience: time.Second, fs: onFile(20, func() { _ = dying.Close() })}); err == nil {
-		t.Fatal("the backup succeeded without its client")
-	}
-	must(t, m.Remove("file0")) // Its block is in a finished file.
-	r, err := Save(t.Context(), from, dir, Options{})
-	if err != nil || r.Kept < numRanges+18 {
-		t.Fatalf("report %+v, %v", r, err)
-	}
-	_, restored := restoreHome(t, dir)
-	checkBlocks(t, restored, 1)
+	bubble.Test(t, func(t *testing.T) {
+		cluster, from, m := startHome(t, 1)
+		writeBlocks(t, m)
+		dying, err := client.Dial(t.Context(), client.Config{Remotes: cluster.Addrs, Network: cluster.Network, Logger: testcluster.Logger()})
+		must(t, err)
+		dir := t.TempDir()
+		if _, err := Save(t.Context(), dying, dir, Options{Parallel: 1, FileBytes: 1, Patience: time.Second, fs: onFile(20, func() { _ = dying.Close() })}); err == nil {
+			t.Fatal("the backup succeeded without its client")
+		}
+		must(t, m.Remove("file0")) // Its block is in a finished file.
+		r, err := Save(t.Context(), from, dir, Options{})
+		if err != nil || r.Kept < numRanges+18 {
+			t.Fatalf("report %+v, %v", r, err)
+		}
+		_, restored := restoreHome(t, dir)
+		checkBlocks(t, restored, 1)
+	})
 }
 
 func TestDeadFreezeUnblocksMounts(t *testing.T) {
 	testmain.Slow(t)
-	_, from, m := startHome(t, 1)
-	backup, err := volume.Open(t.Context(), from, home, volume.Options{})
-	must(t, err)
-	must(t, backup.Do(t.Context(), (*mount.Call).Freeze))
-	short, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-	defer cancel()
-	if m.WithContext(short).Mkdir("blocked", 0o755) == nil {
-		t.Error("a change succeeded during the freeze")
-	}
-	_ = backup.Close(short) // The context has ended, so the volume stops as if it had crashed.
-	must(t, testwait.Return(t, time.Minute, "a change after the backup has died", func() error { return m.Mkdir("dir", 0o755) }))
+	bubble.Test(t, func(t *testing.T) {
+		_, from, m := startHome(t, 1)
+		backup, err := volume.Open(t.Context(), from, home, volume.Options{})
+		must(t, err)
+		must(t, backup.Do(t.Context(), (*mount.Call).Freeze))
+		short, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+		defer cancel()
+		if m.WithContext(short).Mkdir("blocked", 0o755) == nil {
+			t.Error("a change succeeded during the freeze")
+		}
+		_ = backup.Close(short) // The context has ended, so the volume stops as if it had crashed.
+		must(t, testwait.Return(t, time.Minute, "a change after the backup has died", func() error { return m.Mkdir("dir", 0o755) }))
+	})
 }
 
 func TestBackupFailsIfItsFreezeExpires(t *testing.T) {
-	_, from, m := startHomeOf(t, 1, fsformat.Format1)
-	writeBlocks(t, m)
-	s := from.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata})
-	// Another mount marks the backup's session as dead, as it does when the heartbeats stop.
-	expire := func() error {
-		data, _, err := fscopy.Get(t.Context(), s, foci.Name{Bucket: home, Key: fsformat.FreezeKey})
-		if err != nil {
+	bubble.Test(t, func(t *testing.T) {
+		_, from, m := startHomeOf(t, 1, fsformat.Format1)
+		writeBlocks(t, m)
+		s := from.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata})
+		// Another mount marks the backup's session as dead, as it does when the heartbeats stop.
+		expire := func() error {
+			data, _, err := fscopy.Get(t.Context(), s, foci.Name{Bucket: home, Key: fsformat.FreezeKey})
+			if err != nil {
+				return err
+			}
+			freeze, _ := fsformat.DecodeFreeze(data)
+			_, err = s.Update(t.Context(), foci.Name{Bucket: home, Key: freeze.Owner.Key()}, client.UpdateOptions{}, func(old []byte, _ *client.Info) ([]byte, error) {
+				session, err := fsformat.DecodeSession(old)
+				session.State = fsformat.Dead
+				return session.Encode(), err
+			})
+			if err == nil {
+				_, err = fscheck.Check(t.Context(), from, home, fscheck.Options{})
+			}
 			return err
 		}
-		freeze, _ := fsformat.DecodeFreeze(data)
-		_, err = s.Update(t.Context(), foci.Name{Bucket: home, Key: freeze.Owner.Key()}, client.UpdateOptions{}, func(old []byte, _ *client.Info) ([]byte, error) {
-			session, err := fsformat.DecodeSession(old)
-			session.State = fsformat.Dead
-			return session.Encode(), err
-		})
-		if err == nil {
-			_, err = fscheck.Check(t.Context(), from, home, fscheck.Options{})
+		var expired error
+		dir := t.TempDir()
+		_, err := Save(t.Context(), from, dir, Options{fs: onFile(1, func() { expired = expire() })})
+		must(t, expired)
+		if err == nil || !strings.Contains(err.Error(), "freeze expired") {
+			t.Errorf("error %v", err)
 		}
-		return err
-	}
-	var expired error
-	dir := t.TempDir()
-	_, err := Save(t.Context(), from, dir, Options{fs: onFile(1, func() { expired = expire() })})
-	must(t, expired)
-	if err == nil || !strings.Contains(err.Error(), "freeze expired") {
-		t.Errorf("error %v", err)
-	}
-	if _, err := Verify(t.Context(), dir, Options{}); foci.KindOf(err) != foci.NotFound {
-		t.Errorf("the failed backup has a manifest: %v", err)
-	}
+		if _, err := Verify(t.Context(), dir, Options{}); foci.KindOf(err) != foci.NotFound {
+			t.Errorf("the failed backup has a manifest: %v", err)
+		}
+	})
 }
 
 func TestRestoreOfFileSystem(t *testing.T) {
-	_, from, m := startHome(t, 1)
-	writeBlocks(t, m)
-	dir := t.TempDir()
-	_, err := Save(t.Context(), from, dir, Options{})
-	must(t, err)
-	if _, err := Restore(t.Context(), from, dir, Options{}); err == nil || !strings.Contains(err.Error(), "not empty") {
-		t.Errorf("restore over a mounted file system: %v", err)
-	}
-
-	// The operator chooses the groups. The first run stops after it has stored the blocks.
-	_, to := start(t, 2, 2)
-	must(t, to.CreateBucket(t.Context(), home, client.BucketOptions{Groups: []foci.Group{2}}))
-	metadata := filepath.Join(dir, archive.FileSystemFileName(home, 2))
-	var progress Progress
-	failing := vfs.WithErrors(vfs.OS(), func(op vfs.Op) error {
-		if op.Path == metadata && progress.Objects.Load() > 0 {
-			return os.ErrPermission
+	bubble.Test(t, func(t *testing.T) {
+		_, from, m := startHome(t, 1)
+		writeBlocks(t, m)
+		dir := t.TempDir()
+		_, err := Save(t.Context(), from, dir, Options{})
+		must(t, err)
+		if _, err := Restore(t.Context(), from, dir, Options{}); err == nil || !strings.Contains(err.Error(), "not empty") {
+			t.Errorf("restore over a mounted file system: %v", err)
 		}
-		return nil
-	})
-	if _, err := Restore(t.Context(), to, dir, Options{fs: failing, Parallel: 1, Progress: &progress}); err == nil {
-		t.Fatal("the restore succeeded without a file")
-	}
-	if _, err := focifs.Open(t.Context(), to, home, focifs.Options{}); err == nil {
-		t.Fatal("a partly restored file system was mounted")
-	}
-	if r, err := Restore(t.Context(), to, dir, Options{}); err != nil || r.Kept != numRanges+1 {
-		t.Fatalf("report %+v, %v", r, err)
-	}
-	if b := to.Bucket(home); !b.FileSystem || !slices.Equal(b.Groups, []foci.Group{2}) {
-		t.Errorf("bucket %+v", b)
-	}
-	requireClean(t, to)
-	checkBlocks(t, mountHome(t, to), 0)
 
-	must(t, os.Truncate(metadata, 200))
-	if _, err := Verify(t.Context(), dir, Options{}); foci.KindOf(err) != foci.Corrupt {
-		t.Errorf("verification of a truncated file: %v", err)
-	}
+		// The operator chooses the groups. The first run stops after it has stored the blocks.
+		_, to := startManual(t, 2, 2, nil)
+		must(t, to.CreateBucket(t.Context(), home, client.BucketOptions{Groups: []foci.Group{2}}))
+		metadata := filepath.Join(dir, archive.FileSystemFileName(home, 2))
+		var progress Progress
+		failing := vfs.WithErrors(vfs.OS(), func(op vfs.Op) error {
+			if op.Path == metadata && progress.Objects.Load() > 0 {
+				return os.ErrPermission
+			}
+			return nil
+		})
+		if _, err := Restore(t.Context(), to, dir, Options{fs: failing, Parallel: 1, Progress: &progress}); err == nil {
+			t.Fatal("the restore succeeded without a file")
+		}
+		if _, err := focifs.Open(t.Context(), to, home, focifs.Options{}); err == nil {
+			t.Fatal("a partly restored file system was mounted")
+		}
+		if r, err := Restore(t.Context(), to, dir, Options{}); err != nil || r.Kept != numRanges+1 {
+			t.Fatalf("report %+v, %v", r, err)
+		}
+		if b := to.Bucket(home); !b.FileSystem || !slices.Equal(b.Groups, []foci.Group{2}) {
+			t.Errorf("bucket %+v", b)
+		}
+		requireClean(t, to)
+		checkBlocks(t, mountHome(t, to), 0)
+
+		must(t, os.Truncate(metadata, 200))
+		if _, err := Verify(t.Context(), dir, Options{}); foci.KindOf(err) != foci.Corrupt {
+			t.Errorf("verification of a truncated file: %v", err)
+		}
+	})
 }
 
 func TestBackupWarnsOfDamagedAndUnfinishedFileSystems(t *testing.T) {
-	_, from, m := startHome(t, 1)
-	writeBlocks(t, m)
-	info, err := m.Stat("file0")
-	must(t, err)
-	must(t, m.Close())
-	page := fsformat.Ino(info.Sys().(*focifs.Stat).Ino).Page()
-	put(t, from.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata}), foci.Name{Bucket: home, Key: page.Key()}, []byte("garbage"))
-	must(t, from.CreateBucket(t.Context(), "unfinished", client.BucketOptions{FileSystem: true}))
-	r, err := Save(t.Context(), from, t.TempDir(), Options{})
-	if err != nil || len(r.Warnings) != 2 || len(r.FileSystems) != 1 || r.FileSystems[0].Objects < numBlocks {
-		t.Fatalf("report %+v, %v; want two warnings and all blocks", r, err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		_, from, m := startHome(t, 1)
+		writeBlocks(t, m)
+		info, err := m.Stat("file0")
+		must(t, err)
+		must(t, m.Close())
+		page := fsformat.Ino(info.Sys().(*focifs.Stat).Ino).Page()
+		put(t, from.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata}), foci.Name{Bucket: home, Key: page.Key()}, []byte("garbage"))
+		must(t, from.CreateBucket(t.Context(), "unfinished", client.BucketOptions{FileSystem: true}))
+		r, err := Save(t.Context(), from, t.TempDir(), Options{})
+		if err != nil || len(r.Warnings) != 2 || len(r.FileSystems) != 1 || r.FileSystems[0].Objects < numBlocks {
+			t.Fatalf("report %+v, %v; want two warnings and all blocks", r, err)
+		}
+	})
 }

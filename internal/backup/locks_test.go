@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/archive"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -52,45 +53,47 @@ func fillLocks(t *testing.T, c *client.Client) client.VersionID {
 func TestRestoreKeepsObjectLocks(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	_, from := start(t, usualNodes, usualNodes)
-	large := fillLocks(t, from)
-	s := from.Session(client.SessionOptions{})
-	want := append(versionsOf(t, s, "books"), locksOf(t, s)...)
-	dir := t.TempDir()
-	check[Report](t)(Save(t.Context(), from, dir, Options{}))
+	bubble.Test(t, func(t *testing.T) {
+		_, from := start(t, usualNodes)
+		large := fillLocks(t, from)
+		s := from.Session(client.SessionOptions{})
+		want := append(versionsOf(t, s, "books"), locksOf(t, s)...)
+		dir := t.TempDir()
+		check[Report](t)(Save(t.Context(), from, dir, Options{}))
 
-	_, to := start(t, usualNodes, usualNodes)
-	if err := errors.Join(to.CreateBucket(t.Context(), "books", client.BucketOptions{}),
-		to.SetBucket(t.Context(), "books", client.BucketSettings{Versioning: client.VersioningEnabled, ObjectLock: &booksLock})); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := Restore(t.Context(), to, dir, Options{}); err == nil || !strings.Contains(err.Error(), "no bucket has object lock yet") {
-		t.Fatalf("a restore into a locked bucket: %v", err)
-	}
-	check[bool](t)(true, to.RemoveBucket(t.Context(), "books", client.BucketOptions{}))
-	check[Report](t)(Restore(t.Context(), to, dir, Options{}))
+		_, to := start(t, usualNodes)
+		if err := errors.Join(to.CreateBucket(t.Context(), "books", client.BucketOptions{}),
+			to.SetBucket(t.Context(), "books", client.BucketSettings{Versioning: client.VersioningEnabled, ObjectLock: &booksLock})); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Restore(t.Context(), to, dir, Options{}); err == nil || !strings.Contains(err.Error(), "no bucket has object lock yet") {
+			t.Fatalf("a restore into a locked bucket: %v", err)
+		}
+		check[bool](t)(true, to.RemoveBucket(t.Context(), "books", client.BucketOptions{}))
+		check[Report](t)(Restore(t.Context(), to, dir, Options{}))
 
-	// A run that was interrupted at its very end applies the locks again.
-	o := Options{}.defaults()
-	again := newRestoring(to, &directory{o.fs, dir, check[*archive.Manifest](t)(archive.ReadManifest(o.fs, dir))}, o)
-	check[bool](t)(true, again.applyLocks(t.Context()))
+		// A run that was interrupted at its very end applies the locks again.
+		o := Options{}.defaults()
+		again := newRestoring(to, &directory{o.fs, dir, check[*archive.Manifest](t)(archive.ReadManifest(o.fs, dir))}, o)
+		check[bool](t)(true, again.applyLocks(t.Context()))
 
-	s = to.Session(client.SessionOptions{BypassGovernance: true})
-	if got := append(versionsOf(t, s, "books"), locksOf(t, s)...); !slices.Equal(got, want) {
-		t.Errorf("restored %q, want %q", got, want)
-	}
-	if l := to.Bucket("books").ObjectLock; l == nil || *l != booksLock {
-		t.Errorf("the restored bucket has the lock %+v", l)
-	}
-	if _, err := s.DeleteVersion(t.Context(), key("large"), large); !errors.Is(err, foci.ErrLocked) {
-		t.Errorf("deleting the restored version: %v", err)
-	}
+		s = to.Session(client.SessionOptions{BypassGovernance: true})
+		if got := append(versionsOf(t, s, "books"), locksOf(t, s)...); !slices.Equal(got, want) {
+			t.Errorf("restored %q, want %q", got, want)
+		}
+		if l := to.Bucket("books").ObjectLock; l == nil || *l != booksLock {
+			t.Errorf("the restored bucket has the lock %+v", l)
+		}
+		if _, err := s.DeleteVersion(t.Context(), key("large"), large); !errors.Is(err, foci.ErrLocked) {
+			t.Errorf("deleting the restored version: %v", err)
+		}
 
-	// A changed lock is detected, even if the file stays well-formed.
-	path := filepath.Join(dir, archive.LockFileName)
-	text := bytes.Replace(check[[]byte](t)(os.ReadFile(path)), []byte("compliance"), []byte("governance"), 1)
-	check[bool](t)(true, os.WriteFile(path, text, 0o600))
-	if _, err := Verify(t.Context(), dir, Options{}); foci.KindOf(err) != foci.Corrupt {
-		t.Errorf("verifying a backup with a changed lock: %v", err)
-	}
+		// A changed lock is detected, even if the file stays well-formed.
+		path := filepath.Join(dir, archive.LockFileName)
+		text := bytes.Replace(check[[]byte](t)(os.ReadFile(path)), []byte("compliance"), []byte("governance"), 1)
+		check[bool](t)(true, os.WriteFile(path, text, 0o600))
+		if _, err := Verify(t.Context(), dir, Options{}); foci.KindOf(err) != foci.Corrupt {
+			t.Errorf("verifying a backup with a changed lock: %v", err)
+		}
+	})
 }

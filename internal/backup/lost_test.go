@@ -19,6 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/core/schedule"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -50,7 +51,7 @@ var doomedContent = string(random(100<<10, 1)) + doomed
 // startWithLosses starts a cluster in which each object has lost a different part of its log.
 func startWithLosses(t *testing.T) *client.Client {
 	t.Helper()
-	cluster, from := start(t, 1, 1)
+	cluster, from := start(t, 1)
 	ctx, s := t.Context(), from.Session(client.SessionOptions{})
 	must(t, from.CreateBucket(ctx, "films", client.BucketOptions{}))
 	must(t, from.SetBucket(ctx, "films", client.BucketSettings{Versioning: client.VersioningEnabled}))
@@ -79,50 +80,52 @@ func startWithLosses(t *testing.T) *client.Client {
 func TestBackupContinuesAfterLostObjects(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	ctx, from := t.Context(), startWithLosses(t)
-	lostBooks := []string{"books/replaced", "books/appended", "books/large", "books/" + doomed}
-	lostFilms := []string{"films/noncurrent", "films/current"}
-	lost := slices.Concat(lostBooks, lostFilms)
+	bubble.Test(t, func(t *testing.T) {
+		ctx, from := t.Context(), startWithLosses(t)
+		lostBooks := []string{"books/replaced", "books/appended", "books/large", "books/" + doomed}
+		lostFilms := []string{"films/noncurrent", "films/current"}
+		lost := slices.Concat(lostBooks, lostFilms)
 
-	dir, store := t.TempDir(), repo.Directory(t.TempDir())
-	interrupted := Options{fs: refusingManifest{vfs.OS()}}
-	if _, err := Save(ctx, from, dir, interrupted); !errors.Is(err, os.ErrPermission) {
-		t.Fatalf("the interrupted backup returned %v", err)
-	}
-	r, err := Save(ctx, from, dir, Options{})
-	wantLosses(t, "resumed", r.Failures, err, lost...)
-	for _, kind := range []string{"full", "incremental"} {
-		r, err := SaveTo(ctx, from, store, Plan{}, Options{})
-		wantLosses(t, kind, r.Failures, err, lost...)
-		if !r.Incomplete || len(r.Omitted) != len(lost) {
-			t.Errorf("the %s backup has the omissions %q", kind, r.Omitted)
+		dir, store := t.TempDir(), repo.Directory(t.TempDir())
+		interrupted := Options{fs: refusingManifest{vfs.OS()}}
+		if _, err := Save(ctx, from, dir, interrupted); !errors.Is(err, os.ErrPermission) {
+			t.Fatalf("the interrupted backup returned %v", err)
 		}
-	}
-	wantContent := func(kind string, s *client.Session, books, films string) {
-		t.Helper()
-		if got := stateOf(t, s, books).content; !maps.Equal(got, map[string]string{"intact": "intact", "history": "new"}) {
-			t.Errorf("%s: bucket %s has %.20q", kind, books, got)
-		}
-		if got := stateOf(t, s, films).content; !maps.Equal(got, map[string]string{"noncurrent": "new"}) {
-			t.Errorf("%s: bucket %s has %.20q", kind, films, got)
-		}
-		if got := versionsOf(t, s, films); len(got) != 3 {
-			t.Errorf("%s: bucket %s has the versions %q, want two versions and a delete marker", kind, films, got)
-		}
-	}
-	for kind, source := range map[string]Source{"single": check[Source](t)(OpenDirectory(dir, Options{})), "repo": open(t, store, "")} {
-		_, to := start(t, 1, 1)
-		if r := check[Report](t)(RestoreFrom(ctx, to, source, Options{})); len(r.Warnings) != len(lost) {
-			t.Errorf("%s: the restore has the warnings %q", kind, r.Warnings)
-		}
-		restored := to.Session(client.SessionOptions{})
-		wantContent(kind, restored, "books", "films")
-		for bucket, lost := range map[string][]string{"books": lostBooks, "films": lostFilms} {
-			r, err := RestorePart(ctx, to, source, Request{Selection: Selection{Bucket: bucket}, ToBucket: bucket + "-copy"}, Options{})
+		r, err := Save(ctx, from, dir, Options{})
+		wantLosses(t, "resumed", r.Failures, err, lost...)
+		for _, kind := range []string{"full", "incremental"} {
+			r, err := SaveTo(ctx, from, store, Plan{}, Options{})
 			wantLosses(t, kind, r.Failures, err, lost...)
+			if !r.Incomplete || len(r.Omitted) != len(lost) {
+				t.Errorf("the %s backup has the omissions %q", kind, r.Omitted)
+			}
 		}
-		wantContent(kind, restored, "books-copy", "films-copy")
-	}
+		wantContent := func(kind string, s *client.Session, books, films string) {
+			t.Helper()
+			if got := stateOf(t, s, books).content; !maps.Equal(got, map[string]string{"intact": "intact", "history": "new"}) {
+				t.Errorf("%s: bucket %s has %.20q", kind, books, got)
+			}
+			if got := stateOf(t, s, films).content; !maps.Equal(got, map[string]string{"noncurrent": "new"}) {
+				t.Errorf("%s: bucket %s has %.20q", kind, films, got)
+			}
+			if got := versionsOf(t, s, films); len(got) != 3 {
+				t.Errorf("%s: bucket %s has the versions %q, want two versions and a delete marker", kind, films, got)
+			}
+		}
+		for kind, source := range map[string]Source{"single": check[Source](t)(OpenDirectory(dir, Options{})), "repo": open(t, store, "")} {
+			_, to := start(t, 1)
+			if r := check[Report](t)(RestoreFrom(ctx, to, source, Options{})); len(r.Warnings) != len(lost) {
+				t.Errorf("%s: the restore has the warnings %q", kind, r.Warnings)
+			}
+			restored := to.Session(client.SessionOptions{})
+			wantContent(kind, restored, "books", "films")
+			for bucket, lost := range map[string][]string{"books": lostBooks, "films": lostFilms} {
+				r, err := RestorePart(ctx, to, source, Request{Selection: Selection{Bucket: bucket}, ToBucket: bucket + "-copy"}, Options{})
+				wantLosses(t, kind, r.Failures, err, lost...)
+			}
+			wantContent(kind, restored, "books-copy", "films-copy")
+		}
+	})
 }
 
 // refusingManifest interrupts a backup after all other files are finished.
@@ -137,139 +140,151 @@ func (f refusingManifest) Rename(from, to string) error {
 
 func TestLastCopyOfALostObjectNeverExpires(t *testing.T) {
 	t.Parallel()
-	cluster, c := start(t, 1, 1)
-	ctx, s, store := t.Context(), c.Session(client.SessionOptions{}), repo.Directory(t.TempDir())
-	var ids []string
-	backUp := func(want error) {
-		t.Helper()
-		r, err := SaveTo(ctx, c, store, Plan{Full: true, Schedule: "daily"}, Options{})
-		if !errors.Is(err, want) {
-			t.Fatalf("backup %d returned %v, want %v", len(ids), err, want)
+	bubble.Test(t, func(t *testing.T) {
+		cluster, c := start(t, 1)
+		ctx, s, store := t.Context(), c.Session(client.SessionOptions{}), repo.Directory(t.TempDir())
+		var ids []string
+		backUp := func(want error) {
+			t.Helper()
+			r, err := SaveTo(ctx, c, store, Plan{Full: true, Schedule: "daily"}, Options{})
+			if !errors.Is(err, want) {
+				t.Fatalf("backup %d returned %v, want %v", len(ids), err, want)
+			}
+			ids = append(ids, r.Backup)
 		}
-		ids = append(ids, r.Backup)
-	}
-	wantExpired := func(want ...string) {
-		t.Helper()
-		scheduled := repo.Expired(check[[]repo.Backup](t)(repo.List(ctx, store)), "daily", schedule.Retention{Last: 1})
-		if pruned := selected(t, store, repo.Policy{Keep: 1}); !slices.Equal(scheduled, want) || !slices.Equal(pruned, want) {
-			t.Errorf("of %q, the schedule removes %q and a prune removes %q, want %q", ids, scheduled, pruned, want)
+		wantExpired := func(want ...string) {
+			t.Helper()
+			scheduled := repo.Expired(check[[]repo.Backup](t)(repo.List(ctx, store)), "daily", schedule.Retention{Last: 1})
+			if pruned := selected(t, store, repo.Policy{Keep: 1}); !slices.Equal(scheduled, want) || !slices.Equal(pruned, want) {
+				t.Errorf("of %q, the schedule removes %q and a prune removes %q, want %q", ids, scheduled, pruned, want)
+			}
 		}
-	}
-	put(t, s, key("first"), []byte(doomedContent))
-	backUp(nil)
-	flipStored(t, doomed, cluster.Dir(0))
-	backUp(ErrIncomplete)
-	put(t, s, key("second"), []byte(doomedContent))
-	backUp(ErrIncomplete)
-	wantExpired(ids[1])
-	flipStored(t, doomed, cluster.Dir(0))
-	backUp(ErrIncomplete)
-	wantExpired(ids[1]) // The third backup has the last copy of the second object.
+		put(t, s, key("first"), []byte(doomedContent))
+		backUp(nil)
+		flipStored(t, doomed, cluster.Dir(0))
+		backUp(ErrIncomplete)
+		put(t, s, key("second"), []byte(doomedContent))
+		backUp(ErrIncomplete)
+		wantExpired(ids[1])
+		flipStored(t, doomed, cluster.Dir(0))
+		backUp(ErrIncomplete)
+		wantExpired(ids[1]) // The third backup has the last copy of the second object.
 
-	put(t, s, key("first"), []byte("restored"))
-	check[foci.Version](t)(s.Remove(ctx, key("second")))
-	backUp(nil)
-	wantExpired(ids[:4]...)
+		put(t, s, key("first"), []byte("restored"))
+		check[foci.Version](t)(s.Remove(ctx, key("second")))
+		backUp(nil)
+		wantExpired(ids[:4]...)
+	})
 }
 
 func TestOutageIsNotALoss(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	cluster, c := start(t, 3, 3)
-	ctx, s := t.Context(), c.Session(client.SessionOptions{Ack: foci.All})
-	put(t, s, key("a"), []byte(doomedContent))
-	must(t, cluster.Stop(2))
-	flipStored(t, doomed, cluster.Dir(0), cluster.Dir(1))
-	if _, err := Save(ctx, c, t.TempDir(), Options{Patience: time.Second}); err == nil || errors.Is(err, ErrIncomplete) {
-		t.Fatalf("without the only intact replica, the backup returned %v", err)
-	}
-	must(t, cluster.Start(2))
-	check[Report](t)(Save(ctx, c, t.TempDir(), Options{}))
+	bubble.Test(t, func(t *testing.T) {
+		cluster, c := start(t, 3)
+		ctx, s := t.Context(), c.Session(client.SessionOptions{Ack: foci.All})
+		put(t, s, key("a"), []byte(doomedContent))
+		must(t, cluster.Stop(2))
+		flipStored(t, doomed, cluster.Dir(0), cluster.Dir(1))
+		if _, err := Save(ctx, c, t.TempDir(), Options{Patience: time.Second}); err == nil || errors.Is(err, ErrIncomplete) {
+			t.Fatalf("without the only intact replica, the backup returned %v", err)
+		}
+		must(t, cluster.Start(2))
+		check[Report](t)(Save(ctx, c, t.TempDir(), Options{}))
+	})
 }
 
 func TestLostBlockSparesTheOtherFiles(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	cluster, c := start(t, 1, 1)
-	must(t, volume.Create(t.Context(), c, "home", volume.CreateOptions{Mode: 0o777}))
-	files := mountHome(t, c)
-	writeBlocks(t, files)
-	must(t, errors.Join(files.WriteFile("lost", bytes.Repeat([]byte(doomedContent), 10), 0o644), files.Sync()))
-	flipStored(t, doomed, cluster.Dir(0))
-	dir := t.TempDir()
-	r, err := Save(t.Context(), c, dir, Options{})
-	wantLosses(t, "single", r.Failures, err, "object home/")
-	_, to := start(t, 1, 1)
-	check[Report](t)(Restore(t.Context(), to, dir, Options{}))
-	checkBlocks(t, mountHome(t, to), 0)
+	bubble.Test(t, func(t *testing.T) {
+		cluster, c := start(t, 1)
+		must(t, volume.Create(t.Context(), c, "home", volume.CreateOptions{Mode: 0o777}))
+		files := mountHome(t, c)
+		writeBlocks(t, files)
+		must(t, errors.Join(files.WriteFile("lost", bytes.Repeat([]byte(doomedContent), 10), 0o644), files.Sync()))
+		flipStored(t, doomed, cluster.Dir(0))
+		dir := t.TempDir()
+		r, err := Save(t.Context(), c, dir, Options{})
+		wantLosses(t, "single", r.Failures, err, "object home/")
+		_, to := start(t, 1)
+		check[Report](t)(Restore(t.Context(), to, dir, Options{}))
+		checkBlocks(t, mountHome(t, to), 0)
+	})
 }
 
 func TestCodedObjectIsLostWithTooFewShards(t *testing.T) {
 	t.Parallel()
-	cluster, c := start(t, 3, 3)
-	ctx := t.Context()
-	must(t, c.CreateBucket(ctx, "books", client.BucketOptions{Erasure: "2+1", ErasureMinSize: 32 << 10, AcceptLowerRedundancy: true}))
-	const first, second = "<first shard>", "<second shard>"
-	put(t, c.Session(client.SessionOptions{Ack: foci.All}), key("coded"), []byte(first+string(random(200<<10, 1))+second))
-	flipStored(t, first, cluster.Dir(0), cluster.Dir(1), cluster.Dir(2))
-	flipStored(t, second, cluster.Dir(0), cluster.Dir(1), cluster.Dir(2))
-	r, err := Save(ctx, c, t.TempDir(), Options{})
-	wantLosses(t, "single", r.Failures, err, "books/coded")
+	bubble.Test(t, func(t *testing.T) {
+		cluster, c := start(t, 3)
+		ctx := t.Context()
+		must(t, c.CreateBucket(ctx, "books", client.BucketOptions{Erasure: "2+1", ErasureMinSize: 32 << 10, AcceptLowerRedundancy: true}))
+		const first, second = "<first shard>", "<second shard>"
+		put(t, c.Session(client.SessionOptions{Ack: foci.All}), key("coded"), []byte(first+string(random(200<<10, 1))+second))
+		flipStored(t, first, cluster.Dir(0), cluster.Dir(1), cluster.Dir(2))
+		flipStored(t, second, cluster.Dir(0), cluster.Dir(1), cluster.Dir(2))
+		r, err := Save(ctx, c, t.TempDir(), Options{})
+		wantLosses(t, "single", r.Failures, err, "books/coded")
+	})
 }
 
 // A restore does not replace a version that the cluster lists, so the lost version must be deleted first.
 func TestLostVersionIsRestoredAfterItsDeletion(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	cluster, c := start(t, 1, 1)
-	ctx, s, earlier := t.Context(), c.Session(client.SessionOptions{}), t.TempDir()
-	must(t, c.CreateBucket(ctx, "films", client.BucketOptions{}))
-	must(t, c.SetBucket(ctx, "films", client.BucketSettings{Versioning: client.VersioningEnabled}))
-	put(t, s, film("a"), []byte("old"))
-	put(t, s, film("a"), []byte(doomedContent))
-	lost := check[client.Info](t)(s.Stat(ctx, film("a"))).VersionID
-	check[Report](t)(Save(ctx, c, earlier, Options{}))
-	flipStored(t, doomed, cluster.Dir(0))
-	r, err := Save(ctx, c, t.TempDir(), Options{})
-	wantLosses(t, "single", r.Failures, err, "films/a")
+	bubble.Test(t, func(t *testing.T) {
+		cluster, c := start(t, 1)
+		ctx, s, earlier := t.Context(), c.Session(client.SessionOptions{}), t.TempDir()
+		must(t, c.CreateBucket(ctx, "films", client.BucketOptions{}))
+		must(t, c.SetBucket(ctx, "films", client.BucketSettings{Versioning: client.VersioningEnabled}))
+		put(t, s, film("a"), []byte("old"))
+		put(t, s, film("a"), []byte(doomedContent))
+		lost := check[client.Info](t)(s.Stat(ctx, film("a"))).VersionID
+		check[Report](t)(Save(ctx, c, earlier, Options{}))
+		flipStored(t, doomed, cluster.Dir(0))
+		r, err := Save(ctx, c, t.TempDir(), Options{})
+		wantLosses(t, "single", r.Failures, err, "films/a")
 
-	source := check[Source](t)(OpenDirectory(earlier, Options{}))
-	check[client.ObjectVersion](t)(s.DeleteVersion(ctx, film("a"), lost))
-	check[PartReport](t)(RestorePart(ctx, c, source, Request{Selection: Selection{Bucket: "films", Key: "a"}}, Options{}))
-	later := t.TempDir()
-	check[Report](t)(Save(ctx, c, later, Options{}))
-	_, to := start(t, 1, 1)
-	check[Report](t)(Restore(ctx, to, later, Options{}))
-	if got := stateOf(t, to.Session(client.SessionOptions{}), "films").content["a"]; got != doomedContent {
-		t.Errorf("the later backup has the content %.20q", got)
-	}
+		source := check[Source](t)(OpenDirectory(earlier, Options{}))
+		check[client.ObjectVersion](t)(s.DeleteVersion(ctx, film("a"), lost))
+		check[PartReport](t)(RestorePart(ctx, c, source, Request{Selection: Selection{Bucket: "films", Key: "a"}}, Options{}))
+		later := t.TempDir()
+		check[Report](t)(Save(ctx, c, later, Options{}))
+		_, to := start(t, 1)
+		check[Report](t)(Restore(ctx, to, later, Options{}))
+		if got := stateOf(t, to.Session(client.SessionOptions{}), "films").content["a"]; got != doomedContent {
+			t.Errorf("the later backup has the content %.20q", got)
+		}
+	})
 }
 
 func TestOverwriteReplacesLostContent(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	cluster, c := start(t, 3, 3)
-	ctx, s, dir := t.Context(), c.Session(client.SessionOptions{Ack: foci.All}), t.TempDir()
-	must(t, c.CreateBucket(ctx, "films", client.BucketOptions{}))
-	must(t, c.SetBucket(ctx, "films", client.BucketSettings{Versioning: client.VersioningEnabled}))
-	names := []foci.Name{key("a"), key(doomed), film("a")} // The second object also loses its head.
-	for _, n := range names {
-		put(t, s, n, []byte(doomedContent))
-	}
-	check[Report](t)(Save(ctx, c, dir, Options{}))
-	flipStored(t, doomed, cluster.Dir(0), cluster.Dir(1), cluster.Dir(2))
-	source := check[Source](t)(OpenDirectory(dir, Options{}))
-	for _, n := range names {
-		r, err := RestorePart(ctx, c, source, Request{Selection: Selection{Bucket: n.Bucket, Key: n.Key}, Overwrite: true}, Options{})
-		if err != nil || r.Restored != 1 {
-			t.Fatalf("the restore of %v returned %+v, %v", n, r, err)
+	bubble.Test(t, func(t *testing.T) {
+		cluster, c := start(t, 3)
+		ctx, s, dir := t.Context(), c.Session(client.SessionOptions{Ack: foci.All}), t.TempDir()
+		must(t, c.CreateBucket(ctx, "films", client.BucketOptions{}))
+		must(t, c.SetBucket(ctx, "films", client.BucketSettings{Versioning: client.VersioningEnabled}))
+		names := []foci.Name{key("a"), key(doomed), film("a")} // The second object also loses its head.
+		for _, n := range names {
+			put(t, s, n, []byte(doomedContent))
 		}
-		content := check[*client.Reader](t)(s.Get(ctx, n, client.GetOptions{}))
-		got, err := io.ReadAll(content)
-		if err := errors.Join(err, content.Close()); err != nil || string(got) != doomedContent {
-			t.Errorf("%v has the content %.20q, %v", n, got, err)
+		check[Report](t)(Save(ctx, c, dir, Options{}))
+		flipStored(t, doomed, cluster.Dir(0), cluster.Dir(1), cluster.Dir(2))
+		source := check[Source](t)(OpenDirectory(dir, Options{}))
+		for _, n := range names {
+			r, err := RestorePart(ctx, c, source, Request{Selection: Selection{Bucket: n.Bucket, Key: n.Key}, Overwrite: true}, Options{})
+			if err != nil || r.Restored != 1 {
+				t.Fatalf("the restore of %v returned %+v, %v", n, r, err)
+			}
+			content := check[*client.Reader](t)(s.Get(ctx, n, client.GetOptions{}))
+			got, err := io.ReadAll(content)
+			if err := errors.Join(err, content.Close()); err != nil || string(got) != doomedContent {
+				t.Errorf("%v has the content %.20q, %v", n, got, err)
+			}
 		}
-	}
+	})
 }
 
 // The first bucket fills the list of losses, so the manifest does not name the lost object of the second bucket.

@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
 // oldUpload is a backup of one object, which names an upload that was old already when it did,
@@ -73,41 +74,45 @@ func restores(t *testing.T, to *client.Client, dir string, n foci.Name) {
 // a client sends it, but not if a restore does.
 func TestRestoreOldUpload(t *testing.T) {
 	t.Parallel()
-	n := key("old")
-	dir, _, _ := oldUpload(t, n)
-	_, to := start(t, 1, 1)
-	restores(t, to, dir, n)
+	bubble.Test(t, func(t *testing.T) {
+		n := key("old")
+		dir, _, _ := oldUpload(t, n)
+		_, to := start(t, 1)
+		restores(t, to, dir, n)
+	})
 }
 
 // TestRestoreGoesOnMuchLater: a restore was interrupted between the chunks of an object and the
 // object itself, and goes on after the time in which chunks that no object names are freed.
 func TestRestoreGoesOnMuchLater(t *testing.T) {
-	n := key("old")
-	dir, chunk, _ := oldUpload(t, n)
-	const age = 280 * time.Millisecond // the cluster looks for such chunks 28 times in that
-	_, to := startWith(t, 1, 1, func(_ int, cfg *node.Config) { cfg.UploadAge = age })
-	m, err := archive.ReadManifest(vfs.OS(), dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	o := Options{}.defaults()
-	r := newRestoring(to, &directory{o.fs, dir, m}, o)
-	if err := r.begin(t.Context(), to.Session(client.SessionOptions{})); err != nil {
-		t.Fatal(err)
-	}
-	if err := r.done.write(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	l := newLoader(t.Context(), r.cluster)
-	if err := errors.Join(l.store(&chunk), l.wait()); err != nil {
-		t.Fatal(err)
-	}
-	<-time.After(2 * age)
-	read := r.reader(0)
-	owners := read.owners(chunk.ID.Prefix())
-	q := wire.Pull{Target: owners.target(0), IDs: []foci.ID{chunk.ID}}
-	if got, _, err := ask[wire.Pulled](t.Context(), read, &q); err != nil || len(got.Logs[0].Entries) != 1 {
-		t.Fatalf("the chunk has been freed: %+v, %v", got, err)
-	}
-	restores(t, to, dir, n)
+	bubble.Test(t, func(t *testing.T) {
+		n := key("old")
+		dir, chunk, _ := oldUpload(t, n)
+		const age = 280 * time.Millisecond // the cluster looks for such chunks 28 times in that
+		_, to := startWith(t, 1, func(_ int, cfg *node.Config) { cfg.UploadAge = age })
+		m, err := archive.ReadManifest(vfs.OS(), dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		o := Options{}.defaults()
+		r := newRestoring(to, &directory{o.fs, dir, m}, o)
+		if err := r.begin(t.Context(), to.Session(client.SessionOptions{})); err != nil {
+			t.Fatal(err)
+		}
+		if err := r.done.write(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		l := newLoader(t.Context(), r.cluster)
+		if err := errors.Join(l.store(&chunk), l.wait()); err != nil {
+			t.Fatal(err)
+		}
+		bubble.Sleep(2 * age)
+		read := r.reader(0)
+		owners := read.owners(chunk.ID.Prefix())
+		q := wire.Pull{Target: owners.target(0), IDs: []foci.ID{chunk.ID}}
+		if got, _, err := ask[wire.Pulled](t.Context(), read, &q); err != nil || len(got.Logs[0].Entries) != 1 {
+			t.Fatalf("the chunk has been freed: %+v, %v", got, err)
+		}
+		restores(t, to, dir, n)
+	})
 }

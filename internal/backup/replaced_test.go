@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -21,48 +22,50 @@ import (
 func TestSaveOfReplacedObject(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	_, from := startWith(t, 1, 1, func(_ int, cfg *node.Config) { cfg.HistoryAge, cfg.SegmentBytes = -1, 1<<20 })
-	s, n := from.Session(client.SessionOptions{}), key("log")
-	for i := range 12 {
-		if _, err := s.Append(t.Context(), n, bytes.NewReader(random(1<<20, uint64(i))), 1<<20); err != nil {
-			t.Fatal(err)
-		}
-	}
-	var progress Progress
-	var once sync.Once
-	reached, replaced := make(chan struct{}), make(chan struct{})
-	fs := vfs.WithErrors(vfs.OS(), func(op vfs.Op) error {
-		if op.Kind == errorfs.OpFileWrite && progress.Bytes.Load() > 0 {
-			once.Do(func() { close(reached) })
-			select {
-			case <-replaced:
-			case <-t.Context().Done():
+	bubble.Test(t, func(t *testing.T) {
+		_, from := startWith(t, 1, func(_ int, cfg *node.Config) { cfg.HistoryAge, cfg.SegmentBytes = -1, 1<<20 })
+		s, n := from.Session(client.SessionOptions{}), key("log")
+		for i := range 12 {
+			if _, err := s.Append(t.Context(), n, bytes.NewReader(random(1<<20, uint64(i))), 1<<20); err != nil {
+				t.Fatal(err)
 			}
 		}
-		return nil
-	})
-	dir, saved := t.TempDir(), make(chan error, 1)
-	go func() {
-		_, err := Save(t.Context(), from, dir, Options{fs: fs, Progress: &progress})
-		saved <- err
-	}()
-	testwait.Receive(t, time.Minute, "the first records are saved", reached)
-	put(t, s, n, []byte("new"))
-	testwait.True(t, time.Minute, "the appends are dropped", func() bool {
-		all, err := from.Compactions(t.Context(), true)
-		return err == nil && !slices.ContainsFunc(all, func(n client.ProcessStatus[[]client.CompactionReport]) bool {
-			return n.Is == nil || (*n.Is)[0].Log > 3<<20
+		var progress Progress
+		var once sync.Once
+		reached, replaced := make(chan struct{}), make(chan struct{})
+		fs := vfs.WithErrors(vfs.OS(), func(op vfs.Op) error {
+			if op.Kind == errorfs.OpFileWrite && progress.Bytes.Load() > 0 {
+				once.Do(func() { close(reached) })
+				select {
+				case <-replaced:
+				case <-t.Context().Done():
+				}
+			}
+			return nil
 		})
+		dir, saved := t.TempDir(), make(chan error, 1)
+		go func() {
+			_, err := Save(t.Context(), from, dir, Options{fs: fs, Progress: &progress})
+			saved <- err
+		}()
+		testwait.Receive(t, time.Minute, "the first records are saved", reached)
+		put(t, s, n, []byte("new"))
+		testwait.True(t, time.Minute, "the appends are dropped", func() bool {
+			all, err := from.Compactions(t.Context(), true)
+			return err == nil && !slices.ContainsFunc(all, func(n client.ProcessStatus[[]client.CompactionReport]) bool {
+				return n.Is == nil || (*n.Is)[0].Log > 3<<20
+			})
+		})
+		close(replaced)
+		if err := <-saved; err != nil {
+			t.Fatal(err)
+		}
+		_, to := start(t, 1)
+		if _, err := Restore(t.Context(), to, dir, Options{}); err != nil {
+			t.Fatal(err)
+		}
+		if got := stateOf(t, to.Session(client.SessionOptions{}), n.Bucket).content[n.Key]; got != "new" {
+			t.Errorf("the restored object has %d bytes, want the new content", len(got))
+		}
 	})
-	close(replaced)
-	if err := <-saved; err != nil {
-		t.Fatal(err)
-	}
-	_, to := start(t, 1, 1)
-	if _, err := Restore(t.Context(), to, dir, Options{}); err != nil {
-		t.Fatal(err)
-	}
-	if got := stateOf(t, to.Session(client.SessionOptions{}), n.Bucket).content[n.Key]; got != "new" {
-		t.Errorf("the restored object has %d bytes, want the new content", len(got))
-	}
 }

@@ -8,26 +8,29 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/repo"
 	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
 func TestPolicyWithMirroredFileSystem(t *testing.T) {
 	t.Parallel()
-	_, c := start(t, 1, 1)
-	ctx, dir := t.Context(), t.TempDir()
-	store, replica := repo.Directory(dir), foci.Name{Bucket: home, Key: volume.ReplicaKey}
-	s := c.Session(client.SessionOptions{FileSystem: client.FileSystemAccepted})
-	must(t, volume.Create(ctx, c, home, volume.CreateOptions{}))
-	saveTo(t, c, store, Plan{})
-	put(t, s, replica, nil)
-	second, _ := saveTo(t, c, store, Plan{})
-	third, _ := saveTo(t, c, store, Plan{})
-	if ids := selected(t, store, repo.Policy{Keep: 1}); !slices.Equal(ids, []string{second.Backup}) || !third.Incomplete {
-		t.Errorf("the policy removes %q, want only the second backup; the third is %+v", ids, third)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		_, c := start(t, 1)
+		ctx, dir := t.Context(), t.TempDir()
+		store, replica := repo.Directory(dir), foci.Name{Bucket: home, Key: volume.ReplicaKey}
+		s := c.Session(client.SessionOptions{FileSystem: client.FileSystemAccepted})
+		must(t, volume.Create(ctx, c, home, volume.CreateOptions{}))
+		saveTo(t, c, store, Plan{})
+		put(t, s, replica, nil)
+		second, _ := saveTo(t, c, store, Plan{})
+		third, _ := saveTo(t, c, store, Plan{})
+		if ids := selected(t, store, repo.Policy{Keep: 1}); !slices.Equal(ids, []string{second.Backup}) || !third.Incomplete {
+			t.Errorf("the policy removes %q, want only the second backup; the third is %+v", ids, third)
+		}
 
-	check[foci.Version](t)(s.Remove(ctx, replica))
-	promoted, _ := saveTo(t, c, store, Plan{})
-	if ids := selected(t, store, repo.Policy{Keep: 1}); len(ids) != 3 || len(promoted.FileSystems) != 1 {
-		t.Errorf("after the backup %+v, the policy removes %q", promoted, ids)
-	}
+		check[foci.Version](t)(s.Remove(ctx, replica))
+		promoted, _ := saveTo(t, c, store, Plan{})
+		if ids := selected(t, store, repo.Policy{Keep: 1}); len(ids) != 3 || len(promoted.FileSystems) != 1 {
+			t.Errorf("after the backup %+v, the policy removes %q", promoted, ids)
+		}
+	})
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/foci-store/foci/internal/backup/archive"
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -55,7 +56,7 @@ var counted = foci.Name{Bucket: "busy", Key: "counted"}
 // returns when all objects are there.
 func overwrite(t *testing.T, s *client.Session) (stop func()) {
 	t.Helper()
-	const pause = 20 * time.Millisecond // Without a pause, the writers would take the CPU from the backup.
+	const pause = 20 * time.Millisecond // Without a pause, the writers would stop the clock.
 	large := random(largeSize, 3)
 	var began, writing sync.WaitGroup
 	ctx, cancel := context.WithCancel(t.Context())
@@ -86,7 +87,11 @@ func overwrite(t *testing.T, s *client.Session) (stop func()) {
 		}
 	})
 	began.Wait()
+	since := time.Now()
 	return func() {
+		if time.Since(since) < 2*pause {
+			t.Error("the writers have had no time to race")
+		}
 		cancel()
 		writing.Wait()
 	}
@@ -97,93 +102,97 @@ func overwrite(t *testing.T, s *client.Session) (stop func()) {
 // version.
 func TestSaveAndRestore(t *testing.T) {
 	t.Parallel()
-	_, from := start(t, 3, 3)
-	s := from.Session(client.SessionOptions{})
-	objects := testmain.Size(60, 300)
-	fill(t, s, objects)
-	stop := overwrite(t, s)
-	dir := filepath.Join(t.TempDir(), "backup")
-	saved, err := Save(t.Context(), from, dir, Options{FileBytes: 1 << 20})
-	stop()
-	if err != nil {
-		t.Fatal(err)
-	}
-	files, err := filepath.Glob(filepath.Join(dir, "*.foci"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, f := range files {
-		if info, err := os.Stat(f); err != nil || info.Mode() != 0o600 {
-			t.Errorf("%s may be read by others: %v, %v", f, info.Mode(), err)
+	bubble.Test(t, func(t *testing.T) {
+		cluster, from := start(t, 3)
+		slow := dialSlow(t, cluster)
+		s := from.Session(client.SessionOptions{})
+		objects := testmain.Size(60, 300)
+		fill(t, s, objects)
+		stop := overwrite(t, s)
+		dir := filepath.Join(t.TempDir(), "backup")
+		saved, err := Save(t.Context(), slow, dir, Options{FileBytes: 1 << 20})
+		stop()
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	if saved.Files <= numRanges || saved.Chunks < 5 || int(saved.Objects) < objects {
-		t.Errorf("saved %+v", saved)
-	}
-	if _, err := Verify(t.Context(), dir, Options{}); err != nil {
-		t.Fatal(err)
-	}
-	groups := testmain.Size(2, 5)
-	_, to := start(t, groups, groups)
-	restored, err := Restore(t.Context(), to, dir, Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !reflect.DeepEqual(restored, saved) {
-		t.Errorf("restored %+v, saved %+v", restored, saved)
-	}
-	same(t, "books", from, to)
-	same(t, "foci.policy", from, to)
-	is := stateOf(t, to.Session(client.SessionOptions{}), "busy")
-	if len(is.content) != 3*20+1 {
-		t.Errorf("%d busy objects", len(is.content))
-	}
-	for i, line := range strings.Fields(is.content[counted.Key]) {
-		if line != strconv.Itoa(i) {
-			t.Fatalf("append %d is %s: one before it is missing", i, line)
+		files, err := filepath.Glob(filepath.Join(dir, "*.foci"))
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
+		for _, f := range files {
+			if info, err := os.Stat(f); err != nil || info.Mode() != 0o600 {
+				t.Errorf("%s may be read by others: %v, %v", f, info.Mode(), err)
+			}
+		}
+		if saved.Files <= numRanges || saved.Chunks < 5 || int(saved.Objects) < objects {
+			t.Errorf("saved %+v", saved)
+		}
+		if _, err := Verify(t.Context(), dir, Options{}); err != nil {
+			t.Fatal(err)
+		}
+		_, to := start(t, testmain.Size(2, 5))
+		restored, err := Restore(t.Context(), to, dir, Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !reflect.DeepEqual(restored, saved) {
+			t.Errorf("restored %+v, saved %+v", restored, saved)
+		}
+		same(t, "books", from, to)
+		same(t, "foci.policy", from, to)
+		is := stateOf(t, to.Session(client.SessionOptions{}), "busy")
+		if len(is.content) != 3*20+1 {
+			t.Errorf("%d busy objects", len(is.content))
+		}
+		for i, line := range strings.Fields(is.content[counted.Key]) {
+			if line != strconv.Itoa(i) {
+				t.Fatalf("append %d is %s: one before it is missing", i, line)
+			}
+		}
+	})
 }
 
 // TestSaveGoesOn: an interrupted backup keeps its whole files and reads the others again.
 func TestSaveGoesOn(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	_, from := start(t, 1, 1)
-	s := from.Session(client.SessionOptions{})
-	fill(t, s, testmain.Size(50, 100))
-	dir := t.TempDir()
-	if _, err := Save(t.Context(), from, dir, Options{}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := Save(t.Context(), from, dir, Options{}); foci.KindOf(err) != foci.Invalid {
-		t.Errorf("over a whole backup: %v", err)
-	}
-	files, err := filepath.Glob(filepath.Join(dir, "*.foci"))
-	if err != nil || len(files) != numRanges {
-		t.Fatal(files, err)
-	}
-	for _, f := range []string{filepath.Join(dir, archive.ManifestName), files[3]} {
-		if err := os.Remove(f); err != nil {
+	bubble.Test(t, func(t *testing.T) {
+		_, from := start(t, 1)
+		s := from.Session(client.SessionOptions{})
+		fill(t, s, testmain.Size(50, 100))
+		dir := t.TempDir()
+		if _, err := Save(t.Context(), from, dir, Options{}); err != nil {
 			t.Fatal(err)
 		}
-	}
-	damage(t, files[5])
-	if err := os.WriteFile(filepath.Join(dir, "3000000000000000.tmp"), []byte("cut"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := Verify(t.Context(), dir, Options{}); foci.KindOf(err) != foci.NotFound {
-		t.Errorf("without a manifest: %v", err)
-	}
-	r, err := Save(t.Context(), from, dir, Options{})
-	if err != nil || r.Kept != numRanges-2 || r.Files != numRanges {
-		t.Fatalf("%+v, %v", r, err)
-	}
-	_, to := start(t, 2, 2)
-	if _, err := Restore(t.Context(), to, dir, Options{}); err != nil {
-		t.Fatal(err)
-	}
-	same(t, "books", from, to)
+		if _, err := Save(t.Context(), from, dir, Options{}); foci.KindOf(err) != foci.Invalid {
+			t.Errorf("over a whole backup: %v", err)
+		}
+		files, err := filepath.Glob(filepath.Join(dir, "*.foci"))
+		if err != nil || len(files) != numRanges {
+			t.Fatal(files, err)
+		}
+		for _, f := range []string{filepath.Join(dir, archive.ManifestName), files[3]} {
+			if err := os.Remove(f); err != nil {
+				t.Fatal(err)
+			}
+		}
+		damage(t, files[5])
+		if err := os.WriteFile(filepath.Join(dir, "3000000000000000.tmp"), []byte("cut"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Verify(t.Context(), dir, Options{}); foci.KindOf(err) != foci.NotFound {
+			t.Errorf("without a manifest: %v", err)
+		}
+		r, err := Save(t.Context(), from, dir, Options{})
+		if err != nil || r.Kept != numRanges-2 || r.Files != numRanges {
+			t.Fatalf("%+v, %v", r, err)
+		}
+		_, to := startManual(t, 2, 2, nil)
+		if _, err := Restore(t.Context(), to, dir, Options{}); err != nil {
+			t.Fatal(err)
+		}
+		same(t, "books", from, to)
+	})
 }
 
 // TestSaveIsCutOff: a backup that is given up in the middle leaves no manifest, and the next
@@ -191,36 +200,38 @@ func TestSaveGoesOn(t *testing.T) {
 func TestSaveIsCutOff(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	_, from := start(t, 1, 1)
-	fill(t, from.Session(client.SessionOptions{}), testmain.Size(50, 100))
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	var whole atomic.Int32
-	cut := vfs.WithErrors(vfs.OS(), func(op vfs.Op) error {
-		if op.Kind == errorfs.OpRename && whole.Add(1) == 6 {
-			cancel()
+	bubble.Test(t, func(t *testing.T) {
+		_, from := start(t, 1)
+		fill(t, from.Session(client.SessionOptions{}), testmain.Size(50, 100))
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		var whole atomic.Int32
+		cut := vfs.WithErrors(vfs.OS(), func(op vfs.Op) error {
+			if op.Kind == errorfs.OpRename && whole.Add(1) == 6 {
+				cancel()
+			}
+			return nil
+		})
+		dir := t.TempDir()
+		if _, err := Save(ctx, from, dir, Options{fs: cut}); foci.KindOf(err) != foci.Canceled {
+			t.Fatalf("cut off: %v", err)
 		}
-		return nil
+		if _, err := Verify(t.Context(), dir, Options{}); foci.KindOf(err) != foci.NotFound {
+			t.Errorf("half a backup: %v", err)
+		}
+		_, to := start(t, usualNodes)
+		if _, err := Save(t.Context(), to, dir, Options{}); foci.KindOf(err) != foci.Invalid {
+			t.Errorf("on another cluster: %v", err)
+		}
+		r, err := Save(t.Context(), from, dir, Options{})
+		if err != nil || r.Kept < 5 || r.Kept == numRanges || r.Files != numRanges {
+			t.Fatalf("%+v, %v", r, err)
+		}
+		if _, err := Restore(t.Context(), to, dir, Options{}); err != nil {
+			t.Fatal(err)
+		}
+		same(t, "books", from, to)
 	})
-	dir := t.TempDir()
-	if _, err := Save(ctx, from, dir, Options{fs: cut}); foci.KindOf(err) != foci.Canceled {
-		t.Fatalf("cut off: %v", err)
-	}
-	if _, err := Verify(t.Context(), dir, Options{}); foci.KindOf(err) != foci.NotFound {
-		t.Errorf("half a backup: %v", err)
-	}
-	_, to := start(t, usualNodes, usualNodes)
-	if _, err := Save(t.Context(), to, dir, Options{}); foci.KindOf(err) != foci.Invalid {
-		t.Errorf("on another cluster: %v", err)
-	}
-	r, err := Save(t.Context(), from, dir, Options{})
-	if err != nil || r.Kept < 5 || r.Kept == numRanges || r.Files != numRanges {
-		t.Fatalf("%+v, %v", r, err)
-	}
-	if _, err := Restore(t.Context(), to, dir, Options{}); err != nil {
-		t.Fatal(err)
-	}
-	same(t, "books", from, to)
 }
 
 func damage(t *testing.T, file string) {
@@ -240,34 +251,36 @@ func damage(t *testing.T, file string) {
 func TestSaveWithoutOneNode(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c, from := start(t, 3, 3)
-	s := from.Session(client.SessionOptions{})
-	fill(t, s, 50)
-	if err := c.Stop(0); err != nil {
-		t.Fatal(err)
-	}
-	for i := range 50 {
-		put(t, s, key("small/%d", i), fmt.Appendf(nil, "newer %d", i))
-	}
-	put(t, s, key("large"), random(testmain.Size(largeSize, 9<<20), 5))
-	want := stateOf(t, s, "books")
-	if err := c.Stop(2); err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Start(0); err != nil {
-		t.Fatal(err)
-	}
-	dir := t.TempDir()
-	if _, err := Save(t.Context(), from, dir, Options{}); err != nil {
-		t.Fatal(err)
-	}
-	_, to := start(t, usualNodes, usualNodes)
-	if _, err := Restore(t.Context(), to, dir, Options{}); err != nil {
-		t.Fatal(err)
-	}
-	if got := stateOf(t, to.Session(client.SessionOptions{}), "books"); !reflect.DeepEqual(got, want) {
-		t.Error("the restored cluster has something else")
-	}
+	bubble.Test(t, func(t *testing.T) {
+		c, from := start(t, 3)
+		s := from.Session(client.SessionOptions{})
+		fill(t, s, 50)
+		if err := c.Stop(0); err != nil {
+			t.Fatal(err)
+		}
+		for i := range 50 {
+			put(t, s, key("small/%d", i), fmt.Appendf(nil, "newer %d", i))
+		}
+		put(t, s, key("large"), random(testmain.Size(largeSize, 9<<20), 5))
+		want := stateOf(t, s, "books")
+		if err := c.Stop(2); err != nil {
+			t.Fatal(err)
+		}
+		if err := c.Start(0); err != nil {
+			t.Fatal(err)
+		}
+		dir := t.TempDir()
+		if _, err := Save(t.Context(), from, dir, Options{}); err != nil {
+			t.Fatal(err)
+		}
+		_, to := start(t, usualNodes)
+		if _, err := Restore(t.Context(), to, dir, Options{}); err != nil {
+			t.Fatal(err)
+		}
+		if got := stateOf(t, to.Session(client.SessionOptions{}), "books"); !reflect.DeepEqual(got, want) {
+			t.Error("the restored cluster has something else")
+		}
+	})
 }
 
 // TestEnoughOwners: a backup reads so many owners of each range that any quorum has one of
@@ -275,51 +288,55 @@ func TestSaveWithoutOneNode(t *testing.T) {
 func TestEnoughOwners(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	for groups, want := range map[int]int{1: 1, 2: 1, 3: 2, 4: 2, 5: 3} {
-		_, c := start(t, groups, groups)
-		o := Options{}.defaults()
-		for turn := range groups {
-			for first := uint64(0); ; {
-				got := newCluster(c, &o).reader(turn).owners(first)
-				if len(got.all) != want {
-					t.Errorf("%d of %d groups from %x on, want %d", len(got.all), groups, first, want)
+	bubble.Test(t, func(t *testing.T) {
+		for groups, want := range map[int]int{1: 1, 2: 1, 3: 2, 4: 2, 5: 3} {
+			_, c := startManual(t, groups, groups, nil)
+			o := Options{}.defaults()
+			for turn := range groups {
+				for first := uint64(0); ; {
+					got := newCluster(c, &o).reader(turn).owners(first)
+					if len(got.all) != want {
+						t.Errorf("%d of %d groups from %x on, want %d", len(got.all), groups, first, want)
+					}
+					if got.tokenRange.Last == math.MaxUint64 {
+						break
+					}
+					first = got.tokenRange.Last + 1
 				}
-				if got.tokenRange.Last == math.MaxUint64 {
-					break
-				}
-				first = got.tokenRange.Last + 1
 			}
 		}
-	}
+	})
 }
 
 // A restore refuses a cluster that has an object. It also refuses a file that it may not read, which is not damage.
 func TestRestoreRefuses(t *testing.T) {
 	t.Parallel()
-	_, from := start(t, 1, 1)
-	s := from.Session(client.SessionOptions{})
-	put(t, s, key("emma"), []byte("content"))
-	dir := t.TempDir()
-	if _, err := Save(t.Context(), from, dir, Options{}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := Restore(t.Context(), from, dir, Options{}); foci.KindOf(err) != foci.Invalid || !strings.Contains(fmt.Sprint(err), "books/emma") {
-		t.Errorf("into a cluster with objects: %v", err)
-	}
-	files, _ := filepath.Glob(filepath.Join(dir, "*.foci"))
-	forbidden := vfs.WithErrors(vfs.OS(), func(op vfs.Op) error {
-		if op.Path == files[2] {
-			return os.ErrPermission
+	bubble.Test(t, func(t *testing.T) {
+		_, from := start(t, 1)
+		s := from.Session(client.SessionOptions{})
+		put(t, s, key("emma"), []byte("content"))
+		dir := t.TempDir()
+		if _, err := Save(t.Context(), from, dir, Options{}); err != nil {
+			t.Fatal(err)
 		}
-		return nil
+		if _, err := Restore(t.Context(), from, dir, Options{}); foci.KindOf(err) != foci.Invalid || !strings.Contains(fmt.Sprint(err), "books/emma") {
+			t.Errorf("into a cluster with objects: %v", err)
+		}
+		files, _ := filepath.Glob(filepath.Join(dir, "*.foci"))
+		forbidden := vfs.WithErrors(vfs.OS(), func(op vfs.Op) error {
+			if op.Path == files[2] {
+				return os.ErrPermission
+			}
+			return nil
+		})
+		_, to := start(t, 1)
+		if _, err := Restore(t.Context(), to, dir, Options{fs: forbidden}); !errors.Is(err, os.ErrPermission) || !strings.Contains(err.Error(), files[2]) {
+			t.Errorf("without the permission to read %s: %v", files[2], err)
+		}
+		if p, err := readProgress(t.Context(), to.Session(client.SessionOptions{})); p != nil || err != nil {
+			t.Errorf("the refused restore left %+v, %v", p, err)
+		}
 	})
-	_, to := start(t, 1, 1)
-	if _, err := Restore(t.Context(), to, dir, Options{fs: forbidden}); !errors.Is(err, os.ErrPermission) || !strings.Contains(err.Error(), files[2]) {
-		t.Errorf("without the permission to read %s: %v", files[2], err)
-	}
-	if p, err := readProgress(t.Context(), to.Session(client.SessionOptions{})); p != nil || err != nil {
-		t.Errorf("the refused restore left %+v, %v", p, err)
-	}
 }
 
 // TestRestoreGoesOn: a restore that was given up half way goes on by another client, and no
@@ -327,38 +344,40 @@ func TestRestoreRefuses(t *testing.T) {
 func TestRestoreGoesOn(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	_, from := start(t, 1, 1)
-	s := from.Session(client.SessionOptions{})
-	fill(t, s, testmain.Size(60, 200))
-	dir, other := t.TempDir(), t.TempDir()
-	for _, d := range []string{dir, other} {
-		if _, err := Save(t.Context(), from, d, Options{}); err != nil {
+	bubble.Test(t, func(t *testing.T) {
+		_, from := start(t, 1)
+		s := from.Session(client.SessionOptions{})
+		fill(t, s, testmain.Size(60, 200))
+		dir, other := t.TempDir(), t.TempDir()
+		for _, d := range []string{dir, other} {
+			if _, err := Save(t.Context(), from, d, Options{}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		_, to := start(t, usualNodes)
+		m, err := archive.ReadManifest(Options{}.defaults().fs, dir)
+		if err != nil {
 			t.Fatal(err)
 		}
-	}
-	_, to := start(t, usualNodes, usualNodes)
-	m, err := archive.ReadManifest(Options{}.defaults().fs, dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	o := Options{}.defaults()
-	half := newRestoring(to, &directory{o.fs, dir, m}, o)
-	if err := half.begin(t.Context(), to.Session(client.SessionOptions{})); err != nil {
-		t.Fatal(err)
-	}
-	for i := range 5 {
-		if err := errors.Join(half.load(t.Context(), i), half.done.finish(t.Context(), i)); err != nil {
+		o := Options{}.defaults()
+		half := newRestoring(to, &directory{o.fs, dir, m}, o)
+		if err := half.begin(t.Context(), to.Session(client.SessionOptions{})); err != nil {
 			t.Fatal(err)
 		}
-	}
-	if err := half.load(t.Context(), 7); err != nil { // which is not noted
-		t.Fatal(err)
-	}
-	if _, err := Restore(t.Context(), to, other, Options{}); foci.KindOf(err) != foci.Invalid {
-		t.Errorf("another backup: %v", err)
-	}
-	if r, err := Restore(t.Context(), to, dir, Options{}); err != nil || r.Kept != 5 {
-		t.Fatalf("%+v, %v", r, err)
-	}
-	same(t, "books", from, to)
+		for i := range 5 {
+			if err := errors.Join(half.load(t.Context(), i), half.done.finish(t.Context(), i)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := half.load(t.Context(), 7); err != nil { // which is not noted
+			t.Fatal(err)
+		}
+		if _, err := Restore(t.Context(), to, other, Options{}); foci.KindOf(err) != foci.Invalid {
+			t.Errorf("another backup: %v", err)
+		}
+		if r, err := Restore(t.Context(), to, dir, Options{}); err != nil || r.Kept != 5 {
+			t.Fatalf("%+v, %v", r, err)
+		}
+		same(t, "books", from, to)
+	})
 }

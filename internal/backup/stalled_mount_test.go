@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -36,18 +37,20 @@ func imitateStalledMount(t *testing.T, c *client.Client, bucket string) {
 
 func TestStalledMountSparesTheRestOfTheBackup(t *testing.T) {
 	testmain.Slow(t)
-	_, from, files := startHome(t, 1)
-	writeBlocks(t, files)
-	put(t, from.Session(client.SessionOptions{}), key("a"), []byte("content"))
-	must(t, volume.Create(t.Context(), from, "full", volume.CreateOptions{TTL: 2 * time.Second, Mode: 0o777}))
-	imitateStalledMount(t, from, "full")
+	bubble.Test(t, func(t *testing.T) {
+		_, from, files := startHome(t, 1)
+		writeBlocks(t, files)
+		put(t, from.Session(client.SessionOptions{}), key("a"), []byte("content"))
+		must(t, volume.Create(t.Context(), from, "full", volume.CreateOptions{TTL: 2 * time.Second, Mode: 0o777}))
+		imitateStalledMount(t, from, "full")
 
-	dir := t.TempDir()
-	r, err := Save(t.Context(), from, dir, Options{Patience: 5 * time.Second})
-	if !errors.Is(err, ErrIncomplete) || len(r.Failures) != 1 || !strings.Contains(r.Failures[0], "file system full") {
-		t.Fatalf("the backup reports %q, %v", r.Failures, err)
-	}
-	to, restored := restoreHome(t, dir)
-	checkBlocks(t, restored, 0)
-	same(t, "books", from, to)
+		dir := t.TempDir()
+		r, err := Save(t.Context(), from, dir, Options{Patience: 5 * time.Second})
+		if !errors.Is(err, ErrIncomplete) || len(r.Failures) != 1 || !strings.Contains(r.Failures[0], "file system full") {
+			t.Fatalf("the backup reports %q, %v", r.Failures, err)
+		}
+		to, restored := restoreHome(t, dir)
+		checkBlocks(t, restored, 0)
+		same(t, "books", from, to)
+	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -82,38 +83,40 @@ func fillVersions(t *testing.T, c *client.Client) int {
 func TestRestoreKeepsVersionsAndCopies(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	_, from := start(t, usualNodes, usualNodes)
-	count := fillVersions(t, from)
-	want := versionsOf(t, from.Session(client.SessionOptions{}), "books")
-	if len(want) != count {
-		t.Fatalf("%d versions, want %d", len(want), count)
-	}
-	dir := t.TempDir()
-	check[Report](t)(Save(t.Context(), from, dir, Options{}))
-	_, to := start(t, 3, 3)
-	check[Report](t)(Restore(t.Context(), to, dir, Options{}))
-	s := to.Session(client.SessionOptions{})
-	if got := versionsOf(t, s, "books"); !slices.Equal(got, want) {
-		t.Fatalf("restored %q, want %q", got, want)
-	}
-	if b := to.Bucket("books"); b.Versioning != client.VersioningEnabled || b.Quota == nil || b.Quota.Bytes != 1<<30 {
-		t.Fatalf("the restored bucket is %+v", b)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		_, from := start(t, usualNodes)
+		count := fillVersions(t, from)
+		want := versionsOf(t, from.Session(client.SessionOptions{}), "books")
+		if len(want) != count {
+			t.Fatalf("%d versions, want %d", len(want), count)
+		}
+		dir := t.TempDir()
+		check[Report](t)(Save(t.Context(), from, dir, Options{}))
+		_, to := start(t, 3)
+		check[Report](t)(Restore(t.Context(), to, dir, Options{}))
+		s := to.Session(client.SessionOptions{})
+		if got := versionsOf(t, s, "books"); !slices.Equal(got, want) {
+			t.Fatalf("restored %q, want %q", got, want)
+		}
+		if b := to.Bucket("books"); b.Versioning != client.VersioningEnabled || b.Quota == nil || b.Quota.Bytes != 1<<30 {
+			t.Fatalf("the restored bucket is %+v", b)
+		}
 
-	// The claims were rebuilt, so one copy keeps the chunks when all other names are gone.
-	for v, err := range s.ListVersions(t.Context(), "books", client.ListVersionsOptions{}) {
-		if err != nil {
-			t.Fatal(err)
+		// The claims were rebuilt, so one copy keeps the chunks when all other names are gone.
+		for v, err := range s.ListVersions(t.Context(), "books", client.ListVersionsOptions{}) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			if v.Key == "large" || v.Key == "copy/1" {
+				check[client.ObjectVersion](t)(s.DeleteVersion(t.Context(), key("%s", v.Key), v.ID))
+			}
 		}
-		if v.Key == "large" || v.Key == "copy/1" {
-			check[client.ObjectVersion](t)(s.DeleteVersion(t.Context(), key("%s", v.Key), v.ID))
+		r := check[*client.Reader](t)(s.Get(t.Context(), key("copy/2"), client.GetOptions{}))
+		defer r.Close()
+		if got := check[[]byte](t)(io.ReadAll(r)); !bytes.Equal(got, sharedContent) {
+			t.Fatal("the remaining copy has other content")
 		}
-	}
-	r := check[*client.Reader](t)(s.Get(t.Context(), key("copy/2"), client.GetOptions{}))
-	defer r.Close()
-	if got := check[[]byte](t)(io.ReadAll(r)); !bytes.Equal(got, sharedContent) {
-		t.Fatal("the remaining copy has other content")
-	}
+	})
 }
 
 // chain builds the records of a versioned object whose versions have the given times.

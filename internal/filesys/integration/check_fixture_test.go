@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -21,8 +22,7 @@ import (
 )
 
 const (
-	bucket  = "home"
-	testTTL = 2 * time.Second
+	bucket = "home"
 	// wideFiles is enough entries to split a directory.
 	wideFiles = 1100
 	// farOffset is in a stripe whose extents are in a map page.
@@ -32,10 +32,12 @@ const (
 // fixture is a file system on a real node, with direct access to its objects.
 type fixture struct {
 	*testing.T
+	nodes   *testcluster.Cluster
 	client  *client.Client
 	session *client.Session
 	super   fsformat.Superblock
 	inos    map[string]fsformat.Ino
+	undos   []func() // undos reverts the calls of set, oldest first.
 }
 
 func (f *fixture) must(err error) {
@@ -50,9 +52,10 @@ func newFixture(t *testing.T, grace time.Duration) *fixture {
 }
 
 func newFixtureOf(t *testing.T, format int, grace time.Duration) *fixture {
-	f := &fixture{T: t, client: startNode(t, testcluster.Config{}), inos: map[string]fsformat.Ino{}}
+	nodes := testcluster.Start(t, testcluster.Config{Tables: testcluster.Nodes(1)})
+	f := &fixture{T: t, nodes: nodes, client: dial(t, nodes, nodes.Network), inos: map[string]fsformat.Ino{}}
 	f.session = f.client.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata})
-	f.must(oldfs.Create(t.Context(), f.client, bucket, format, volume.CreateOptions{TTL: testTTL, Grace: grace, Mode: 0o777}))
+	f.must(oldfs.Create(t.Context(), f.client, bucket, format, volume.CreateOptions{Grace: grace, Mode: 0o777}))
 	var err error
 	f.super, err = volume.Superblock(t.Context(), f.client, bucket)
 	f.must(err)
@@ -134,11 +137,18 @@ func (f *fixture) get(key string) []byte {
 
 func (f *fixture) store(key string, data []byte) { objectsOf(f.T, f.client, bucket).store(key, data) }
 
-// set replaces an object until the test ends. Nil data removes the object.
+// set replaces an object until undo is called. Nil data removes the object.
 func (f *fixture) set(key string, data []byte) {
 	old := f.get(key)
-	f.Cleanup(func() { f.store(key, old) })
+	f.undos = append(f.undos, func() { f.store(key, old) })
 	f.store(key, data)
+}
+
+func (f *fixture) undo() {
+	for _, undo := range slices.Backward(f.undos) {
+		undo()
+	}
+	f.undos = nil
 }
 
 func (f *fixture) page(id fsformat.PageID) *fsformat.Page {

@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/filesys/fscheck"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -83,74 +84,75 @@ var damageCases = []struct {
 }
 
 func TestCheckFindsDamage(t *testing.T) {
-	base := newFixture(t, time.Hour)
-	base.populate()
-	r := base.clean()
-	if want := int64(4*len(content) + len("small") + len("one") + farOffset); r.Directories != 5 || r.Files != wideFiles+6 || r.Blocks != 4 || r.Bytes != want {
-		t.Errorf("report %+v, want %d bytes", r, want)
-	}
-	leak := fsformat.BlockID{Session: base.extent("a/one").Block.Session, Seq: 999}.Key()
-	base.store(leak, garbage)
-	for _, c := range damageCases {
-		t.Run(c.name, func(t *testing.T) {
-			f := *base
-			f.T = t
-			c.damage(&f)
+	bubble.Test(t, func(t *testing.T) {
+		f := newFixture(t, time.Hour)
+		f.populate()
+		r := f.clean()
+		if want := int64(4*len(content) + len("small") + len("one") + farOffset); r.Directories != 5 || r.Files != wideFiles+6 || r.Blocks != 4 || r.Bytes != want {
+			t.Errorf("report %+v, want %d bytes", r, want)
+		}
+		leak := fsformat.BlockID{Session: f.extent("a/one").Block.Session, Seq: 999}.Key()
+		f.store(leak, garbage)
+		for _, c := range damageCases {
+			c.damage(f)
 			r := f.check(fscheck.Options{Reclaim: true})
 			if !slices.ContainsFunc(r.Problems, func(p fscheck.Problem) bool {
 				return p.Kind == c.kind && (p.Path == c.path || c.path == "inode" && p.Path[0] != '/')
 			}) {
-				t.Errorf("problems %+v, want %s at %q", r.Problems, c.kind, c.path)
+				t.Errorf("%s: problems %+v, want %s at %q", c.name, r.Problems, c.kind, c.path)
 			}
 			if r.Reclaimed || f.get(leak) == nil {
-				t.Error("a block was reclaimed from a damaged file system")
+				t.Errorf("%s: a block was reclaimed from a damaged file system", c.name)
 			}
-		})
-	}
-	base.store(leak, nil)
-	base.clean()
+			f.undo()
+		}
+		f.store(leak, nil)
+		f.clean()
+	})
 }
 
 func TestReclaimDeletesLeaksAndTrash(t *testing.T) {
-	f := newFixture(t, time.Hour)
-	f.populate()
-	m := f.mount()
-	for _, name := range []string{"a/sparse", "a/b/c"} {
-		f.must(m.Remove(name))
-	}
-	f.must(m.RemoveAll("wide"))
-	f.must(m.Truncate("a/b/three", 0))
-	f.must(m.Close())
-	if r := f.clean(); r.TrashBlocks != 2 || r.TrashBytes != int64(2*len(content)) {
-		t.Errorf("report %+v, want two blocks in the trash", r)
-	}
-
-	writer := f.extent("a/one").Block.Session
-	block := fsformat.BlockID{Session: writer, Seq: 999}
-	page := fsformat.Page{ID: fsformat.PageID{Kind: fsformat.MapPage, Num: fsformat.PageNumber(writer, 9999)}}
-	gone := []string{block.Key(), page.ID.Key(), f.extent("a/one").Block.Key(), f.mapPage("a/sparse").Key(), f.inos["wide"].Page().Child(0).Key()}
-	f.store(block.Key(), garbage)
-	f.store(page.ID.Key(), page.Encode())
-	f.setEntry("a", "one", fsformat.Entry{})
-	f.editInode("a", func(n *fsformat.Inode) { n.Size-- })
-	f.editInode("a/one", func(n *fsformat.Inode) { n.Nlink = 0 })
-	r := f.check(fscheck.Options{Reclaim: true})
-	if r.Damage != 0 || r.LeakedBlocks != 1 || r.LeakedBytes != int64(len(garbage)) || r.LeakedPages != 1 || r.LeakedInodes != 1 || !r.Reclaimed {
-		t.Errorf("report %+v, want one leak of each kind", r)
-	}
-	for _, key := range gone {
-		if f.get(key) != nil {
-			t.Errorf("%s was not deleted", key)
+	bubble.Test(t, func(t *testing.T) {
+		f := newFixture(t, time.Hour)
+		f.populate()
+		m := f.mount()
+		for _, name := range []string{"a/sparse", "a/b/c"} {
+			f.must(m.Remove(name))
 		}
-	}
-	if r := f.clean(); r.TrashBlocks != 0 || r.Files != 4 || r.Blocks != 1 {
-		t.Errorf("report %+v, want four files and no trash", r)
-	}
+		f.must(m.RemoveAll("wide"))
+		f.must(m.Truncate("a/b/three", 0))
+		f.must(m.Close())
+		if r := f.clean(); r.TrashBlocks != 2 || r.TrashBytes != int64(2*len(content)) {
+			t.Errorf("report %+v, want two blocks in the trash", r)
+		}
+
+		writer := f.extent("a/one").Block.Session
+		block := fsformat.BlockID{Session: writer, Seq: 999}
+		page := fsformat.Page{ID: fsformat.PageID{Kind: fsformat.MapPage, Num: fsformat.PageNumber(writer, 9999)}}
+		gone := []string{block.Key(), page.ID.Key(), f.extent("a/one").Block.Key(), f.mapPage("a/sparse").Key(), f.inos["wide"].Page().Child(0).Key()}
+		f.store(block.Key(), garbage)
+		f.store(page.ID.Key(), page.Encode())
+		f.setEntry("a", "one", fsformat.Entry{})
+		f.editInode("a", func(n *fsformat.Inode) { n.Size-- })
+		f.editInode("a/one", func(n *fsformat.Inode) { n.Nlink = 0 })
+		r := f.check(fscheck.Options{Reclaim: true})
+		if r.Damage != 0 || r.LeakedBlocks != 1 || r.LeakedBytes != int64(len(garbage)) || r.LeakedPages != 1 || r.LeakedInodes != 1 || !r.Reclaimed {
+			t.Errorf("report %+v, want one leak of each kind", r)
+		}
+		for _, key := range gone {
+			if f.get(key) != nil {
+				t.Errorf("%s was not deleted", key)
+			}
+		}
+		if r := f.clean(); r.TrashBlocks != 0 || r.Files != 4 || r.Blocks != 1 {
+			t.Errorf("report %+v, want four files and no trash", r)
+		}
+	})
 }
 
 // churn creates, rewrites, moves and removes files and directories until ctx ends.
 func churn(ctx context.Context, m *focifs.FS, name string) error {
-	const pause = time.Millisecond // Without a pause, the mounts would take the CPU from the check.
+	const pause = 5 * time.Millisecond // Without a pause, the mounts would stop the clock.
 	for i := 0; ctx.Err() == nil; i++ {
 		dir, moved := fmt.Sprint("x/", name, i), fmt.Sprint("y/", name, i)
 		steps := []func() error{
@@ -177,13 +179,14 @@ func churn(ctx context.Context, m *focifs.FS, name string) error {
 func TestCheckWhileMountsAreBusy(t *testing.T) {
 	testmain.Slow(t)
 	for _, format := range []int{fsformat.Format1, fsformat.Format2} {
-		t.Run(fmt.Sprint("format ", format), func(t *testing.T) { checkWhileBusy(t, format) })
+		bubble.Run(t, fmt.Sprint("format ", format), func(t *testing.T) { checkWhileBusy(t, format) })
 	}
 }
 
 func checkWhileBusy(t *testing.T, format int) {
 	f := newFixtureOf(t, format, time.Millisecond)
 	first, second := f.mount(), f.mount()
+	f.client = dial(t, f.nodes, bubble.SlowNet(t, 5*time.Millisecond)) // The mounts change files during each check.
 	f.must(first.Mkdir("x", 0o755))
 	f.must(first.Mkdir("y", 0o755))
 	ctx, stop := context.WithCancel(t.Context())
@@ -208,52 +211,56 @@ func checkWhileBusy(t *testing.T, format int) {
 
 func TestCheckRecoversASilentMountOnlyOnRequest(t *testing.T) {
 	testmain.Slow(t)
-	f := newFixture(t, time.Hour)
-	m := f.mount()
-	f.must(m.MkdirAll("a/b", 0o755))
-	f.must(m.WriteFile("a/b/synced", content, 0o644))
-	f.must(m.Sync())
-	f.must(m.WriteFile("a/unsynced", make([]byte, 9<<20), 0o644))
-	kill(m)
+	bubble.Test(t, func(t *testing.T) {
+		f := newFixture(t, time.Hour)
+		m := f.mount()
+		f.must(m.MkdirAll("a/b", 0o755))
+		f.must(m.WriteFile("a/b/synced", content, 0o644))
+		f.must(m.Sync())
+		f.must(m.WriteFile("a/unsynced", make([]byte, 9<<20), 0o644))
+		kill(m)
 
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	// The first report of the wait comes later than the end of the mount's lease.
-	if r, err := fscheck.Check(ctx, f.client, bucket, fscheck.Options{Waiting: func(string) { cancel() }}); foci.KindOf(err) != foci.Canceled {
-		t.Fatalf("the check did not wait for the silent mount: %+v, %v", r, err)
-	}
-	f.check(fscheck.Options{RecoverSilent: true})
-	if r := f.clean(); r.Directories != 3 || r.Files == 0 || r.Bytes < int64(len(content)) {
-		t.Errorf("report %+v lacks the synced file", r)
-	}
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		// The first report of the wait comes later than the end of the mount's lease.
+		if r, err := fscheck.Check(ctx, f.client, bucket, fscheck.Options{Waiting: func(string) { cancel() }}); foci.KindOf(err) != foci.Canceled {
+			t.Fatalf("the check did not wait for the silent mount: %+v, %v", r, err)
+		}
+		f.check(fscheck.Options{RecoverSilent: true})
+		if r := f.clean(); r.Directories != 3 || r.Files == 0 || r.Bytes < int64(len(content)) {
+			t.Errorf("report %+v lacks the synced file", r)
+		}
+	})
 }
 
 // TestReclaimRewritesSparseBlocks cuts a block as an older mount does, or a mount that crashes before the rewrite.
 func TestReclaimRewritesSparseBlocks(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t, time.Hour)
-	m := f.mount()
-	f.must(m.WriteFile("file", content, 0o644))
-	info, err := m.Stat("file")
-	f.must(err)
-	f.must(m.Close())
-	const kept = 3000
-	ino := fsformat.Ino(info.Sys().(*focifs.Stat).Ino)
-	f.inos["file"] = ino
-	e := f.extent("file")
-	e.Len = kept
-	f.setExtent("file", 0, e)
-	f.editInode("file", func(n *fsformat.Inode) { n.Size, n.Used = kept, kept })
+	bubble.Test(t, func(t *testing.T) {
+		f := newFixture(t, time.Hour)
+		m := f.mount()
+		f.must(m.WriteFile("file", content, 0o644))
+		info, err := m.Stat("file")
+		f.must(err)
+		f.must(m.Close())
+		const kept = 3000
+		ino := fsformat.Ino(info.Sys().(*focifs.Stat).Ino)
+		f.inos["file"] = ino
+		e := f.extent("file")
+		e.Len = kept
+		f.setExtent("file", 0, e)
+		f.editInode("file", func(n *fsformat.Inode) { n.Size, n.Used = kept, kept })
 
-	if r := f.check(fscheck.Options{Reclaim: true}); r.SparseBlocks != 1 || r.UnusedBytes != int64(len(content)-kept) || !r.Reclaimed {
-		t.Errorf("the check reports %+v", r)
-	}
-	if r := f.clean(); r.SparseBlocks != 0 || r.TrashBlocks != 0 || f.get(e.Block.Key()) != nil {
-		t.Errorf("the sparse block is still stored, and the second check reports %+v", r)
-	}
-	got, err := f.mount().ReadFile("file")
-	f.must(err)
-	if !slices.Equal(got, content[:kept]) {
-		t.Errorf("the file has %d wrong bytes", len(got))
-	}
+		if r := f.check(fscheck.Options{Reclaim: true}); r.SparseBlocks != 1 || r.UnusedBytes != int64(len(content)-kept) || !r.Reclaimed {
+			t.Errorf("the check reports %+v", r)
+		}
+		if r := f.clean(); r.SparseBlocks != 0 || r.TrashBlocks != 0 || f.get(e.Block.Key()) != nil {
+			t.Errorf("the sparse block is still stored, and the second check reports %+v", r)
+		}
+		got, err := f.mount().ReadFile("file")
+		f.must(err)
+		if !slices.Equal(got, content[:kept]) {
+			t.Errorf("the file has %d wrong bytes", len(got))
+		}
+	})
 }

@@ -4,13 +4,14 @@ import (
 	"bytes"
 	"context"
 	"testing"
-	"time"
 
 	"go.uber.org/goleak"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -25,14 +26,13 @@ func must(t *testing.T, err error) {
 // startNode starts a cluster of one node, and returns a client. The default of cfg.Dir is a temporary directory.
 func startNode(t *testing.T, cfg testcluster.Config) *client.Client {
 	t.Helper()
-	if cfg.Dir == "" {
-		cfg.Dir = t.TempDir()
-	}
-	cfg.Tables, cfg.Groups = testcluster.Nodes(1), 1
-	nodes, err := testcluster.New(cfg)
-	must(t, err)
-	t.Cleanup(func() { must(t, nodes.Close()) })
-	c, err := client.Dial(t.Context(), client.Config{Remotes: nodes.Addrs, Logger: testcluster.Logger(), Timeout: 3 * time.Minute})
+	cfg.Tables = testcluster.Nodes(1)
+	return dial(t, testcluster.Start(t, cfg), bubble.Net(t))
+}
+
+func dial(t *testing.T, nodes *testcluster.Cluster, n network.Network) *client.Client {
+	t.Helper()
+	c, err := client.Dial(t.Context(), client.Config{Remotes: nodes.Addrs, Network: n, Logger: testcluster.Logger()})
 	must(t, err)
 	t.Cleanup(func() { must(t, c.Close()) })
 	return c

@@ -9,19 +9,19 @@ import (
 	"maps"
 	"os"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/focifs"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/filesys/fsadmin"
 	"github.com/foci-store/foci/internal/filesys/fscheck"
 	"github.com/foci-store/foci/internal/filesys/fscopy"
 	"github.com/foci-store/foci/internal/filesys/fsreplica"
 	"github.com/foci-store/foci/internal/filesys/volume"
-	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -54,13 +54,11 @@ func (r *replicaRig) must(err error) {
 
 func TestReplica(t *testing.T) {
 	t.Parallel()
-	site := testcluster.Config{Change: func(_ int, c *node.Config) { c.KeepersNow = true }}
-	from, to := startNode(t, site), startNode(t, site)
 	for name, test := range map[string]func(*replicaRig){
 		"series": (*replicaRig).series, "crashes": (*replicaRig).crashes, "takeovers": (*replicaRig).takeovers, "refusals": (*replicaRig).refusals, "encrypted": (*replicaRig).encrypted,
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, name, func(t *testing.T) {
+			from, to := startNode(t, testcluster.Config{}), startNode(t, testcluster.Config{})
 			r := &replicaRig{T: t, Replica: fsreplica.Open(to, name), from: from, to: to, bucket: name}
 			o := volume.CreateOptions{Mode: 0o777}
 			if name == "encrypted" {
@@ -149,7 +147,7 @@ func (r *replicaRig) send() fsreplica.Sent {
 
 // at returns a report function that calls f once, when an activity begins. The round waits meanwhile.
 func at(activity string, f func()) func(string) {
-	var once sync.Once
+	var once wait.Once
 	return func(now string) {
 		if strings.HasPrefix(now, activity) {
 			once.Do(f)

@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/version"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -26,12 +27,8 @@ type orderFixture struct {
 
 func newOrderFixture(t *testing.T, cfg testcluster.Config) *orderFixture {
 	f := &orderFixture{T: t}
-	cfg.Dir, cfg.Tables = t.TempDir(), testcluster.Nodes(cfg.Groups)
-	cluster, err := testcluster.New(cfg)
-	f.must(err)
-	t.Cleanup(func() { f.must(cluster.Close()) })
-	// A resend would make a guess fall back to an ordinary write, so requests must not stall on a slow machine.
-	c, err := client.Dial(t.Context(), client.Config{Remotes: cluster.Addrs, Stall: time.Minute})
+	cluster := testcluster.Start(t, cfg)
+	c, err := client.Dial(t.Context(), client.Config{Remotes: cluster.Addrs, Network: cluster.Network})
 	f.must(err)
 	t.Cleanup(func() { f.must(c.Close()) })
 	f.must(Create(t.Context(), c, "home", CreateOptions{}))
@@ -84,48 +81,54 @@ func (f *orderFixture) beat() foci.Version {
 
 func TestGuessTakesOneRoundTrip(t *testing.T) {
 	t.Parallel()
-	f := newOrderFixture(t, testcluster.Config{Groups: 3})
-	guess, block := version.Order{Guess: f.beat().Time}, strings.Repeat("b", 100<<10)
-	f.wantPhases("query", "store")
+	bubble.Test(t, func(t *testing.T) {
+		f := newOrderFixture(t, testcluster.Config{})
+		guess, block := version.Order{Guess: f.beat().Time}, strings.Repeat("b", 100<<10)
+		f.wantPhases("query", "store")
 
-	f.do(mount.Put, "block", block, guess, mount.OK)
-	f.wantPhases("store")
-	f.wantContent("block", block)
-	f.do(mount.Swap, "slot", "changes", guess, mount.OK)
-	f.wantPhases("store")
-	f.wantContent("slot", "changes")
-	f.do(mount.Swap, "trimmed", "changes", guess, mount.OK)
-	f.do(mount.Remove, "trimmed", "", version.Order{Guess: f.beat().Time}, mount.OK)
-	f.wantPhases("store")
-	f.do(mount.Get, "trimmed", "", version.Order{}, mount.NotFound)
+		f.do(mount.Put, "block", block, guess, mount.OK)
+		f.wantPhases("store")
+		f.wantContent("block", block)
+		f.do(mount.Swap, "slot", "changes", guess, mount.OK)
+		f.wantPhases("store")
+		f.wantContent("slot", "changes")
+		f.do(mount.Swap, "trimmed", "changes", guess, mount.OK)
+		f.do(mount.Remove, "trimmed", "", version.Order{Guess: f.beat().Time}, mount.OK)
+		f.wantPhases("store")
+		f.do(mount.Get, "trimmed", "", version.Order{}, mount.NotFound)
+	})
 }
 
 // TestGuessFallsBack checks that a guess is neither hidden by a newer tombstone nor acknowledged under a seal.
 func TestGuessFallsBack(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	f := newOrderFixture(t, testcluster.Config{Groups: 3})
-	guess, content := version.Order{Guess: f.beat().Time}, strings.Repeat("b", 100<<10)
-	for key, kind := range map[string]mount.RequestKind{"block": mount.Put, "slot": mount.Swap} {
-		f.do(mount.Remove, key, "", version.Order{}, mount.OK)
-		f.do(kind, key, content, guess, mount.OK)
-		f.wantContent(key, content)
-	}
-	f.do(mount.Swap, "sealed", "seal", version.Order{Above: f.beat(), Anchor: "session"}, mount.OK)
-	f.do(mount.Swap, "sealed", "changes", guess, mount.Conflict)
-	f.wantContent("sealed", "seal")
+	bubble.Test(t, func(t *testing.T) {
+		f := newOrderFixture(t, testcluster.Config{})
+		guess, content := version.Order{Guess: f.beat().Time}, strings.Repeat("b", 100<<10)
+		for key, kind := range map[string]mount.RequestKind{"block": mount.Put, "slot": mount.Swap} {
+			f.do(mount.Remove, key, "", version.Order{}, mount.OK)
+			f.do(kind, key, content, guess, mount.OK)
+			f.wantContent(key, content)
+		}
+		f.do(mount.Swap, "sealed", "seal", version.Order{Above: f.beat(), Anchor: "session"}, mount.OK)
+		f.do(mount.Swap, "sealed", "changes", guess, mount.Conflict)
+		f.wantContent("sealed", "seal")
+	})
 }
 
 // TestSealAfterClockCorrection checks that a journal can be sealed when its session object is far in the future.
 func TestSealAfterClockCorrection(t *testing.T) {
 	t.Parallel()
-	var ahead atomic.Int64
-	now := func() int64 { return time.Now().UnixNano() + ahead.Load() }
-	f := newOrderFixture(t, testcluster.Config{Groups: 1, Change: func(_ int, cfg *node.Config) { cfg.Now = now }})
-	ahead.Store(int64(time.Hour))
-	dead := f.do(mount.Swap, "session", "dead", version.Order{Above: foci.Version{Time: now()}}, mount.OK).Version
-	ahead.Store(0)
-	if seal := f.do(mount.Swap, "slot", "seal", version.Order{Above: dead, Anchor: "session"}, mount.OK); seal.Version.Time <= dead.Time {
-		t.Errorf("the seal has version %v, which is not after %v", seal.Version, dead)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		var ahead atomic.Int64
+		now := func() int64 { return time.Now().UnixNano() + ahead.Load() }
+		f := newOrderFixture(t, testcluster.Config{Tables: testcluster.Nodes(1), Change: func(_ int, cfg *node.Config) { cfg.Now = now }})
+		ahead.Store(int64(time.Hour))
+		dead := f.do(mount.Swap, "session", "dead", version.Order{Above: foci.Version{Time: now()}}, mount.OK).Version
+		ahead.Store(0)
+		if seal := f.do(mount.Swap, "slot", "seal", version.Order{Above: dead, Anchor: "session"}, mount.OK); seal.Version.Time <= dead.Time {
+			t.Errorf("the seal has version %v, which is not after %v", seal.Version, dead)
+		}
+	})
 }

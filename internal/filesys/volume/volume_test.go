@@ -20,6 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -40,11 +41,12 @@ func must(t testing.TB, err error) {
 
 // newCluster starts a cluster with the file system "home", and returns a function that dials it.
 func newCluster(t testing.TB, nodes int) func() *client.Client {
-	cluster, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(nodes), Groups: nodes})
-	must(t, err)
-	t.Cleanup(func() { must(t, cluster.Close()) })
+	return createHome(t, testcluster.Start(t, testcluster.Config{Tables: testcluster.Nodes(nodes)}))
+}
+
+func createHome(t testing.TB, cluster *testcluster.Cluster) func() *client.Client {
 	dial := func() *client.Client {
-		c, err := client.Dial(t.Context(), client.Config{Remotes: cluster.Addrs})
+		c, err := client.Dial(t.Context(), client.Config{Remotes: cluster.Addrs, Network: cluster.Network})
 		must(t, err)
 		t.Cleanup(func() { must(t, c.Close()) })
 		return c
@@ -101,141 +103,151 @@ func wantRead(t testing.TB, r *volume.Reader, content []byte, off, n int) {
 
 func TestCreate(t *testing.T) {
 	t.Parallel()
-	dial, ctx := newCluster(t, 1), t.Context()
-	c, early := dial(), dial()
-	want := func(what string, err, want error) {
-		t.Helper()
-		if !errors.Is(err, want) {
-			t.Errorf("%s: error %v, want %v", what, err, want)
+	bubble.Test(t, func(t *testing.T) {
+		dial, ctx := newCluster(t, 1), t.Context()
+		c, early := dial(), dial()
+		want := func(what string, err, want error) {
+			t.Helper()
+			if !errors.Is(err, want) {
+				t.Errorf("%s: error %v, want %v", what, err, want)
+			}
 		}
-	}
-	want("a second create", volume.Create(ctx, c, "home", volume.CreateOptions{}), volume.ErrExists)
-	want("a short TTL", volume.Create(ctx, c, "new", volume.CreateOptions{TTL: time.Millisecond}), foci.Invalid)
-	must(t, c.CreateBucket(ctx, "plain", client.BucketOptions{}))
-	want("create in an ordinary bucket", volume.Create(ctx, c, "plain", volume.CreateOptions{}), foci.Invalid)
-	for _, name := range []string{"plain", "new"} {
-		_, err := volume.Open(ctx, c, name, volume.Options{})
-		want("open "+name, err, volume.ErrNotFileSystem)
-	}
+		want("a second create", volume.Create(ctx, c, "home", volume.CreateOptions{}), volume.ErrExists)
+		want("a short TTL", volume.Create(ctx, c, "new", volume.CreateOptions{TTL: time.Millisecond}), foci.Invalid)
+		must(t, c.CreateBucket(ctx, "plain", client.BucketOptions{}))
+		want("create in an ordinary bucket", volume.Create(ctx, c, "plain", volume.CreateOptions{}), foci.Invalid)
+		for _, name := range []string{"plain", "new"} {
+			_, err := volume.Open(ctx, c, name, volume.Options{})
+			want("open "+name, err, volume.ErrNotFileSystem)
+		}
 
-	// A create that was interrupted before its last step leaves everything but the superblock.
-	must(t, volume.Create(ctx, c, "new", volume.CreateOptions{}))
-	s := c.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata})
-	_, err := s.Remove(ctx, foci.Name{Bucket: "new", Key: fsformat.SuperKey})
-	must(t, err)
-	_, err = volume.Superblock(ctx, c, "new")
-	want("open without a superblock", err, volume.ErrNotFormatted)
-	must(t, volume.Create(ctx, c, "new", volume.CreateOptions{TTL: time.Minute}))
-	if super, err := volume.Superblock(ctx, early, "new"); err != nil || super.TTL != time.Minute || super.Grace != volume.DefaultGrace {
-		t.Errorf("a client that connected earlier reads the superblock %+v, %v", super, err)
-	}
+		// A create that was interrupted before its last step leaves everything but the superblock.
+		must(t, volume.Create(ctx, c, "new", volume.CreateOptions{}))
+		s := c.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata})
+		_, err := s.Remove(ctx, foci.Name{Bucket: "new", Key: fsformat.SuperKey})
+		must(t, err)
+		_, err = volume.Superblock(ctx, c, "new")
+		want("open without a superblock", err, volume.ErrNotFormatted)
+		must(t, volume.Create(ctx, c, "new", volume.CreateOptions{TTL: time.Minute}))
+		if super, err := volume.Superblock(ctx, early, "new"); err != nil || super.TTL != time.Minute || super.Grace != volume.DefaultGrace {
+			t.Errorf("a client that connected earlier reads the superblock %+v, %v", super, err)
+		}
 
-	// A file system that has lost its superblock must not be formatted.
-	v := open(t, c, volume.Options{})
-	writeFile(t, v, "file", mib)
-	must(t, v.Close(ctx))
-	_, err = s.Remove(ctx, foci.Name{Bucket: "home", Key: fsformat.SuperKey})
-	must(t, err)
-	want("create over files", volume.Create(ctx, c, "home", volume.CreateOptions{}), foci.Invalid)
+		// A file system that has lost its superblock must not be formatted.
+		v := open(t, c, volume.Options{})
+		writeFile(t, v, "file", mib)
+		must(t, v.Close(ctx))
+		_, err = s.Remove(ctx, foci.Name{Bucket: "home", Key: fsformat.SuperKey})
+		must(t, err)
+		want("create over files", volume.Create(ctx, c, "home", volume.CreateOptions{}), foci.Invalid)
+	})
 }
 
 // TestConcurrentCreate checks that programs which all create a file system at their start can use it.
 func TestConcurrentCreate(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	dial, ctx := newCluster(t, 3), t.Context()
-	var group errgroup.Group
-	var created atomic.Int32
-	for _, c := range []*client.Client{dial(), dial(), dial(), dial()} {
-		group.Go(func() error {
-			if err := volume.Create(ctx, c, "shared", volume.CreateOptions{}); err == nil {
-				created.Add(1)
-			} else if !errors.Is(err, volume.ErrExists) {
-				return err
-			}
-			v, err := volume.Open(ctx, c, "shared", volume.Options{})
-			if err != nil {
-				return err
-			}
-			return v.Close(ctx)
-		})
-	}
-	if must(t, group.Wait()); created.Load() != 1 {
-		t.Errorf("%d calls created the file system", created.Load())
-	}
+	bubble.Test(t, func(t *testing.T) {
+		dial, ctx := newCluster(t, 3), t.Context()
+		var group errgroup.Group
+		var created atomic.Int32
+		for _, c := range []*client.Client{dial(), dial(), dial(), dial()} {
+			group.Go(func() error {
+				if err := volume.Create(ctx, c, "shared", volume.CreateOptions{}); err == nil {
+					created.Add(1)
+				} else if !errors.Is(err, volume.ErrExists) {
+					return err
+				}
+				v, err := volume.Open(ctx, c, "shared", volume.Options{})
+				if err != nil {
+					return err
+				}
+				return v.Close(ctx)
+			})
+		}
+		if must(t, group.Wait()); created.Load() != 1 {
+			t.Errorf("%d calls created the file system", created.Load())
+		}
+	})
 }
 
 func TestReadsFetchLittleAndOnce(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	dial := newCluster(t, 1)
-	writer := open(t, dial(), volume.Options{})
-	// The last block is too large for the journal, from which a reader would get the block without a fetch.
-	content := writeFile(t, writer, "file", 21*mib+mib/2+5)
-	wantRead(t, writer.NewReader(openFile(t, writer, "file")), content, 0, 32*mib)
-	if s := writer.Stats(); s.BytesFetched != 0 || s.BytesStored != uint64(len(content)) || s.Mount.BytesJournaled != 0 {
-		t.Errorf("the writer stored %d bytes, journaled %d and fetched %d", s.BytesStored, s.Mount.BytesJournaled, s.BytesFetched)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		dial := newCluster(t, 1)
+		writer := open(t, dial(), volume.Options{})
+		// The last block is too large for the journal, from which a reader would get the block without a fetch.
+		content := writeFile(t, writer, "file", 21*mib+mib/2+5)
+		wantRead(t, writer.NewReader(openFile(t, writer, "file")), content, 0, 32*mib)
+		if s := writer.Stats(); s.BytesFetched != 0 || s.BytesStored != uint64(len(content)) || s.Mount.BytesJournaled != 0 {
+			t.Errorf("the writer stored %d bytes, journaled %d and fetched %d", s.BytesStored, s.Mount.BytesJournaled, s.BytesFetched)
+		}
 
-	v := open(t, dial(), volume.Options{ReadOnly: true})
-	h := openFile(t, v, "file")
-	for range 2 {
-		wantRead(t, v.NewReader(h), content, 9*mib+100, 4096)
-	}
-	if s := v.Stats(); s.BytesFetched != 64<<10 || s.CacheMisses != 1 || s.CacheHits != 1 {
-		t.Errorf("two small reads of the same range: %+v", s)
-	}
-	r := v.NewReader(h)
-	for off := 0; off < len(content); off += 128 << 10 {
-		wantRead(t, r, content, off, 128<<10)
-	}
-	if s := v.Stats(); s.BytesFetched != uint64(len(content)) || s.CacheMisses > 3 {
-		t.Errorf("a sequential read, which should miss only at its start and at a new map page: %+v", s)
-	}
+		v := open(t, dial(), volume.Options{ReadOnly: true})
+		h := openFile(t, v, "file")
+		for range 2 {
+			wantRead(t, v.NewReader(h), content, 9*mib+100, 4096)
+		}
+		if s := v.Stats(); s.BytesFetched != 64<<10 || s.CacheMisses != 1 || s.CacheHits != 1 {
+			t.Errorf("two small reads of the same range: %+v", s)
+		}
+		r := v.NewReader(h)
+		for off := 0; off < len(content); off += 128 << 10 {
+			wantRead(t, r, content, off, 128<<10)
+		}
+		if s := v.Stats(); s.BytesFetched != uint64(len(content)) || s.CacheMisses > 3 {
+			t.Errorf("a sequential read, which should miss only at its start and at a new map page: %+v", s)
+		}
 
-	small := open(t, dial(), volume.Options{ReadOnly: true, CacheBytes: 1000})
-	wantRead(t, small.NewReader(openFile(t, small, "file")), content, 1, 32*mib)
-	if s := small.Stats(); s.CacheBytes > 1000 {
-		t.Errorf("a cache of 1000 bytes holds %d", s.CacheBytes)
-	}
+		small := open(t, dial(), volume.Options{ReadOnly: true, CacheBytes: 1000})
+		wantRead(t, small.NewReader(openFile(t, small, "file")), content, 1, 32*mib)
+		if s := small.Stats(); s.CacheBytes > 1000 {
+			t.Errorf("a cache of 1000 bytes holds %d", s.CacheBytes)
+		}
+	})
 }
 
 // TestReclaimedBlocks reads through cached extents whose blocks another mount has deleted.
 func TestReclaimedBlocks(t *testing.T) {
 	t.Parallel()
-	dial, ctx := newCluster(t, 1), t.Context()
-	writer, reader := open(t, dial(), volume.Options{}), open(t, dial(), volume.Options{AttrTimeout: time.Hour})
-	reclaim := func() { must(t, writer.Do(ctx, func(c *mount.Call) error { return c.Reclaim(true) })) }
-	writeFile(t, writer, "replaced", mib)
-	r := reader.NewReader(openFile(t, reader, "replaced"))
-	content := writeFile(t, writer, "replaced", mib+1)
-	reclaim()
-	wantRead(t, r, content, 0, 2*mib)
+	bubble.Test(t, func(t *testing.T) {
+		dial, ctx := newCluster(t, 1), t.Context()
+		writer, reader := open(t, dial(), volume.Options{}), open(t, dial(), volume.Options{AttrTimeout: time.Hour})
+		reclaim := func() { must(t, writer.Do(ctx, func(c *mount.Call) error { return c.Reclaim(true) })) }
+		writeFile(t, writer, "replaced", mib)
+		r := reader.NewReader(openFile(t, reader, "replaced"))
+		content := writeFile(t, writer, "replaced", mib+1)
+		reclaim()
+		wantRead(t, r, content, 0, 2*mib)
 
-	writeFile(t, writer, "removed", mib)
-	r = reader.NewReader(openFile(t, reader, "removed"))
-	must(t, writer.Do(ctx, func(c *mount.Call) error { return c.Unlink(fsformat.Root, "removed") }))
-	reclaim()
-	if _, err := r.ReadAt(ctx, make([]byte, 10), 0); err != mount.ESTALE {
-		t.Errorf("reading a removed file: error %v, want ESTALE", err)
-	}
+		writeFile(t, writer, "removed", mib)
+		r = reader.NewReader(openFile(t, reader, "removed"))
+		must(t, writer.Do(ctx, func(c *mount.Call) error { return c.Unlink(fsformat.Root, "removed") }))
+		reclaim()
+		if _, err := r.ReadAt(ctx, make([]byte, 10), 0); err != mount.ESTALE {
+			t.Errorf("reading a removed file: error %v, want ESTALE", err)
+		}
+	})
 }
 
 // TestLockedThread checks that a caller never resumes the machine's coroutines, which would end the
 // process if the caller has locked its thread.
 func TestLockedThread(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1)()
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	v := open(t, c, volume.Options{})
-	content := writeFile(t, v, "file", mib)
-	wantRead(t, v.NewReader(openFile(t, v, "file")), content, 0, mib)
-	must(t, v.Close(t.Context()))
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1)()
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		v := open(t, c, volume.Options{})
+		content := writeFile(t, v, "file", mib)
+		wantRead(t, v.NewReader(openFile(t, v, "file")), content, 0, mib)
+		must(t, v.Close(t.Context()))
+	})
 }
 
 func BenchmarkCachedCall(b *testing.B) {
-	v := open(b, newCluster(b, 1)(), volume.Options{})
+	v := open(b, createHome(b, testcluster.StartInRealTime(b, testcluster.Config{Tables: testcluster.Nodes(1)}))(), volume.Options{})
 	b.ReportAllocs()
 	for b.Loop() {
 		must(b, v.DoCancel(nil, func(c *mount.Call) error { _, err := c.GetAttr(fsformat.Root); return err }))
@@ -245,7 +257,7 @@ func BenchmarkCachedCall(b *testing.B) {
 // BenchmarkSequentialRead compares reading a file after a remount with reading an object.
 func BenchmarkSequentialRead(b *testing.B) {
 	const size = 512 * mib
-	c, ctx := newCluster(b, 3)(), b.Context()
+	c, ctx := createHome(b, testcluster.StartInRealTime(b, testcluster.Config{Tables: testcluster.Nodes(3)}))(), b.Context()
 	writer := open(b, c, volume.Options{})
 	s, name := c.Session(client.SessionOptions{}), foci.Name{Bucket: "plain", Key: "object"}
 	_, err := s.Put(ctx, name, bytes.NewReader(writeFile(b, writer, "file", size)), size, client.PutOptions{})
