@@ -18,26 +18,28 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
-// cluster starts three nodes, and gives their addresses and a session.
-func cluster(t *testing.T) ([]string, *client.Session) {
+// cluster starts three nodes in the bubble of t, and returns a session.
+func cluster(t *testing.T) *client.Session {
 	t.Helper()
-	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(3), Groups: 3})
-	if err != nil {
-		t.Fatal(err)
-	}
-	cl, err := client.Dial(t.Context(), client.Config{Remotes: c.Addrs, Logger: testcluster.Logger()})
+	return dial(t, testcluster.Start(t, testcluster.Config{}))
+}
+
+func dial(t *testing.T, c *testcluster.Cluster) *client.Session {
+	t.Helper()
+	cl, err := client.Dial(t.Context(), client.Config{Remotes: c.Addrs, Network: c.Network, Logger: testcluster.Logger()})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := errors.Join(cl.Close(), c.Close()); err != nil {
+		if err := cl.Close(); err != nil {
 			t.Error(err)
 		}
 	})
-	return c.Addrs, cl.Session(client.SessionOptions{})
+	return cl.Session(client.SessionOptions{})
 }
 
 // harness gives the suite drivers of one bucket.
@@ -55,9 +57,10 @@ func (h harness) MakeDriverForNonexistentBucket(context.Context) (driver.Bucket,
 func (h harness) HTTPClient() *http.Client { return nil }
 func (h harness) Close()                   {}
 
-// TestConformance is the suite that every driver of gocloud.dev/blob must pass.
+// TestConformance is the suite that every driver of gocloud.dev/blob must pass. The suite has subtests, so it cannot
+// run in a bubble.
 func TestConformance(t *testing.T) {
-	_, s := cluster(t)
+	s := dial(t, testcluster.StartInRealTime(t, testcluster.Config{}))
 	drivertest.RunConformanceTests(t, func(_ context.Context, t *testing.T) (drivertest.Harness, error) {
 		return harness{s}, nil
 	}, []drivertest.AsTest{asTest{}})
@@ -107,101 +110,110 @@ func want(is bool) error {
 }
 
 func TestIfNotExistKeepsAnExistingBlob(t *testing.T) {
-	_, s := cluster(t)
-	b := OpenBucket(s, "photos")
-	if err := b.WriteAll(t.Context(), "k", []byte("before"), nil); err != nil {
-		t.Fatal(err)
-	}
-	err := b.WriteAll(t.Context(), "k", []byte("after"), &blob.WriterOptions{IfNotExist: true})
-	if gcerrors.Code(err) != gcerrors.FailedPrecondition {
-		t.Errorf("code %v: %v", gcerrors.Code(err), err)
-	}
-	if got, err := b.ReadAll(t.Context(), "k"); err != nil || string(got) != "before" {
-		t.Errorf("got %q, %v", got, err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		s := cluster(t)
+		b := OpenBucket(s, "photos")
+		if err := b.WriteAll(t.Context(), "k", []byte("before"), nil); err != nil {
+			t.Fatal(err)
+		}
+		err := b.WriteAll(t.Context(), "k", []byte("after"), &blob.WriterOptions{IfNotExist: true})
+		if gcerrors.Code(err) != gcerrors.FailedPrecondition {
+			t.Errorf("code %v: %v", gcerrors.Code(err), err)
+		}
+		if got, err := b.ReadAll(t.Context(), "k"); err != nil || string(got) != "before" {
+			t.Errorf("got %q, %v", got, err)
+		}
+	})
 }
 
 // TestLargeBlobs go through in pieces, by each way of writing and reading.
 func TestLargeBlobs(t *testing.T) {
-	_, s := cluster(t)
-	b := OpenBucket(s, "photos")
-	content := bytes.Repeat([]byte("0123456789abcdef"), 1<<20)
-	if err := b.WriteAll(t.Context(), "written", content, &blob.WriterOptions{ContentType: "text/plain"}); err != nil {
-		t.Fatal(err)
-	}
-	if err := b.Upload(t.Context(), "uploaded", bytes.NewReader(content), &blob.WriterOptions{ContentType: "text/plain"}); err != nil {
-		t.Fatal(err)
-	}
-	if err := b.Copy(t.Context(), "copied", "written", nil); err != nil {
-		t.Fatal(err)
-	}
-	for _, key := range []string{"written", "uploaded", "copied"} {
-		var got bytes.Buffer
-		if err := b.Download(t.Context(), key, &got, nil); err != nil || !bytes.Equal(got.Bytes(), content) {
-			t.Errorf("%s: %d bytes, %v", key, got.Len(), err)
-		}
-		r, err := b.NewReader(t.Context(), key, nil)
-		if err != nil {
+	bubble.Test(t, func(t *testing.T) {
+		s := cluster(t)
+		b := OpenBucket(s, "photos")
+		content := bytes.Repeat([]byte("0123456789abcdef"), 1<<20)
+		if err := b.WriteAll(t.Context(), "written", content, &blob.WriterOptions{ContentType: "text/plain"}); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := r.Seek(-5, io.SeekEnd); err != nil {
-			t.Error(err)
+		if err := b.Upload(t.Context(), "uploaded", bytes.NewReader(content), &blob.WriterOptions{ContentType: "text/plain"}); err != nil {
+			t.Fatal(err)
 		}
-		if tail, err := io.ReadAll(r); err != nil || string(tail) != "bcdef" {
-			t.Errorf("%s: tail %q, %v", key, tail, err)
+		if err := b.Copy(t.Context(), "copied", "written", nil); err != nil {
+			t.Fatal(err)
 		}
-		_ = r.Close()
-	}
+		for _, key := range []string{"written", "uploaded", "copied"} {
+			var got bytes.Buffer
+			if err := b.Download(t.Context(), key, &got, nil); err != nil || !bytes.Equal(got.Bytes(), content) {
+				t.Errorf("%s: %d bytes, %v", key, got.Len(), err)
+			}
+			r, err := b.NewReader(t.Context(), key, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := r.Seek(-5, io.SeekEnd); err != nil {
+				t.Error(err)
+			}
+			if tail, err := io.ReadAll(r); err != nil || string(tail) != "bcdef" {
+				t.Errorf("%s: tail %q, %v", key, tail, err)
+			}
+			_ = r.Close()
+		}
+	})
 }
 
 // TestDelimiters that the escaped form of another character contains are refused.
 func TestDelimiters(t *testing.T) {
-	_, s := cluster(t)
-	b := OpenBucket(s, "photos")
-	for _, key := range []string{"a\x00\x02b", "a\x01b"} {
-		if err := b.WriteAll(t.Context(), key, nil, nil); err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		s := cluster(t)
+		b := OpenBucket(s, "photos")
+		for _, key := range []string{"a\x00\x02b", "a\x01b"} {
+			if err := b.WriteAll(t.Context(), key, nil, nil); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	for delimiter, want := range map[string]string{"\x00": "a\x00", "/": "a\x00\x02b", "\x01": "", "\x02": "", "/\x01": ""} {
-		o, err := b.List(&blob.ListOptions{Delimiter: delimiter}).Next(t.Context())
-		if want == "" && gcerrors.Code(err) != gcerrors.Unimplemented || want != "" && (err != nil || o.Key != want) {
-			t.Errorf("delimiter %q: %+v, %v", delimiter, o, err)
+		for delimiter, want := range map[string]string{"\x00": "a\x00", "/": "a\x00\x02b", "\x01": "", "\x02": "", "/\x01": ""} {
+			o, err := b.List(&blob.ListOptions{Delimiter: delimiter}).Next(t.Context())
+			if want == "" && gcerrors.Code(err) != gcerrors.Unimplemented || want != "" && (err != nil || o.Key != want) {
+				t.Errorf("delimiter %q: %+v, %v", delimiter, o, err)
+			}
 		}
-	}
+	})
 }
 
 // TestCopyOfAppended: the MD5 of a copy is that of its content.
 func TestCopyOfAppended(t *testing.T) {
-	_, s := cluster(t)
-	b := OpenBucket(s, "photos")
-	n := foci.Name{Bucket: "photos", Key: "k"}
-	for _, when := range []client.Condition{{}, {Fence: client.Fence{Lock: "l", Token: 1}}} { // the second leaves one record
-		if err := b.WriteAll(t.Context(), "k", []byte("before"), &blob.WriterOptions{ContentType: "text/plain", Metadata: map[string]string{"a": "b"}}); err != nil {
+	bubble.Test(t, func(t *testing.T) {
+		s := cluster(t)
+		b := OpenBucket(s, "photos")
+		n := foci.Name{Bucket: "photos", Key: "k"}
+		for _, when := range []client.Condition{{}, {Fence: client.Fence{Lock: "l", Token: 1}}} { // the second leaves one record
+			if err := b.WriteAll(t.Context(), "k", []byte("before"), &blob.WriterOptions{ContentType: "text/plain", Metadata: map[string]string{"a": "b"}}); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := s.AppendIf(t.Context(), n, strings.NewReader("+more"), 5, when); err != nil {
+				t.Fatal(err)
+			}
+			if a, err := b.Attributes(t.Context(), "k"); err != nil || a.MD5 != nil {
+				t.Errorf("after an append: %+v, %v", a, err)
+			}
+		}
+		if err := b.Copy(t.Context(), "copy", "k", nil); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := s.AppendIf(t.Context(), n, strings.NewReader("+more"), 5, when); err != nil {
-			t.Fatal(err)
+		sum := md5.Sum([]byte("before+more"))
+		a, err := b.Attributes(t.Context(), "copy")
+		if err != nil || !bytes.Equal(a.MD5, sum[:]) || a.ContentType != "text/plain" || a.Metadata["a"] != "b" {
+			t.Errorf("attributes %+v, want MD5 %x: %v", a, sum, err)
 		}
-		if a, err := b.Attributes(t.Context(), "k"); err != nil || a.MD5 != nil {
-			t.Errorf("after an append: %+v, %v", a, err)
+		if got, err := b.ReadAll(t.Context(), "copy"); err != nil || string(got) != "before+more" {
+			t.Errorf("got %q, %v", got, err)
 		}
-	}
-	if err := b.Copy(t.Context(), "copy", "k", nil); err != nil {
-		t.Fatal(err)
-	}
-	sum := md5.Sum([]byte("before+more"))
-	a, err := b.Attributes(t.Context(), "copy")
-	if err != nil || !bytes.Equal(a.MD5, sum[:]) || a.ContentType != "text/plain" || a.Metadata["a"] != "b" {
-		t.Errorf("attributes %+v, want MD5 %x: %v", a, sum, err)
-	}
-	if got, err := b.ReadAll(t.Context(), "copy"); err != nil || string(got) != "before+more" {
-		t.Errorf("got %q, %v", got, err)
-	}
+	})
 }
 
+// A URL reaches only the operating system's network.
 func TestOpenURL(t *testing.T) {
-	remotes, _ := cluster(t)
+	remotes := testcluster.StartInRealTime(t, testcluster.Config{}).Addrs
 	b, err := blob.OpenBucket(t.Context(), "foci://photos?"+url.Values{"remote": remotes, "timeout": {"10s"}}.Encode())
 	if err != nil {
 		t.Fatal(err)
@@ -220,16 +232,18 @@ func TestOpenURL(t *testing.T) {
 }
 
 func TestCopyDropsS3VersionAndAge(t *testing.T) {
-	_, s := cluster(t)
-	meta := client.Meta([]byte(`{"etag":"e","tags":"a=1","version":"v","written":1,"written_for":2}`))
-	if _, err := s.Put(t.Context(), foci.Name{Bucket: "photos", Key: "k"}, strings.NewReader("x"), 1, client.PutOptions{Meta: meta}); err != nil {
-		t.Fatal(err)
-	}
-	if err := OpenBucket(s, "photos").Copy(t.Context(), "copy", "k", nil); err != nil {
-		t.Fatal(err)
-	}
-	const want = `{"etag":"e","tags":"a=1"}`
-	if info, err := s.Stat(t.Context(), foci.Name{Bucket: "photos", Key: "copy"}); err != nil || string(info.Meta) != want {
-		t.Errorf("the copy has metadata %s, want %s: %v", info.Meta, want, err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		s := cluster(t)
+		meta := client.Meta([]byte(`{"etag":"e","tags":"a=1","version":"v","written":1,"written_for":2}`))
+		if _, err := s.Put(t.Context(), foci.Name{Bucket: "photos", Key: "k"}, strings.NewReader("x"), 1, client.PutOptions{Meta: meta}); err != nil {
+			t.Fatal(err)
+		}
+		if err := OpenBucket(s, "photos").Copy(t.Context(), "copy", "k", nil); err != nil {
+			t.Fatal(err)
+		}
+		const want = `{"etag":"e","tags":"a=1"}`
+		if info, err := s.Stat(t.Context(), foci.Name{Bucket: "photos", Key: "copy"}); err != nil || string(info.Meta) != want {
+			t.Errorf("the copy has metadata %s, want %s: %v", info.Meta, want, err)
+		}
+	})
 }

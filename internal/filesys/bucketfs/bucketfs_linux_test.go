@@ -64,9 +64,7 @@ func mountWithTimeout(t *testing.T, nodes int, o Options, timeout time.Duration)
 	}
 	dev.Close()
 	f := &fixture{t: t, dir: t.TempDir()}
-	f.cluster, err = testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(nodes), Groups: nodes})
-	f.check(err)
-	t.Cleanup(func() { f.check(f.cluster.Close()) })
+	f.cluster = testcluster.StartInRealTime(t, testcluster.Config{Tables: testcluster.Nodes(nodes)})
 	f.client, err = client.Dial(t.Context(), client.Config{Remotes: f.cluster.Addrs})
 	f.check(err)
 	t.Cleanup(func() { f.check(f.client.Close()) })

@@ -152,7 +152,7 @@ func TestReclaimDeletesLeaksAndTrash(t *testing.T) {
 
 // churn creates, rewrites, moves and removes files and directories until ctx ends.
 func churn(ctx context.Context, m *focifs.FS, name string) error {
-	const pause = 5 * time.Millisecond // Without a pause, the mounts would stop the clock.
+	const pause = 40 * time.Millisecond // Without a pause, the mounts would stop the clock.
 	for i := 0; ctx.Err() == nil; i++ {
 		dir, moved := fmt.Sprint("x/", name, i), fmt.Sprint("y/", name, i)
 		steps := []func() error{
