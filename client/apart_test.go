@@ -17,6 +17,12 @@ import (
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
+// newInRealTime starts n nodes in three manual groups, for a benchmark or a test that waits for the kernel.
+func newInRealTime(t testing.TB, n int) *cluster {
+	t.Helper()
+	return &cluster{testcluster.StartInRealTime(t, testcluster.Config{Tables: testcluster.Nodes(n), Groups: 3}), t}
+}
+
 // apartDir is the environment variable that makes the test binary a cluster, with its
 // files there.
 const apartDir = "FOCI_TEST_APART"

@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -53,43 +54,49 @@ func keepFor(age time.Duration, confirmed bool) client.HistoryChange {
 func TestBucketHistoryShrinksAndGrows(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := newClusterWith(t, 3, 3, func(_ int, nc *node.Config) { nc.HistoryAge = time.Hour })
-	s, ctx := c.dial(client.SessionOptions{}), t.Context()
-	set := func(h client.HistoryChange) (*client.HistoryPlan, error) {
-		return s.Client().SetBucketHistory(ctx, paper.Bucket, h)
-	}
-	all := []foci.Version{putPaper(t, s, 5<<20), putPaper(t, s, 1), putPaper(t, s, 2)}
-	wantKind(t, foci.PreconditionFailed, failed(set(keepFor(time.Minute, false))))
-	if p := checked(set(keepFor(2*time.Hour, false)))(t); !p.Inherited || p.From.Age != time.Hour {
-		t.Errorf("the plan is %+v, want a change from the nodes' setting", p)
-	}
-	wantPapers(t, s, all, 0)
+	bubble.Test(t, func(t *testing.T) {
+		c := newClusterWith(t, 3, func(_ int, nc *node.Config) { nc.HistoryAge = time.Hour })
+		s, ctx := c.dial(client.SessionOptions{}), t.Context()
+		set := func(h client.HistoryChange) (*client.HistoryPlan, error) {
+			return s.Client().SetBucketHistory(ctx, paper.Bucket, h)
+		}
+		all := []foci.Version{putPaper(t, s, 5<<20), putPaper(t, s, 1), putPaper(t, s, 2)}
+		wantKind(t, foci.PreconditionFailed, failed(set(keepFor(time.Minute, false))))
+		if p := checked(set(keepFor(2*time.Hour, false)))(t); !p.Inherited || p.From.Age != time.Hour {
+			t.Errorf("the plan is %+v, want a change from the nodes' setting", p)
+		}
+		wantPapers(t, s, all, 0)
 
-	c.stop(2)
-	checked(set(keepFor(0, true)))(t)
-	wantKind(t, foci.Unreachable, failed(set(keepFor(time.Hour, false))))
-	c.start(2)
-	awaitFreed(t, s)
-	testwait.True(t, time.Minute, "all nodes accept a longer retention", func() bool { return failed(set(keepFor(time.Hour, false))) == nil })
-	c.stop(1)
-	c.start(1)
-	wantPapers(t, s, append(all, putPaper(t, s, 3)), 2)
+		c.stop(2)
+		checked(set(keepFor(0, true)))(t)
+		wantKind(t, foci.Unreachable, failed(set(keepFor(time.Hour, false))))
+		c.start(2)
+		awaitFreed(t, s)
+		testwait.True(t, time.Minute, "all nodes accept a longer retention", func() bool { return failed(set(keepFor(time.Hour, false))) == nil })
+		c.stop(1)
+		c.start(1)
+		wantPapers(t, s, append(all, putPaper(t, s, 3)), 2)
+	})
 }
 
 func TestFirstBucketHistoryRevivesNothing(t *testing.T) {
 	t.Parallel()
-	c := newClusterWith(t, 1, 1, func(_ int, nc *node.Config) { nc.Auth, nc.HistoryAge = auth.WithKey(auth.Key{1}), -1 })
-	admin, user := c.dialWith(client.Config{Credential: credential(t, "*=r,admin")}), c.dialWith(client.Config{Credential: credential(t, "*=rw")})
-	s, ctx := user.Session(client.SessionOptions{}), t.Context()
-	all := []foci.Version{putPaper(t, s, 1), putPaper(t, s, 2)}
-	wantKind(t, foci.Denied, failed(user.SetBucketHistory(ctx, paper.Bucket, keepFor(time.Hour, true))))
-	wantKind(t, foci.Invalid, failed(admin.SetBucketHistory(ctx, paper.Bucket, keepFor(-1, true))))
-	checked(admin.SetBucketHistory(ctx, paper.Bucket, keepFor(time.Hour, false)))(t)
-	c.stop(0)
-	c.start(0)
-	s = c.dialWith(client.Config{Credential: credential(t, "*=rw")}).Session(client.SessionOptions{})
-	wantKind(t, foci.Gone, failed(s.Void(ctx, paper, all[1])))
-	wantPapers(t, s, append(all, putPaper(t, s, 3)), 1)
+	bubble.Test(t, func(t *testing.T) {
+		c := newClusterWith(t, 1, func(_ int, nc *node.Config) { nc.Auth, nc.HistoryAge = auth.WithKey(auth.Key{1}), -1 })
+		admin, user := c.dialWith(client.Config{Credential: credential(t, "*=r,admin")}), c.dialWith(client.Config{Credential: credential(t, "*=rw")})
+		s, ctx := user.Session(client.SessionOptions{}), t.Context()
+		all := []foci.Version{putPaper(t, s, 1), putPaper(t, s, 2)}
+		time.Sleep(time.Second)
+		wantKind(t, foci.Denied, failed(user.SetBucketHistory(ctx, paper.Bucket, keepFor(time.Hour, true))))
+		wantKind(t, foci.Invalid, failed(admin.SetBucketHistory(ctx, paper.Bucket, keepFor(-1, true))))
+		checked(admin.SetBucketHistory(ctx, paper.Bucket, keepFor(time.Hour, false)))(t)
+		time.Sleep(time.Second)
+		c.stop(0)
+		c.start(0)
+		s = c.dialWith(client.Config{Credential: credential(t, "*=rw")}).Session(client.SessionOptions{})
+		wantKind(t, foci.Gone, failed(s.Void(ctx, paper, all[1])))
+		wantPapers(t, s, append(all, putPaper(t, s, 3)), 1)
+	})
 }
 
 // expireHistory lets all history of the bucket expire, and then keeps new history for an hour.
@@ -101,17 +108,19 @@ func expireHistory(t *testing.T, s *client.Session) {
 
 func TestBucketHistorySurvivesIndexRebuild(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1, 1)
-	s := c.dial(client.SessionOptions{})
-	all := []foci.Version{putPaper(t, s, 1), putPaper(t, s, 2)}
-	expireHistory(t, s)
-	all = append(all, putPaper(t, s, 3))
-	c.stop(0)
-	index := filepath.Join(c.segments(0)[0], "..", "..", "index")
-	checked(os.Stat(index))(t)
-	checked(0, os.RemoveAll(index))(t)
-	c.start(0)
-	wantPapers(t, c.dial(client.SessionOptions{}), all, 1)
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		s := c.dial(client.SessionOptions{})
+		all := []foci.Version{putPaper(t, s, 1), putPaper(t, s, 2)}
+		expireHistory(t, s)
+		all = append(all, putPaper(t, s, 3))
+		c.stop(0)
+		index := filepath.Join(c.segments(0)[0], "..", "..", "index")
+		checked(os.Stat(index))(t)
+		checked(0, os.RemoveAll(index))(t)
+		c.start(0)
+		wantPapers(t, c.dial(client.SessionOptions{}), all, 1)
+	})
 }
 
 // awaitFreed waits until a node has freed chunks. A node waits 30 seconds between two scans for expired heads, and 30 more after a refusal.
@@ -131,65 +140,71 @@ func awaitFreed(t *testing.T, s *client.Session) {
 func TestBucketHistorySparesLocksAndUploads(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	const size = 5 << 20
-	s, ctx := newCluster(t, 1, 1).dial(client.SessionOptions{}), t.Context()
-	putPaper(t, s, size)
-	all := []foci.Version{putPaper(t, s, 1)}
-	lock := client.BucketSettings{Versioning: client.VersioningEnabled, ObjectLock: &client.BucketLock{Mode: client.Compliance, Days: 1}}
-	checked(0, s.Client().SetBucket(ctx, paper.Bucket, lock))(t)
-	all = append(all, putPaper(t, s, size), putPaper(t, s, 2))
-	upload := checked(s.Upload(paper))(t)
-	part := checked(upload.Part(ctx, 1, bytes.NewReader(make([]byte, size)), size))(t)
+	bubble.Test(t, func(t *testing.T) {
+		const size = 5 << 20
+		s, ctx := newCluster(t, 1).dial(client.SessionOptions{}), t.Context()
+		putPaper(t, s, size)
+		all := []foci.Version{putPaper(t, s, 1)}
+		lock := client.BucketSettings{Versioning: client.VersioningEnabled, ObjectLock: &client.BucketLock{Mode: client.Compliance, Days: 1}}
+		checked(0, s.Client().SetBucket(ctx, paper.Bucket, lock))(t)
+		all = append(all, putPaper(t, s, size), putPaper(t, s, 2))
+		upload := checked(s.Upload(paper))(t)
+		part := checked(upload.Part(ctx, 1, bytes.NewReader(make([]byte, size)), size))(t)
 
-	expireHistory(t, s)
-	awaitFreed(t, s)
-	all = append(all, checked(upload.Complete(ctx, []client.Part{part}, client.PutOptions{}))(t).Version)
-	wantPapers(t, s, all, 0)
-	if got := checked(s.ObjectLock(ctx, paper, client.VersionID(all[1].String())))(t); got.Mode != client.Compliance {
-		t.Errorf("the lock is %+v, want compliance retention", got)
-	}
+		expireHistory(t, s)
+		awaitFreed(t, s)
+		all = append(all, checked(upload.Complete(ctx, []client.Part{part}, client.PutOptions{}))(t).Version)
+		wantPapers(t, s, all, 0)
+		if got := checked(s.ObjectLock(ctx, paper, client.VersionID(all[1].String())))(t); got.Mode != client.Compliance {
+			t.Errorf("the lock is %+v, want compliance retention", got)
+		}
+	})
 }
 
 // The cluster starts with the layout that a crash between the two steps of a change leaves.
 func TestInterruptedBucketHistoryResumes(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	s := newClusterWith(t, 1, 1, func(_ int, nc *node.Config) {
-		nc.Layout.Buckets = map[string]layout.Bucket{paper.Bucket: {
-			Groups: nc.Layout.DefaultGroups, Retention: &layout.Retention{Age: time.Hour},
-			PastRetention: &layout.PastRetention{Former: []compaction.Former{{}}, Pending: nc.Layout.Epoch},
-		}}
-	}).dial(client.SessionOptions{})
-	testwait.True(t, time.Minute, "replaced content stays readable", func() bool {
-		replaced := putPaper(t, s, 1)
-		putPaper(t, s, 2)
-		r, err := s.Get(t.Context(), paper, client.GetOptions{Version: replaced})
-		return err == nil && r.Close() == nil
+	bubble.Test(t, func(t *testing.T) {
+		s := newClusterWith(t, 1, func(_ int, nc *node.Config) {
+			nc.Layout.Buckets = map[string]layout.Bucket{paper.Bucket: {
+				Groups: nc.Layout.DefaultGroups, Retention: &layout.Retention{Age: time.Hour},
+				PastRetention: &layout.PastRetention{Former: []compaction.Former{{}}, Pending: nc.Layout.Epoch},
+			}}
+		}).dial(client.SessionOptions{})
+		testwait.True(t, time.Minute, "replaced content stays readable", func() bool {
+			replaced := putPaper(t, s, 1)
+			putPaper(t, s, 2)
+			r, err := s.Get(t.Context(), paper, client.GetOptions{Version: replaced})
+			return err == nil && r.Close() == nil
+		})
 	})
 }
 
 func TestBucketHistoryDuringChangeOfGroups(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	rate := int64(1) // The copy cannot end at this rate.
-	c, ctx := newClusterWith(t, 3, 3, func(_ int, nc *node.Config) { nc.FillRate = rate }), t.Context()
-	s := c.dial(client.SessionOptions{})
-	admin := s.Client()
-	checked(0, admin.CreateBucket(ctx, paper.Bucket, client.BucketOptions{Groups: []foci.Group{1}}))(t)
-	all := []foci.Version{putPaper(t, s, 1), putPaper(t, s, 9<<20)}
-	plan := checked(admin.ChangeGroups(ctx, paper.Bucket, []foci.Group{2}, client.GroupOptions{AcceptLowerRedundancy: true}))(t)
-	expireHistory(t, s)
-	all = append(all, putPaper(t, s, 3))
-	if admin.BucketGroupChange(ctx, paper.Bucket) == nil {
-		t.Fatal("the change of groups has already ended")
-	}
-	wantPapers(t, s, all, 1)
+	bubble.Test(t, func(t *testing.T) {
+		rate := int64(1) // The copy cannot end at this rate.
+		c, ctx := newClusterWith(t, 3, func(_ int, nc *node.Config) { nc.FillRate = rate }), t.Context()
+		s := c.dial(client.SessionOptions{})
+		admin := s.Client()
+		checked(0, admin.CreateBucket(ctx, paper.Bucket, client.BucketOptions{Groups: []foci.Group{1}}))(t)
+		all := []foci.Version{putPaper(t, s, 1), putPaper(t, s, 9<<20)}
+		plan := checked(admin.ChangeGroups(ctx, paper.Bucket, []foci.Group{2}, client.GroupOptions{AcceptLowerRedundancy: true}))(t)
+		expireHistory(t, s)
+		all = append(all, putPaper(t, s, 3))
+		if admin.BucketGroupChange(ctx, paper.Bucket) == nil {
+			t.Fatal("the change of groups has already ended")
+		}
+		wantPapers(t, s, all, 1)
 
-	rate = 0
-	for i := range 2 {
-		c.stop(i)
-		c.start(i)
-	}
-	checked(0, admin.WaitForGroups(ctx, plan, nil))(t)
-	wantPapers(t, s, all, 1)
+		rate = 0
+		for i := range 2 {
+			c.stop(i)
+			c.start(i)
+		}
+		checked(0, admin.WaitForGroups(ctx, plan, nil))(t)
+		wantPapers(t, s, all, 1)
+	})
 }

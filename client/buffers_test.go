@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/buffer"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -24,34 +25,36 @@ import (
 func TestReadersKeepTheirBytes(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
-	sizes := []int{100, 20 << 10, 64 << 10, 300 << 10, 4 << 20, twoChunks}
-	var contents [][]byte
-	for i := range testmain.Size(2, 3) * len(sizes) {
-		b := random(sizes[i%len(sizes)], uint64(i))
-		contents = append(contents, b)
-		put(t, s, fmt.Sprint(i), b)
-	}
-	hasty := s.With(client.SessionOptions{Stall: 5 * time.Millisecond, Resends: 10}) // asks again, and may fail
-	rounds := testmain.Size(6, 40)
-	var wg sync.WaitGroup
-	for g := range 8 {
-		r := rand.New(rand.NewPCG(uint64(g), 1))
-		from := s
-		if g%2 > 0 {
-			from = hasty
+	bubble.Test(t, func(t *testing.T) {
+		s := newCluster(t, 3).dial(client.SessionOptions{})
+		sizes := []int{100, 20 << 10, 64 << 10, 300 << 10, 4 << 20, twoChunks}
+		var contents [][]byte
+		for i := range testmain.Size(2, 3) * len(sizes) {
+			b := random(sizes[i%len(sizes)], uint64(i))
+			contents = append(contents, b)
+			put(t, s, fmt.Sprint(i), b)
 		}
-		wg.Go(func() {
-			for range rounds {
-				at := r.IntN(len(contents))
-				err := readInPieces(t.Context(), from, r, fmt.Sprint(at), contents[at])
-				if err == errOtherBytes || err != nil && from == s {
-					t.Errorf("%d bytes: %v", len(contents[at]), err)
-				}
+		hasty := s.With(client.SessionOptions{Stall: 5 * time.Millisecond, Resends: 10}) // asks again, and may fail
+		rounds := testmain.Size(6, 40)
+		var wg sync.WaitGroup
+		for g := range 8 {
+			r := rand.New(rand.NewPCG(uint64(g), 1))
+			from := s
+			if g%2 > 0 {
+				from = hasty
 			}
-		})
-	}
-	wg.Wait()
+			wg.Go(func() {
+				for range rounds {
+					at := r.IntN(len(contents))
+					err := readInPieces(t.Context(), from, r, fmt.Sprint(at), contents[at])
+					if err == errOtherBytes || err != nil && from == s {
+						t.Errorf("%d bytes: %v", len(contents[at]), err)
+					}
+				}
+			})
+		}
+		wg.Wait()
+	})
 }
 
 var errOtherBytes = errors.New("other bytes")
@@ -126,50 +129,54 @@ func (c *comparing) Write(p []byte) (int, error) {
 // memory that they have had before.
 func TestLongGetsAllocateLittle(t *testing.T) {
 	testmain.Slow(t)
-	if buffer.Poisoned {
-		t.Skip("measures the binary without poison")
-	}
-	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
-	for _, size := range []int{64 << 10, foci.MaxPayload} {
-		key := fmt.Sprint(size)
-		put(t, s, key, random(size, 1))
-		read := func() {
-			r, err := s.Get(t.Context(), name(key), client.GetOptions{})
-			if err != nil {
-				t.Fatal(err)
-			}
-			if n, err := r.WriteTo(io.Discard); err != nil || n != int64(size) {
-				t.Fatalf("%d bytes, %v", n, err)
-			}
-			_ = r.Close()
+	bubble.Test(t, func(t *testing.T) {
+		if buffer.Poisoned {
+			t.Skip("measures the binary without poison")
 		}
-		least := allocated(testmain.Size[uint64](5, 100), read)
-		t.Logf("a get of %d bytes allocates %d", size, least)
-		if most := uint64(size/8 + 16<<10); least > most {
-			t.Errorf("a get of %d bytes allocates %d, want at most %d", size, least, most)
+		s := newCluster(t, 3).dial(client.SessionOptions{})
+		for _, size := range []int{64 << 10, foci.MaxPayload} {
+			key := fmt.Sprint(size)
+			put(t, s, key, random(size, 1))
+			read := func() {
+				r, err := s.Get(t.Context(), name(key), client.GetOptions{})
+				if err != nil {
+					t.Fatal(err)
+				}
+				if n, err := r.WriteTo(io.Discard); err != nil || n != int64(size) {
+					t.Fatalf("%d bytes, %v", n, err)
+				}
+				_ = r.Close()
+			}
+			least := allocated(testmain.Size[uint64](5, 100), read)
+			t.Logf("a get of %d bytes allocates %d", size, least)
+			if most := uint64(size/8 + 16<<10); least > most {
+				t.Errorf("a get of %d bytes allocates %d, want at most %d", size, least, most)
+			}
 		}
-	}
+	})
 }
 
 // TestLongPutsAllocateLittle: content that can be read only once, as that of an S3 request, is
 // buffered in memory that is used again, in one record and in chunks.
 func TestLongPutsAllocateLittle(t *testing.T) {
 	testmain.Slow(t)
-	if buffer.Poisoned {
-		t.Skip("measures the binary without poison")
-	}
-	s := newCluster(t, 1, 1).dial(client.SessionOptions{})
-	for _, size := range []int{foci.MaxPayload, 2 * foci.MaxPayload} {
-		content := random(size, 1)
-		least := allocated(1, func() {
-			if _, err := s.Put(t.Context(), name("key"), bytes.NewBuffer(content), int64(size), client.PutOptions{}); err != nil {
-				t.Fatal(err)
-			}
-		})
-		if most := uint64(size / 4); least > most {
-			t.Errorf("a put of %d bytes allocates %d, want at most %d", size, least, most)
+	bubble.Test(t, func(t *testing.T) {
+		if buffer.Poisoned {
+			t.Skip("measures the binary without poison")
 		}
-	}
+		s := newCluster(t, 1).dial(client.SessionOptions{})
+		for _, size := range []int{foci.MaxPayload, 2 * foci.MaxPayload} {
+			content := random(size, 1)
+			least := allocated(1, func() {
+				if _, err := s.Put(t.Context(), name("key"), bytes.NewBuffer(content), int64(size), client.PutOptions{}); err != nil {
+					t.Fatal(err)
+				}
+			})
+			if most := uint64(size / 4); least > most {
+				t.Errorf("a put of %d bytes allocates %d, want at most %d", size, least, most)
+			}
+		}
+	})
 }
 
 // allocated returns the bytes that a call of do allocates, on average over so many times.

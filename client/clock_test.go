@@ -17,6 +17,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/testing/authtest"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
@@ -42,7 +43,7 @@ func newTimed(t testing.TB, key bool) *timed {
 			t.Fatal(err)
 		}
 	}
-	c.cluster = newClusterWith(t, 3, 3, func(i int, nc *node.Config) {
+	c.cluster = newClusterWith(t, 3, func(i int, nc *node.Config) {
 		nc.Auth = of
 		nc.Now = func() int64 { return time.Now().UnixNano() + c.all.Load() + c.ahead[i].Load() }
 	})
@@ -70,7 +71,7 @@ func (c *timed) session() *client.Session {
 // raw is a channel to a node, on which a test says what it likes.
 func (c *timed) raw(i int) *mesh.Link {
 	c.t.Helper()
-	m, err := mesh.New(mesh.Config{Cluster: "test", Role: foci.RoleTransport, Auth: c.proof})
+	m, err := mesh.New(mesh.Config{Network: bubble.Net(c.t), Cluster: "test", Role: foci.RoleTransport, Auth: c.proof})
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -121,7 +122,7 @@ func lies(n foci.Name, at time.Time) map[string]wire.Store {
 func TestLiesAboutTime(t *testing.T) {
 	t.Parallel()
 	for who, key := range map[string]bool{"proved": true, "unproved": false} {
-		t.Run(who, func(t *testing.T) {
+		bubble.Run(t, who, func(t *testing.T) {
 			c := newTimed(t, key)
 			s := c.session()
 			n := name("key")
@@ -165,75 +166,81 @@ func works(t *testing.T, s *client.Session, n foci.Name, content string) {
 // also by replicas that have missed it: the others are their evidence.
 func TestKeysAheadOfTheClocks(t *testing.T) {
 	t.Parallel()
-	c := newTimed(t, true)
-	const ahead = 48 * time.Hour
-	c.setAll(ahead)
-	n := name("key")
-	r := newRecord(n, record.OpPut, time.Now().Add(ahead), "of the future")
-	if err := c.send(0, c.raw(0), wire.Store{Record: r}); err != nil {
-		t.Fatal(err)
-	}
-	c.setAll(0)
-	// Two replicas lack it. The one that is overwritten first must not take one
-	// nanosecond more than there is evidence for.
-	skips := newRecord(n, record.OpPut, time.Unix(0, r.Version.Time+2), "")
-	if err := c.send(1, c.raw(1), wire.Store{Seen: r.Version.Time + 1, Record: skips}); !errors.Is(err, foci.ClockAhead) {
-		t.Fatalf("a record two nanoseconds above all others: %v, want ClockAhead", err)
-	}
-	s := c.session()
-	if _, err := s.Append(t.Context(), n, nil, 0); err != nil { // by whichever quorum
-		t.Fatalf("append: %v", err)
-	}
-	all := c.dialWith(client.Config{Credential: c.file}).Session(client.SessionOptions{Timeout: patience, Read: foci.All})
-	if got := get(t, all, n.Key, client.GetOptions{}); string(got) != "of the future" {
-		t.Fatalf("got %q, want %q", got, "of the future")
-	}
-	works(t, s, n, "of the future")
+	bubble.Test(t, func(t *testing.T) {
+		c := newTimed(t, true)
+		const ahead = 48 * time.Hour
+		c.setAll(ahead)
+		n := name("key")
+		r := newRecord(n, record.OpPut, time.Now().Add(ahead), "of the future")
+		if err := c.send(0, c.raw(0), wire.Store{Record: r}); err != nil {
+			t.Fatal(err)
+		}
+		c.setAll(0)
+		// Two replicas lack it. The one that is overwritten first must not take one
+		// nanosecond more than there is evidence for.
+		skips := newRecord(n, record.OpPut, time.Unix(0, r.Version.Time+2), "")
+		if err := c.send(1, c.raw(1), wire.Store{Seen: r.Version.Time + 1, Record: skips}); !errors.Is(err, foci.ClockAhead) {
+			t.Fatalf("a record two nanoseconds above all others: %v, want ClockAhead", err)
+		}
+		s := c.session()
+		if _, err := s.Append(t.Context(), n, nil, 0); err != nil { // by whichever quorum
+			t.Fatalf("append: %v", err)
+		}
+		all := c.dialWith(client.Config{Credential: c.file}).Session(client.SessionOptions{Timeout: patience, Read: foci.All})
+		if got := get(t, all, n.Key, client.GetOptions{}); string(got) != "of the future" {
+			t.Fatalf("got %q, want %q", got, "of the future")
+		}
+		works(t, s, n, "of the future")
+	})
 }
 
 // TestUploadByAFastClock: the chunks of a client whose clock is ahead get their
 // version by the replicas' clocks, which would refuse its own.
 func TestUploadByAFastClock(t *testing.T) {
 	t.Parallel()
-	c := newTimed(t, false)
-	c.setAll(-10 * time.Minute)
-	s := c.session()
-	content := random(foci.MaxPayload+1000, 5)
-	put(t, s, "large", content) // read again from memory
-	if got := get(t, s, "large", client.GetOptions{}); !bytes.Equal(got, content) {
-		t.Fatalf("got %d bytes, not the %d that were put", len(got), len(content))
-	}
-	if _, err := s.Put(t.Context(), name("stream"), struct{ io.Reader }{bytes.NewReader(content)}, -1, client.PutOptions{}); err != nil {
-		t.Fatal(err)
-	}
-	if got := get(t, s, "stream", client.GetOptions{}); !bytes.Equal(got, content) {
-		t.Fatalf("got %d bytes of the stream, not the %d that were put", len(got), len(content))
-	}
+	bubble.Test(t, func(t *testing.T) {
+		c := newTimed(t, false)
+		c.setAll(-10 * time.Minute)
+		s := c.session()
+		content := random(foci.MaxPayload+1000, 5)
+		put(t, s, "large", content) // read again from memory
+		if got := get(t, s, "large", client.GetOptions{}); !bytes.Equal(got, content) {
+			t.Fatalf("got %d bytes, not the %d that were put", len(got), len(content))
+		}
+		if _, err := s.Put(t.Context(), name("stream"), struct{ io.Reader }{bytes.NewReader(content)}, -1, client.PutOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		if got := get(t, s, "stream", client.GetOptions{}); !bytes.Equal(got, content) {
+			t.Fatalf("got %d bytes of the stream, not the %d that were put", len(got), len(content))
+		}
+	})
 }
 
 // TestAWrongClockStopsItsNodeAlone: with one of three nodes 70 s ahead a cluster
 // goes on, and that node says why it does not vote.
 func TestAWrongClockStopsItsNodeAlone(t *testing.T) {
 	t.Parallel()
-	c := newTimed(t, true)
-	s := c.session()
-	put(t, s, "key", []byte("before"))
-	c.ahead[1].Store(int64(70 * time.Second))
-	soon(t, "the node has stopped", func() bool { return c.Nodes[1].Status().NotVoting != "" })
-	put(t, s, "key", []byte("meanwhile"))
-	if got := get(t, s, "key", client.GetOptions{}); string(got) != "meanwhile" {
-		t.Fatalf("got %q", got)
-	}
-	for _, i := range []int{0, 2} {
-		if why := c.Nodes[i].Status().NotVoting; why != "" {
-			t.Errorf("node %d has stopped too: %s", i, why)
+	bubble.Test(t, func(t *testing.T) {
+		c := newTimed(t, true)
+		s := c.session()
+		put(t, s, "key", []byte("before"))
+		c.ahead[1].Store(int64(70 * time.Second))
+		soon(t, "the node has stopped", func() bool { return c.Nodes[1].Status().NotVoting != "" })
+		put(t, s, "key", []byte("meanwhile"))
+		if got := get(t, s, "key", client.GetOptions{}); string(got) != "meanwhile" {
+			t.Fatalf("got %q", got)
 		}
-	}
-	c.ahead[1].Store(0)
-	soon(t, "it votes again", func() bool { return c.Nodes[1].Status().NotVoting == "" })
-	all := s.With(client.SessionOptions{Timeout: patience, Ack: foci.All, Read: foci.All})
-	put(t, all, "key", []byte("after"))
-	if got := get(t, all, "key", client.GetOptions{}); string(got) != "after" {
-		t.Fatalf("got %q", got)
-	}
+		for _, i := range []int{0, 2} {
+			if why := c.Nodes[i].Status().NotVoting; why != "" {
+				t.Errorf("node %d has stopped too: %s", i, why)
+			}
+		}
+		c.ahead[1].Store(0)
+		soon(t, "it votes again", func() bool { return c.Nodes[1].Status().NotVoting == "" })
+		all := s.With(client.SessionOptions{Timeout: patience, Ack: foci.All, Read: foci.All})
+		put(t, all, "key", []byte("after"))
+		if got := get(t, all, "key", client.GetOptions{}); string(got) != "after" {
+			t.Fatalf("got %q", got)
+		}
+	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -31,15 +32,21 @@ type cluster struct {
 	t testing.TB
 }
 
-// newCluster starts n nodes, each in a group of its own up to groups.
-func newCluster(t testing.TB, n, groups int) *cluster {
+// newCluster starts an automatic cluster of n machines with one disk each.
+func newCluster(t testing.TB, n int) *cluster {
 	t.Helper()
-	return newClusterWith(t, n, groups, nil)
+	return newClusterWith(t, n, nil)
 }
 
-func newClusterWith(t testing.TB, n, groups int, change func(i int, c *node.Config)) *cluster {
+func newClusterWith(t testing.TB, n int, change func(i int, c *node.Config)) *cluster {
 	t.Helper()
-	return newClusterIn(t, testcluster.Nodes(n), groups, change)
+	return startCluster(t, testcluster.Config{Tables: testcluster.Nodes(n), Change: change})
+}
+
+// newManual starts n nodes, and assigns them to manual groups in turn. The function change may be nil.
+func newManual(t testing.TB, n, groups int, change func(i int, c *node.Config)) *cluster {
+	t.Helper()
+	return startCluster(t, testcluster.Config{Tables: testcluster.Nodes(n), Groups: groups, Change: change})
 }
 
 // newClusterIn starts a node for each list of tables, with an address in each.
@@ -50,20 +57,10 @@ func newClusterIn(t testing.TB, tables [][]foci.Table, groups int, change func(i
 
 func startCluster(t testing.TB, cfg testcluster.Config) *cluster {
 	t.Helper()
-	cfg.Dir = t.TempDir()
-	if cfg.Groups == len(cfg.Tables) && cfg.Disks == nil {
+	if cfg.Groups != 0 && cfg.Groups == len(cfg.Tables) {
 		cfg.Change = withFewPoints(cfg.Change)
 	}
-	c, err := testcluster.New(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := c.Close(); err != nil {
-			t.Errorf("close: %v", err)
-		}
-	})
-	return &cluster{c, t}
+	return &cluster{testcluster.Start(t, cfg), t}
 }
 
 // withFewPoints removes most ring points from the initial layout, because every layout change encodes and parses all
@@ -111,7 +108,8 @@ func (c *cluster) dialWith(cfg client.Config) *client.Client {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
 	defer cancel()
-	if cfg.Logger = testcluster.Logger(); len(cfg.Remotes) == 0 {
+	cfg.Network, cfg.Logger = bubble.Net(c.t), testcluster.Logger()
+	if len(cfg.Remotes) == 0 {
 		cfg.Remotes = c.Addrs
 	}
 	cl, err := client.Dial(ctx, cfg)
@@ -125,3 +123,6 @@ func (c *cluster) dialWith(cfg client.Config) *client.Client {
 	})
 	return cl
 }
+
+// inBubble hides the method Deadline from package rapid, because the method panics in a bubble.
+type inBubble struct{ testing.TB }

@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -33,7 +34,7 @@ func newCollected(t *testing.T, change func(*node.Config)) *collected {
 // newCollectedOn is like newCollected for any number of groups.
 func newCollectedOn(t *testing.T, groups int, change func(*node.Config)) *collected {
 	t.Helper()
-	c := newClusterWith(t, groups, groups, func(_ int, cfg *node.Config) {
+	c := newClusterWith(t, groups, func(_ int, cfg *node.Config) {
 		// With the default threshold, a compaction between two frees can leave the last chunk on disk.
 		cfg.CompactGarbage = 5
 		if cfg.HistoryAge = time.Millisecond; change != nil {
@@ -117,15 +118,17 @@ func (c *collected) has(key string, want []byte) {
 func TestSpaceReturnsUnasked(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := newCollected(t, func(cfg *node.Config) { cfg.CompactGarbage = 0 })
-	kept := random(twoChunks, 1)
-	put(t, c.s, "kept", kept)
-	put(t, c.s, "removed", random(twoChunks, 2))
-	put(t, c.s, "replaced", random(twoChunks, 3))
-	c.remove("removed")
-	put(t, c.s, "replaced", []byte("small"))
-	c.awaitLogs(twoChunks, false)
-	c.has("kept", kept)
+	bubble.Test(t, func(t *testing.T) {
+		c := newCollected(t, func(cfg *node.Config) { cfg.CompactGarbage = 0 })
+		kept := random(twoChunks, 1)
+		put(t, c.s, "kept", kept)
+		put(t, c.s, "removed", random(twoChunks, 2))
+		put(t, c.s, "replaced", random(twoChunks, 3))
+		c.remove("removed")
+		put(t, c.s, "replaced", []byte("small"))
+		c.awaitLogs(twoChunks, false)
+		c.has("kept", kept)
+	})
 }
 
 // TestNothingIsFreedWhileAGroupIsDown also checks that the work survives a compaction and a restart of
@@ -133,62 +136,70 @@ func TestSpaceReturnsUnasked(t *testing.T) {
 func TestNothingIsFreedWhileAGroupIsDown(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := newCollected(t, func(cfg *node.Config) { cfg.SegmentBytes, cfg.CompactGarbage = 256<<10, 5 })
-	put(t, c.s, "first", random(twoChunks, 1))
-	c.remove("first")
-	c.collectAll(client.CollectOptions{})
-	put(t, c.s, "large", random(twoChunks, 2))
-	c.stop(2)
-	c.s = c.conn.Session(client.SessionOptions{Timeout: patience})
-	c.remove("large")
-	for i := range 8 { // garbage, so that the segment with the head is compacted
-		put(t, c.s, "filler", random(100<<10, uint64(i)))
-	}
-	if r := c.collect(client.CollectOptions{}); r.Blocked == 0 || r.Released > 0 {
-		t.Fatalf("with a group down: %+v", r)
-	}
-	for start, running := true, true; running; start = false {
-		all, err := c.conn.Compactions(t.Context(), start)
-		if err != nil || all[0].Is == nil || all[1].Is == nil || (*all[0].Is)[0].Live < twoChunks {
-			t.Fatalf("with a group down: %+v, %v", all, err)
+	bubble.Test(t, func(t *testing.T) {
+		c := newCollected(t, func(cfg *node.Config) { cfg.SegmentBytes, cfg.CompactGarbage = 256<<10, 5 })
+		put(t, c.s, "first", random(twoChunks, 1))
+		c.remove("first")
+		c.collectAll(client.CollectOptions{})
+		put(t, c.s, "large", random(twoChunks, 2))
+		c.stop(2)
+		c.s = c.conn.Session(client.SessionOptions{Timeout: patience})
+		c.remove("large")
+		for i := range 8 { // garbage, so that the segment with the head is compacted
+			put(t, c.s, "filler", random(100<<10, uint64(i)))
 		}
-		running = (*all[0].Is)[0].Asked || (*all[1].Is)[0].Asked
-	}
-	c.stop(0)
-	c.stop(1)
-	for i := range 3 {
-		c.start(i)
-	}
-	c.conn = c.dialWith(client.Config{})
-	c.awaitLogs(0, true)
+		time.Sleep(time.Second) // The retention passes.
+		if r := c.collect(client.CollectOptions{}); r.Blocked == 0 || r.Released > 0 {
+			t.Fatalf("with a group down: %+v", r)
+		}
+		for start, running := true, true; running; start = false {
+			all, err := c.conn.Compactions(t.Context(), start)
+			if err != nil || all[0].Is == nil || all[1].Is == nil || (*all[0].Is)[0].Live < twoChunks {
+				t.Fatalf("with a group down: %+v, %v", all, err)
+			}
+			running = (*all[0].Is)[0].Asked || (*all[1].Is)[0].Asked
+			time.Sleep(100 * time.Millisecond)
+		}
+		c.stop(0)
+		c.stop(1)
+		for i := range 3 {
+			c.start(i)
+		}
+		c.conn = c.dialWith(client.Config{})
+		c.awaitLogs(0, true)
+	})
 }
 
 // TestCollectHonorsTheRetention: a deleted object can be restored until its retention has passed.
 func TestCollectHonorsTheRetention(t *testing.T) {
 	t.Parallel()
-	c := newCollected(t, func(cfg *node.Config) { cfg.HistoryAge = time.Hour })
-	content := random(twoChunks, 1)
-	put(t, c.s, "large", content)
-	later := put(t, c.s, "large", []byte("small")).Version
-	if r := c.collectAll(client.CollectOptions{AbortUploads: true}); r.Retained != 1 || r.Released > 0 || r.Abandoned > 0 {
-		t.Errorf("within the retention: %+v", r)
-	}
-	if _, err := c.s.Void(t.Context(), name("large"), later); err != nil {
-		t.Fatal(err)
-	}
-	c.has("large", content)
+	bubble.Test(t, func(t *testing.T) {
+		c := newCollected(t, func(cfg *node.Config) { cfg.HistoryAge = time.Hour })
+		content := random(twoChunks, 1)
+		put(t, c.s, "large", content)
+		later := put(t, c.s, "large", []byte("small")).Version
+		if r := c.collectAll(client.CollectOptions{AbortUploads: true}); r.Retained != 1 || r.Released > 0 || r.Abandoned > 0 {
+			t.Errorf("within the retention: %+v", r)
+		}
+		if _, err := c.s.Void(t.Context(), name("large"), later); err != nil {
+			t.Fatal(err)
+		}
+		c.has("large", content)
+	})
 }
 
 func TestCollectAwaitsAShortRetention(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := newCollected(t, func(cfg *node.Config) { cfg.HistoryAge = 2 * time.Second })
-	put(t, c.s, "large", random(twoChunks, 1))
-	c.remove("large")
-	if r := c.collectAll(client.CollectOptions{}); r.Retained > 0 {
-		t.Errorf("after waiting: %+v", r)
-	}
-	c.awaitLogs(0, true)
+	bubble.Test(t, func(t *testing.T) {
+		c := newCollected(t, func(cfg *node.Config) { cfg.HistoryAge = 2 * time.Second })
+		put(t, c.s, "large", random(twoChunks, 1))
+		c.remove("large")
+		if r := c.collectAll(client.CollectOptions{}); r.Retained > 0 {
+			t.Errorf("after waiting: %+v", r)
+		}
+		c.awaitLogs(0, true)
+	})
 }
 
 // TestAbortedUploadCannotBeCompleted: only an upload above the given age is aborted, and no object is
@@ -196,22 +207,24 @@ func TestCollectAwaitsAShortRetention(t *testing.T) {
 func TestAbortedUploadCannotBeCompleted(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := newCollected(t, nil)
-	kept := random(twoChunks, 1)
-	put(t, c.s, "kept", kept)
-	u := beginUpload(t, c.s, "abandoned")
-	part := putPart(t, u, 1, random(twoChunks, 2))
-	for _, o := range []client.CollectOptions{{}, {AbortUploads: true, AbortOlderThan: time.Hour}} {
-		if r := c.collectAll(o); r.Abandoned > 0 {
-			t.Fatalf("%+v freed a young upload: %+v", o, r)
+	bubble.Test(t, func(t *testing.T) {
+		c := newCollected(t, nil)
+		kept := random(twoChunks, 1)
+		put(t, c.s, "kept", kept)
+		u := beginUpload(t, c.s, "abandoned")
+		part := putPart(t, u, 1, random(twoChunks, 2))
+		for _, o := range []client.CollectOptions{{}, {AbortUploads: true, AbortOlderThan: time.Hour}} {
+			if r := c.collectAll(o); r.Abandoned > 0 {
+				t.Fatalf("%+v freed a young upload: %+v", o, r)
+			}
 		}
-	}
-	if r := c.collectAll(client.CollectOptions{AbortUploads: true}); r.Abandoned != twoChunks {
-		t.Errorf("freed %d bytes of unfinished uploads, want %d", r.Abandoned, twoChunks)
-	}
-	if _, err := u.Complete(t.Context(), []client.Part{part}, client.PutOptions{}); !errors.Is(err, foci.Gone) {
-		t.Errorf("completing an aborted upload: %v", err)
-	}
-	c.awaitLogs(twoChunks, true)
-	c.has("kept", kept)
+		if r := c.collectAll(client.CollectOptions{AbortUploads: true}); r.Abandoned != twoChunks {
+			t.Errorf("freed %d bytes of unfinished uploads, want %d", r.Abandoned, twoChunks)
+		}
+		if _, err := u.Complete(t.Context(), []client.Part{part}, client.PutOptions{}); !errors.Is(err, foci.Gone) {
+			t.Errorf("completing an aborted upload: %v", err)
+		}
+		c.awaitLogs(twoChunks, true)
+		c.has("kept", kept)
+	})
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/compress"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcontent"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -35,7 +36,7 @@ type compressing struct {
 func newCompressing(t *testing.T, code string) *compressing {
 	t.Helper()
 	c := &compressing{isCoded: code != client.ErasureOff}
-	c.cluster = newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) { cfg.CompareEvery, cfg.ScrubRate, cfg.NoCompaction = -1, 1<<40, true })
+	c.cluster = newClusterWith(t, 3, func(_ int, cfg *node.Config) { cfg.CompareEvery, cfg.ScrubRate, cfg.NoCompaction = -1, 1<<40, true })
 	c.s = c.dial(client.SessionOptions{Ack: foci.All, Timeout: patience})
 	o := client.BucketOptions{Compression: client.CompressionOn, Erasure: code, AcceptLowerRedundancy: c.isCoded}
 	checked(0, c.s.Client().CreateBucket(t.Context(), name("").Bucket, o))(t)
@@ -48,7 +49,9 @@ func replicatedAndCoded(t *testing.T, test func(t *testing.T, c *compressing)) {
 	for label, code := range map[string]string{"replicated": client.ErasureOff, "coded": "2+1"} {
 		t.Run(label, func(t *testing.T) {
 			t.Parallel()
-			test(t, newCompressing(t, code))
+			bubble.Test(t, func(t *testing.T) {
+				test(t, newCompressing(t, code))
+			})
 		})
 	}
 }
@@ -191,26 +194,28 @@ func repeatsLockedVersions(t *testing.T, c *compressing) {
 func TestReadRepairOfCompressedRecords(t *testing.T) {
 	t.Parallel()
 	testmain.Slow(t)
-	c := newCompressing(t, client.ErasureOff)
-	// This put ensures that node 2 is in quorum before forget copies its directory. Otherwise the restarted node 2 would
-	// need a response from node 0, which the test stops.
-	put(t, c.s, "first", []byte("first"))
-	objects := map[string][]byte{"inline": testcontent.Text(100<<10, 1), "long": testcontent.Mixed(1<<20, 2)}
-	c.forget(2, func() {
+	bubble.Test(t, func(t *testing.T) {
+		c := newCompressing(t, client.ErasureOff)
+		// This put ensures that node 2 is in quorum before forget copies its directory. Otherwise the restarted node 2 would
+		// need a response from node 0, which the test stops.
+		put(t, c.s, "first", []byte("first"))
+		objects := map[string][]byte{"inline": testcontent.Text(100<<10, 1), "long": testcontent.Mixed(1<<20, 2)}
+		c.forget(2, func() {
+			for key, content := range objects {
+				put(t, c.s, key, content)
+			}
+		})
+		alone := c.dial(client.SessionOptions{Read: foci.One, Timeout: patience})
+		c.stop(0) // Every quorum then includes the node that lacks the records.
+		quorum := c.dial(client.SessionOptions{Timeout: patience})
 		for key, content := range objects {
-			put(t, c.s, key, content)
+			wantContent(t, quorum, key, client.GetOptions{}, content)
+		}
+		c.stop(1)
+		for key, content := range objects {
+			wantContent(t, alone, key, client.GetOptions{}, content)
 		}
 	})
-	alone := c.dial(client.SessionOptions{Read: foci.One, Timeout: patience})
-	c.stop(0) // Every quorum then includes the node that lacks the records.
-	quorum := c.dial(client.SessionOptions{Timeout: patience})
-	for key, content := range objects {
-		wantContent(t, quorum, key, client.GetOptions{}, content)
-	}
-	c.stop(1)
-	for key, content := range objects {
-		wantContent(t, alone, key, client.GetOptions{}, content)
-	}
 }
 
 // TestCompressedRecordsSurviveLostDisks replaces two disks, and finally reads from only those disks.
@@ -288,44 +293,46 @@ func withBlock(content, frame []byte) []byte {
 // TestForgedCompressedPayloads stores payloads whose tables are valid, so that only a reader can detect the forgery.
 func TestForgedCompressedPayloads(t *testing.T) {
 	t.Parallel()
-	c := newCompressing(t, client.ErasureOff)
-	store := func(key string, size int, payload []byte) {
-		v := foci.Version{Time: time.Now().UnixNano(), Nonce: 1}
-		e := record.Entry{Op: record.OpPut, Version: v, Size: uint64(size), Compressed: uint32(len(payload))}
-		checked(0, c.Store(t.Context(), name(key), e, payload))(t)
-	}
-	frameOf := func(content []byte) []byte { return compress.Encode(make([]byte, len(content)), content) }
-	text, zeros := testcontent.Text(compress.Block, 1), make([]byte, compress.Block)
-	store("genuine", compress.Block, withBlock(text, frameOf(text)))
-	wantContent(t, c.s, "genuine", client.GetOptions{}, text)
+	bubble.Test(t, func(t *testing.T) {
+		c := newCompressing(t, client.ErasureOff)
+		store := func(key string, size int, payload []byte) {
+			v := foci.Version{Time: time.Now().UnixNano(), Nonce: 1}
+			e := record.Entry{Op: record.OpPut, Version: v, Size: uint64(size), Compressed: uint32(len(payload))}
+			checked(0, c.Store(t.Context(), name(key), e, payload))(t)
+		}
+		frameOf := func(content []byte) []byte { return compress.Encode(make([]byte, len(content)), content) }
+		text, zeros := testcontent.Text(compress.Block, 1), make([]byte, compress.Block)
+		store("genuine", compress.Block, withBlock(text, frameOf(text)))
+		wantContent(t, c.s, "genuine", client.GetOptions{}, text)
 
-	long := compress.Payload(testcontent.Mixed(1<<20, 2), make([]byte, 1<<20))
-	long[firstBlockChecksum] ^= 1
-	for key, forged := range map[string]struct {
-		size    int
-		payload []byte
-	}{
-		"another block":     {compress.Block, withBlock(text, frameOf(testcontent.Text(compress.Block, 2)))},
-		"too short":         {compress.Block, withBlock(text, frameOf(text[:compress.Block-1]))},
-		"one byte too long": {compress.Block, withBlock(zeros, frameOf(make([]byte, compress.Block+1)))},
-		"far too long":      {compress.Block, withBlock(zeros, frameOf(make([]byte, 8<<20)))},
-		"not a frame":       {compress.Block, withBlock(text, text[:1000])},
-		"wrong checksum":    {1 << 20, long},
-	} {
-		store(key, forged.size, forged.payload)
-		var got []byte
-		r, err := c.s.Get(t.Context(), name(key), client.GetOptions{})
-		if err == nil {
-			got, err = io.ReadAll(r)
-			_ = r.Close() // The read has already failed.
+		long := compress.Payload(testcontent.Mixed(1<<20, 2), make([]byte, 1<<20))
+		long[firstBlockChecksum] ^= 1
+		for key, forged := range map[string]struct {
+			size    int
+			payload []byte
+		}{
+			"another block":     {compress.Block, withBlock(text, frameOf(testcontent.Text(compress.Block, 2)))},
+			"too short":         {compress.Block, withBlock(text, frameOf(text[:compress.Block-1]))},
+			"one byte too long": {compress.Block, withBlock(zeros, frameOf(make([]byte, compress.Block+1)))},
+			"far too long":      {compress.Block, withBlock(zeros, frameOf(make([]byte, 8<<20)))},
+			"not a frame":       {compress.Block, withBlock(text, text[:1000])},
+			"wrong checksum":    {1 << 20, long},
+		} {
+			store(key, forged.size, forged.payload)
+			var got []byte
+			r, err := c.s.Get(t.Context(), name(key), client.GetOptions{})
+			if err == nil {
+				got, err = io.ReadAll(r)
+				_ = r.Close() // The read has already failed.
+			}
+			if !errors.Is(err, foci.Corrupt) || len(got) > 0 {
+				t.Errorf("%s: Get returned %d bytes and %v, want no bytes and Corrupt", key, len(got), err)
+			}
+			if n, err := open(t, c.s, key, client.OpenOptions{}).ReadAt(make([]byte, 10), 5); !errors.Is(err, foci.Corrupt) || n > 0 {
+				t.Errorf("%s: ReadAt returned %d bytes and %v, want no bytes and Corrupt", key, n, err)
+			}
 		}
-		if !errors.Is(err, foci.Corrupt) || len(got) > 0 {
-			t.Errorf("%s: Get returned %d bytes and %v, want no bytes and Corrupt", key, len(got), err)
-		}
-		if n, err := open(t, c.s, key, client.OpenOptions{}).ReadAt(make([]byte, 10), 5); !errors.Is(err, foci.Corrupt) || n > 0 {
-			t.Errorf("%s: ReadAt returned %d bytes and %v, want no bytes and Corrupt", key, n, err)
-		}
-	}
+	})
 }
 
 // rewrittenFile is a file whose content changes after it has been read once.
@@ -347,27 +354,29 @@ func (f *rewrittenFile) ReadAt(p []byte, offset int64) (int, error) {
 func TestSourceChangesAfterCompression(t *testing.T) {
 	t.Parallel()
 	testmain.Slow(t)
-	c := newCompressing(t, client.ErasureOff)
-	putFile := func(key string, f *rewrittenFile) error {
-		size := int64(len(f.first))
-		return failed(c.s.Put(t.Context(), name(key), io.NewSectionReader(f, 0, size), size, client.PutOptions{}))
-	}
-	for key, size := range map[string]int{"record": 100 << 10, "chunks": foci.MaxPayload + 100<<10} {
-		f := &rewrittenFile{first: testcontent.Text(size, 1), later: testcontent.Text(size, 2)}
-		checked(0, putFile(key, f))(t)
-		wantContent(t, c.s, key, client.GetOptions{}, f.first)
-		if served := f.served.Load(); served != int64(size) {
-			t.Errorf("%s: the put has read %d bytes of a file with %d bytes, so a resend could carry other bytes", key, served, size)
+	bubble.Test(t, func(t *testing.T) {
+		c := newCompressing(t, client.ErasureOff)
+		putFile := func(key string, f *rewrittenFile) error {
+			size := int64(len(f.first))
+			return failed(c.s.Put(t.Context(), name(key), io.NewSectionReader(f, 0, size), size, client.PutOptions{}))
 		}
-	}
+		for key, size := range map[string]int{"record": 100 << 10, "chunks": foci.MaxPayload + 100<<10} {
+			f := &rewrittenFile{first: testcontent.Text(size, 1), later: testcontent.Text(size, 2)}
+			checked(0, putFile(key, f))(t)
+			wantContent(t, c.s, key, client.GetOptions{}, f.first)
+			if served := f.served.Load(); served != int64(size) {
+				t.Errorf("%s: the put has read %d bytes of a file with %d bytes, so a resend could carry other bytes", key, served, size)
+			}
+		}
 
-	// Incompressible content is read again for each attempt, so the put may fail.
-	f := &rewrittenFile{first: random(100<<10, 1), later: random(100<<10, 2)}
-	putErr := putFile("random", f)
-	got, err := read(t.Context(), c.s, "random")
-	if isAbsent := putErr != nil && errors.Is(err, foci.NotFound); !isAbsent && (err != nil || !bytes.Equal(got, f.first)) {
-		t.Errorf("the put returned %v, and a get returned %d bytes and %v; want the first content or no object", putErr, len(got), err)
-	}
+		// Incompressible content is read again for each attempt, so the put may fail.
+		f := &rewrittenFile{first: random(100<<10, 1), later: random(100<<10, 2)}
+		putErr := putFile("random", f)
+		got, err := read(t.Context(), c.s, "random")
+		if isAbsent := putErr != nil && errors.Is(err, foci.NotFound); !isAbsent && (err != nil || !bytes.Equal(got, f.first)) {
+			t.Errorf("the put returned %v, and a get returned %d bytes and %v; want the first content or no object", putErr, len(got), err)
+		}
+	})
 }
 
 // Replicas send a table without verifying it, so the reader must get past a damaged table by itself.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcontent"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -90,53 +91,57 @@ func TestCompressionHalvesDiskSpace(t *testing.T) {
 func TestWritesThatAreNotCompressed(t *testing.T) {
 	t.Parallel()
 	testmain.Slow(t)
-	const size, replicas = 128 << 10, 3
-	c := newCompressing(t, client.ErasureOff)
-	text, key := testcontent.Text(size, 1), client.Encryption{Key: client.DefaultKey}
-	for _, tc := range []struct {
-		name            string
-		setting         client.Compression
-		bucket, session client.Encryption
-		content         []byte
-		isCompressed    bool
-	}{
-		{name: "text", setting: client.CompressionOn, content: text, isCompressed: true},
-		{name: "random", setting: client.CompressionOn, content: random(size, 1)},
-		{name: "turned off", setting: client.CompressionOff, content: text},
-		{name: "explicit key, on", setting: client.CompressionOn, session: key, content: text},
-		{name: "explicit key, all", setting: client.CompressionAll, session: key, content: text, isCompressed: true},
-		{name: "customer's key, on", setting: client.CompressionOn, session: customerKey, content: text},
-		{name: "customer's key, all", setting: client.CompressionAll, session: customerKey, content: text},
-		{name: "default key, on", setting: client.CompressionOn, bucket: key, content: text},
-		{name: "default key, all", setting: client.CompressionAll, bucket: key, content: text, isCompressed: true},
-	} {
-		c.set(t, client.BucketSettings{Compression: tc.setting, Encryption: &tc.bucket})
-		writes := map[string]writeKind{"put": putWith(client.PutOptions{}), "parts": putInTwoParts}
-		s := c.s.With(client.SessionOptions{Encryption: tc.session, CustomerSealed: tc.session.Customer})
-		for kind, write := range writes {
-			n := name(tc.name + ", " + kind)
-			perReplica := c.logGrowth(t, write, s, n, tc.content) / replicas
-			if tc.isCompressed && perReplica > size/2 || !tc.isCompressed && (perReplica < size || perReplica > size*5/4) {
-				t.Errorf("%s: a replica stores %d bytes for %d bytes of content; want compression: %v", n.Key, perReplica, size, tc.isCompressed)
+	bubble.Test(t, func(t *testing.T) {
+		const size, replicas = 128 << 10, 3
+		c := newCompressing(t, client.ErasureOff)
+		text, key := testcontent.Text(size, 1), client.Encryption{Key: client.DefaultKey}
+		for _, tc := range []struct {
+			name            string
+			setting         client.Compression
+			bucket, session client.Encryption
+			content         []byte
+			isCompressed    bool
+		}{
+			{name: "text", setting: client.CompressionOn, content: text, isCompressed: true},
+			{name: "random", setting: client.CompressionOn, content: random(size, 1)},
+			{name: "turned off", setting: client.CompressionOff, content: text},
+			{name: "explicit key, on", setting: client.CompressionOn, session: key, content: text},
+			{name: "explicit key, all", setting: client.CompressionAll, session: key, content: text, isCompressed: true},
+			{name: "customer's key, on", setting: client.CompressionOn, session: customerKey, content: text},
+			{name: "customer's key, all", setting: client.CompressionAll, session: customerKey, content: text},
+			{name: "default key, on", setting: client.CompressionOn, bucket: key, content: text},
+			{name: "default key, all", setting: client.CompressionAll, bucket: key, content: text, isCompressed: true},
+		} {
+			c.set(t, client.BucketSettings{Compression: tc.setting, Encryption: &tc.bucket})
+			writes := map[string]writeKind{"put": putWith(client.PutOptions{}), "parts": putInTwoParts}
+			s := c.s.With(client.SessionOptions{Encryption: tc.session, CustomerSealed: tc.session.Customer})
+			for kind, write := range writes {
+				n := name(tc.name + ", " + kind)
+				perReplica := c.logGrowth(t, write, s, n, tc.content) / replicas
+				if tc.isCompressed && perReplica > size/2 || !tc.isCompressed && (perReplica < size || perReplica > size*5/4) {
+					t.Errorf("%s: a replica stores %d bytes for %d bytes of content; want compression: %v", n.Key, perReplica, size, tc.isCompressed)
+				}
+				wantContent(t, s, n.Key, client.GetOptions{}, tc.content)
 			}
-			wantContent(t, s, n.Key, client.GetOptions{}, tc.content)
-		}
-		if tc.session == key { // The key may also be an option of the put.
-			perReplica := c.logGrowth(t, putWith(client.PutOptions{Encryption: key}), c.s, name(tc.name), text) / replicas
-			if isCompressed := perReplica < size; isCompressed != tc.isCompressed {
-				t.Errorf("%s as an option: a replica stores %d bytes for %d bytes of content", tc.name, perReplica, size)
+			if tc.session == key { // The key may also be an option of the put.
+				perReplica := c.logGrowth(t, putWith(client.PutOptions{Encryption: key}), c.s, name(tc.name), text) / replicas
+				if isCompressed := perReplica < size; isCompressed != tc.isCompressed {
+					t.Errorf("%s as an option: a replica stores %d bytes for %d bytes of content", tc.name, perReplica, size)
+				}
 			}
 		}
-	}
+	})
 }
 
 func TestQuotaCountsUncompressedContent(t *testing.T) {
 	t.Parallel()
-	settings := client.BucketSettings{Compression: client.CompressionOn, Quota: &client.Quota{Bytes: 100 << 10}}
-	b := newUsageBucket(t, newCluster(t, 1, 1), settings)
-	b.store("a", 60<<10) // The content consists of zeros, so its payload is tiny.
-	b.wantRefusal(b.put("b", 40<<10+1, client.PutOptions{}))
-	b.wantRefusal(b.put("b", 40<<10+1, client.PutOptions{IfAbsent: true}))
-	b.wantRefusal(b.put("b", foci.MaxPayload+1, client.PutOptions{}))
-	b.store("b", 40<<10)
+	bubble.Test(t, func(t *testing.T) {
+		settings := client.BucketSettings{Compression: client.CompressionOn, Quota: &client.Quota{Bytes: 100 << 10}}
+		b := newUsageBucket(t, newCluster(t, 1), settings)
+		b.store("a", 60<<10) // The content consists of zeros, so its payload is tiny.
+		b.wantRefusal(b.put("b", 40<<10+1, client.PutOptions{}))
+		b.wantRefusal(b.put("b", 40<<10+1, client.PutOptions{IfAbsent: true}))
+		b.wantRefusal(b.put("b", foci.MaxPayload+1, client.PutOptions{}))
+		b.store("b", 40<<10)
+	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -28,144 +29,150 @@ func putIf(t *testing.T, s *client.Session, key, text string, o client.PutOption
 // kinds came before.
 func TestConditions(t *testing.T) {
 	t.Parallel()
-	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
-	refused := func(what string, o client.PutOptions) {
-		t.Helper()
-		if _, err := putIf(t, s, "k", "never", o); foci.KindOf(err) != foci.PreconditionFailed {
-			t.Fatalf("%s: %v", what, err)
+	bubble.Test(t, func(t *testing.T) {
+		s := newCluster(t, 3).dial(client.SessionOptions{})
+		refused := func(what string, o client.PutOptions) {
+			t.Helper()
+			if _, err := putIf(t, s, "k", "never", o); foci.KindOf(err) != foci.PreconditionFailed {
+				t.Fatalf("%s: %v", what, err)
+			}
 		}
-	}
-	for _, at := range []int64{5, time.Now().Add(time.Hour).UnixNano(), foci.MaxTime - 1} {
-		refused("a version of nothing", client.PutOptions{IfVersion: foci.Version{Time: at, Nonce: 5}})
-	}
-	one, err := putIf(t, s, "k", "one", client.PutOptions{IfAbsent: true, Meta: client.Meta([]byte("mine"))})
-	if err != nil {
-		t.Fatal(err)
-	}
-	refused("it is there", client.PutOptions{IfAbsent: true})
-	info, err := s.Stat(t.Context(), name("k"))
-	if err != nil || info.Version != one || string(info.Meta) != "mine" || info.Size != 3 {
-		t.Fatalf("%+v, %v, want version %v", info, err, one)
-	}
-	two, err := putIf(t, s, "k", "two", client.PutOptions{IfVersion: one})
-	if err != nil {
-		t.Fatal(err)
-	}
-	refused("an earlier version", client.PutOptions{IfVersion: one})
-	refused("the last version of all", client.PutOptions{IfVersion: foci.Version{Time: foci.MaxTime - 1, Nonce: 1<<64 - 1}})
-	if got := get(t, s, "k", client.GetOptions{}); string(got) != "two" {
-		t.Fatalf("%q", got)
-	}
-	if _, err := appendTo(t.Context(), s, "k", " and more"); err != nil {
-		t.Fatal(err)
-	}
-	refused("it has an append", client.PutOptions{IfVersion: two})
-	three, err := putIf(t, s, "k", "three", client.PutOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	big := bytes.Repeat([]byte("0123456789abcdef"), foci.MaxPayload/16+1)
-	if _, err := s.Put(t.Context(), name("k"), bytes.NewReader(big), int64(len(big)), client.PutOptions{IfVersion: three}); err != nil {
-		t.Fatal(err)
-	}
-	if got := get(t, s, "k", client.GetOptions{}); !bytes.Equal(got, big) {
-		t.Fatalf("%d bytes, want %d", len(got), len(big))
-	}
-	if _, err := s.Remove(t.Context(), name("k")); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := putIf(t, s, "k", "again", client.PutOptions{IfAbsent: true}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := putIf(t, s, "k", "x", client.PutOptions{IfAbsent: true, IfVersion: one}); !errors.Is(err, foci.Invalid) {
-		t.Fatalf("two conditions: %v", err)
-	}
+		for _, at := range []int64{5, time.Now().Add(time.Hour).UnixNano(), foci.MaxTime - 1} {
+			refused("a version of nothing", client.PutOptions{IfVersion: foci.Version{Time: at, Nonce: 5}})
+		}
+		one, err := putIf(t, s, "k", "one", client.PutOptions{IfAbsent: true, Meta: client.Meta([]byte("mine"))})
+		if err != nil {
+			t.Fatal(err)
+		}
+		refused("it is there", client.PutOptions{IfAbsent: true})
+		info, err := s.Stat(t.Context(), name("k"))
+		if err != nil || info.Version != one || string(info.Meta) != "mine" || info.Size != 3 {
+			t.Fatalf("%+v, %v, want version %v", info, err, one)
+		}
+		two, err := putIf(t, s, "k", "two", client.PutOptions{IfVersion: one})
+		if err != nil {
+			t.Fatal(err)
+		}
+		refused("an earlier version", client.PutOptions{IfVersion: one})
+		refused("the last version of all", client.PutOptions{IfVersion: foci.Version{Time: foci.MaxTime - 1, Nonce: 1<<64 - 1}})
+		if got := get(t, s, "k", client.GetOptions{}); string(got) != "two" {
+			t.Fatalf("%q", got)
+		}
+		if _, err := appendTo(t.Context(), s, "k", " and more"); err != nil {
+			t.Fatal(err)
+		}
+		refused("it has an append", client.PutOptions{IfVersion: two})
+		three, err := putIf(t, s, "k", "three", client.PutOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		big := bytes.Repeat([]byte("0123456789abcdef"), foci.MaxPayload/16+1)
+		if _, err := s.Put(t.Context(), name("k"), bytes.NewReader(big), int64(len(big)), client.PutOptions{IfVersion: three}); err != nil {
+			t.Fatal(err)
+		}
+		if got := get(t, s, "k", client.GetOptions{}); !bytes.Equal(got, big) {
+			t.Fatalf("%d bytes, want %d", len(got), len(big))
+		}
+		if _, err := s.Remove(t.Context(), name("k")); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := putIf(t, s, "k", "again", client.PutOptions{IfAbsent: true}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := putIf(t, s, "k", "x", client.PutOptions{IfAbsent: true, IfVersion: one}); !errors.Is(err, foci.Invalid) {
+			t.Fatalf("two conditions: %v", err)
+		}
+	})
 }
 
 // TestConditionsOfOthers: appends and removals have conditions as puts have, and the errors say
 // which version is there. After an append under a condition the object is of one version again.
 func TestConditionsOfOthers(t *testing.T) {
 	t.Parallel()
-	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
-	add := func(text string, c client.Condition) (foci.Version, error) {
-		r, err := s.AppendIf(t.Context(), name("k"), strings.NewReader(text), int64(len(text)), c)
-		return r.Version, err
-	}
-	refused := func(what string, err error, want foci.Found) {
-		t.Helper()
-		var found foci.Found
-		if foci.KindOf(err) != foci.PreconditionFailed || !errors.As(err, &found) || found != want {
-			t.Fatalf("%s: %v, found %+v, want %+v", what, err, found, want)
+	bubble.Test(t, func(t *testing.T) {
+		s := newCluster(t, 3).dial(client.SessionOptions{})
+		add := func(text string, c client.Condition) (foci.Version, error) {
+			r, err := s.AppendIf(t.Context(), name("k"), strings.NewReader(text), int64(len(text)), c)
+			return r.Version, err
 		}
-	}
-	_, err := add("x", client.Condition{IfVersion: foci.Version{Time: 5, Nonce: 5}})
-	refused("an append to nothing", err, foci.Found{})
-	_, err = s.RemoveIf(t.Context(), name("k"), client.Condition{IfVersion: foci.Version{Time: 5, Nonce: 5}})
-	refused("a removal of nothing", err, foci.Found{})
-	one, err := add("one", client.Condition{IfAbsent: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, err = add("x", client.Condition{IfAbsent: true})
-	refused("it is there", err, foci.Found{Version: one})
-	two, err := add(" two", client.Condition{IfVersion: one})
-	if err != nil {
-		t.Fatal(err)
-	}
-	three, err := add(" three", client.Condition{IfVersion: two})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := get(t, s, "k", client.GetOptions{}); string(got) != "one two three" {
-		t.Fatalf("%q", got)
-	}
-	_, err = s.RemoveIf(t.Context(), name("k"), client.Condition{IfVersion: two})
-	refused("an earlier version", err, foci.Found{Version: three})
-	plain, err := appendTo(t.Context(), s, "k", " more")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, err = s.RemoveIf(t.Context(), name("k"), client.Condition{IfVersion: three})
-	refused("it has an append", err, foci.Found{Version: plain.Version, Appends: true})
-	four, err := putIf(t, s, "k", "four", client.PutOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := s.RemoveIf(t.Context(), name("k"), client.Condition{IfVersion: four}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := s.Stat(t.Context(), name("k")); foci.KindOf(err) != foci.NotFound {
-		t.Fatalf("after its removal: %v", err)
-	}
-	if _, err := s.RemoveIf(t.Context(), name("k"), client.Condition{IfAbsent: true}); foci.KindOf(err) != foci.Invalid {
-		t.Fatalf("a removal of what is absent: %v", err)
-	}
+		refused := func(what string, err error, want foci.Found) {
+			t.Helper()
+			var found foci.Found
+			if foci.KindOf(err) != foci.PreconditionFailed || !errors.As(err, &found) || found != want {
+				t.Fatalf("%s: %v, found %+v, want %+v", what, err, found, want)
+			}
+		}
+		_, err := add("x", client.Condition{IfVersion: foci.Version{Time: 5, Nonce: 5}})
+		refused("an append to nothing", err, foci.Found{})
+		_, err = s.RemoveIf(t.Context(), name("k"), client.Condition{IfVersion: foci.Version{Time: 5, Nonce: 5}})
+		refused("a removal of nothing", err, foci.Found{})
+		one, err := add("one", client.Condition{IfAbsent: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = add("x", client.Condition{IfAbsent: true})
+		refused("it is there", err, foci.Found{Version: one})
+		two, err := add(" two", client.Condition{IfVersion: one})
+		if err != nil {
+			t.Fatal(err)
+		}
+		three, err := add(" three", client.Condition{IfVersion: two})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := get(t, s, "k", client.GetOptions{}); string(got) != "one two three" {
+			t.Fatalf("%q", got)
+		}
+		_, err = s.RemoveIf(t.Context(), name("k"), client.Condition{IfVersion: two})
+		refused("an earlier version", err, foci.Found{Version: three})
+		plain, err := appendTo(t.Context(), s, "k", " more")
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = s.RemoveIf(t.Context(), name("k"), client.Condition{IfVersion: three})
+		refused("it has an append", err, foci.Found{Version: plain.Version, Appends: true})
+		four, err := putIf(t, s, "k", "four", client.PutOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := s.RemoveIf(t.Context(), name("k"), client.Condition{IfVersion: four}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := s.Stat(t.Context(), name("k")); foci.KindOf(err) != foci.NotFound {
+			t.Fatalf("after its removal: %v", err)
+		}
+		if _, err := s.RemoveIf(t.Context(), name("k"), client.Condition{IfAbsent: true}); foci.KindOf(err) != foci.Invalid {
+			t.Fatalf("a removal of what is absent: %v", err)
+		}
+	})
 }
 
 // TestConditionsOfUploads: an upload in parts that was refused may be completed under another
 // condition. Completing it again is no second write.
 func TestConditionsOfUploads(t *testing.T) {
 	t.Parallel()
-	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
-	old := put(t, s, "k", []byte("old"))
-	u := beginUpload(t, s, "k")
-	content := random(5<<20, 1)
-	parts := []client.Part{putPart(t, u, 1, content)}
-	for _, o := range []client.PutOptions{{IfAbsent: true}, {IfVersion: foci.Version{Time: 5, Nonce: 5}}} {
-		if _, err := u.Complete(t.Context(), parts, o); foci.KindOf(err) != foci.PreconditionFailed {
-			t.Fatalf("%+v: %v", o, err)
+	bubble.Test(t, func(t *testing.T) {
+		s := newCluster(t, 3).dial(client.SessionOptions{})
+		old := put(t, s, "k", []byte("old"))
+		u := beginUpload(t, s, "k")
+		content := random(5<<20, 1)
+		parts := []client.Part{putPart(t, u, 1, content)}
+		for _, o := range []client.PutOptions{{IfAbsent: true}, {IfVersion: foci.Version{Time: 5, Nonce: 5}}} {
+			if _, err := u.Complete(t.Context(), parts, o); foci.KindOf(err) != foci.PreconditionFailed {
+				t.Fatalf("%+v: %v", o, err)
+			}
 		}
-	}
-	first, err := u.Complete(t.Context(), parts, client.PutOptions{IfVersion: old.Version})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if again, err := u.Complete(t.Context(), parts, client.PutOptions{IfVersion: old.Version}); err != nil || again != first {
-		t.Errorf("%+v, %v, want %+v", again, err, first)
-	}
-	if got := get(t, s, "k", client.GetOptions{}); !bytes.Equal(got, content) {
-		t.Errorf("%d bytes", len(got))
-	}
+		first, err := u.Complete(t.Context(), parts, client.PutOptions{IfVersion: old.Version})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if again, err := u.Complete(t.Context(), parts, client.PutOptions{IfVersion: old.Version}); err != nil || again != first {
+			t.Errorf("%+v, %v, want %+v", again, err, first)
+		}
+		if got := get(t, s, "k", client.GetOptions{}); !bytes.Equal(got, content) {
+			t.Errorf("%d bytes", len(got))
+		}
+	})
 }
 
 // TestRefusedChunksAreFreed: the condition of a large object is judged at its head, and the chunks
@@ -173,33 +180,35 @@ func TestConditionsOfUploads(t *testing.T) {
 func TestRefusedChunksAreFreed(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) {
-		cfg.HistoryAge, cfg.HistoryVersions, cfg.SegmentBytes = time.Millisecond, 1, 1<<20
-	})
-	conn := c.dialWith(client.Config{})
-	s := conn.Session(client.SessionOptions{})
-	const size = twoChunks
-	put(t, s, "k", random(size, 1))
-	for _, o := range []client.PutOptions{{IfAbsent: true}, {IfVersion: foci.Version{Time: 1}}} {
-		if _, err := s.Put(t.Context(), name("k"), bytes.NewReader(random(size, 2)), size, o); foci.KindOf(err) != foci.PreconditionFailed {
-			t.Fatal(err)
-		}
-	}
-	soon(t, "only what is named takes space", func() bool {
-		all, err := conn.Compactions(t.Context(), true)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, n := range all {
-			if n.Is == nil || (*n.Is)[0].Log > size+size/4 {
-				return false
+	bubble.Test(t, func(t *testing.T) {
+		c := newClusterWith(t, 3, func(_ int, cfg *node.Config) {
+			cfg.HistoryAge, cfg.HistoryVersions, cfg.SegmentBytes = time.Millisecond, 1, 1<<20
+		})
+		conn := c.dialWith(client.Config{})
+		s := conn.Session(client.SessionOptions{})
+		const size = twoChunks
+		put(t, s, "k", random(size, 1))
+		for _, o := range []client.PutOptions{{IfAbsent: true}, {IfVersion: foci.Version{Time: 1}}} {
+			if _, err := s.Put(t.Context(), name("k"), bytes.NewReader(random(size, 2)), size, o); foci.KindOf(err) != foci.PreconditionFailed {
+				t.Fatal(err)
 			}
 		}
-		return true
+		soon(t, "only what is named takes space", func() bool {
+			all, err := conn.Compactions(t.Context(), true)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, n := range all {
+				if n.Is == nil || (*n.Is)[0].Log > size+size/4 {
+					return false
+				}
+			}
+			return true
+		})
+		if got := get(t, s, "k", client.GetOptions{}); !bytes.Equal(got, random(size, 1)) {
+			t.Error("the content has changed")
+		}
 	})
-	if got := get(t, s, "k", client.GetOptions{}); !bytes.Equal(got, random(size, 1)) {
-		t.Error("the content has changed")
-	}
 }
 
 // TestCounter: callers that read a number and put the next one under the condition that it
@@ -209,24 +218,30 @@ func TestCounter(t *testing.T) {
 	t.Parallel()
 	t.Run("restart", func(t *testing.T) {
 		t.Parallel()
-		c := newCluster(t, 3, 3)
-		count(t, c, 1, func() {
-			c.stop(1)
-			c.start(1)
+		bubble.Test(t, func(t *testing.T) {
+			c := newCluster(t, 3)
+			count(t, c, 1, func() {
+				c.stop(1)
+				c.start(1)
+			})
 		})
 	})
 	t.Run("move", func(t *testing.T) {
 		t.Parallel()
-		c := newCluster(t, 4, 3)
-		count(t, c, 8, func() {
-			c.change(&layout.Change{Remove: []foci.BackendID{c.Layout.Backends[0].ID}})
+		bubble.Test(t, func(t *testing.T) {
+			c := newManual(t, 4, 3, nil)
+			count(t, c, 8, func() {
+				c.change(&layout.Change{Remove: []foci.BackendID{c.Layout.Backends[0].ID}})
+			})
 		})
 	})
 	t.Run("move the only replica", func(t *testing.T) {
 		t.Parallel()
-		c := newCluster(t, 2, 1)
-		count(t, c, 8, func() {
-			c.change(&layout.Change{Remove: []foci.BackendID{c.Layout.Backends[0].ID}})
+		bubble.Test(t, func(t *testing.T) {
+			c := newManual(t, 2, 1, nil)
+			count(t, c, 8, func() {
+				c.change(&layout.Change{Remove: []foci.BackendID{c.Layout.Backends[0].ID}})
+			})
 		})
 	})
 }
@@ -247,6 +262,7 @@ func count(t *testing.T, c *cluster, keys int, meanwhile func()) {
 		s := c.dial(client.SessionOptions{})
 		wg.Go(func() {
 			for mine := 0; mine < least || !over.Load(); {
+				time.Sleep(20 * time.Millisecond) // The callers wake up together, and the clock advances in between.
 				err := increment(t, s, key(i+mine))
 				switch foci.KindOf(err) {
 				case foci.PreconditionFailed, foci.Busy, foci.NoQuorum:

@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -147,14 +148,16 @@ func TestCopiesBetweenReplicasStayEncrypted(t *testing.T) {
 	} {
 		t.Run(how, func(t *testing.T) {
 			t.Parallel()
-			c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) { cfg.CompareEvery = -1 })
-			s := c.dial(markedWrites).With(client.SessionOptions{Ack: foci.All})
-			put(t, s, "first", nil) // creates the data key, which needs all nodes
-			all := copyAll(t, c, s)
-			c.wantNoPlainText(how)
-			c.stop(0)
-			c.stop(1)
-			all.check(t, s.Client().Session(client.SessionOptions{Read: foci.One}))
+			bubble.Test(t, func(t *testing.T) {
+				c := newManual(t, 3, 3, func(_ int, cfg *node.Config) { cfg.CompareEvery = -1 })
+				s := c.dial(markedWrites).With(client.SessionOptions{Ack: foci.All})
+				put(t, s, "first", nil) // creates the data key, which needs all nodes
+				all := copyAll(t, c, s)
+				c.wantNoPlainText(how)
+				c.stop(0)
+				c.stop(1)
+				all.check(t, s.Client().Session(client.SessionOptions{Read: foci.One}))
+			})
 		})
 	}
 }
@@ -163,129 +166,137 @@ func TestCopiesBetweenReplicasStayEncrypted(t *testing.T) {
 func TestRewrittenRecordsStayEncrypted(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c, ctx, all := newCluster(t, 3, 3), t.Context(), confidentialObjects{}
-	marking, s := c.dial(markedWrites), c.dial(client.SessionOptions{})
-	after := func(what string) {
-		t.Helper()
-		c.wantNoPlainText(what)
-		all.check(t, s)
-	}
-	all.put(t, marking, "voided", 100, client.PutOptions{})
-	voided(t, s, "voided", put(t, s, "voided", []byte("public")).Version)
-	after("a void")
+	bubble.Test(t, func(t *testing.T) {
+		c, ctx, all := newCluster(t, 3), t.Context(), confidentialObjects{}
+		marking, s := c.dial(markedWrites), c.dial(client.SessionOptions{})
+		after := func(what string) {
+			t.Helper()
+			c.wantNoPlainText(what)
+			all.check(t, s)
+		}
+		all.put(t, marking, "voided", 100, client.PutOptions{})
+		voided(t, s, "voided", put(t, s, "voided", []byte("public")).Version)
+		after("a void")
 
-	first := all.put(t, marking, "folded", 100, client.PutOptions{})
-	checked(s.AppendIf(ctx, name("folded"), strings.NewReader(confidential), int64(len(confidential)), client.Condition{IfVersion: first.Version}))(t)
-	all["folded"] = append(all["folded"], confidential...)
-	after("a conditional append")
+		first := all.put(t, marking, "folded", 100, client.PutOptions{})
+		checked(s.AppendIf(ctx, name("folded"), strings.NewReader(confidential), int64(len(confidential)), client.Condition{IfVersion: first.Version}))(t)
+		all["folded"] = append(all["folded"], confidential...)
+		after("a conditional append")
 
-	keepVersions(t, s, client.VersioningEnabled)
-	appended(t, s, "folded", confidential)
-	all["folded"] = append(all["folded"], confidential...)
-	after("the conversion to a version")
+		keepVersions(t, s, client.VersioningEnabled)
+		appended(t, s, "folded", confidential)
+		all["folded"] = append(all["folded"], confidential...)
+		after("the conversion to a version")
 
-	again := func([]byte) ([]byte, error) { return []byte(confidential), nil }
-	for key, size := range map[string]int{"empty": 0, "small": 100, "chunks": foci.MaxPayload + 1} {
-		id := all.put(t, marking, key, size, client.PutOptions{}).VersionID
-		checked(s.SetMeta(ctx, name(key), id, again))(t)
-		after("new metadata for the current version")
-		public := put(t, s, key, []byte("public")).VersionID
-		checked(s.SetMeta(ctx, name(key), id, again))(t)
-		checked(s.DeleteVersion(ctx, name(key), public))(t)
-		after("new metadata for an older version, and its promotion")
-	}
+		again := func([]byte) ([]byte, error) { return []byte(confidential), nil }
+		for key, size := range map[string]int{"empty": 0, "small": 100, "chunks": foci.MaxPayload + 1} {
+			id := all.put(t, marking, key, size, client.PutOptions{}).VersionID
+			checked(s.SetMeta(ctx, name(key), id, again))(t)
+			after("new metadata for the current version")
+			public := put(t, s, key, []byte("public")).VersionID
+			checked(s.SetMeta(ctx, name(key), id, again))(t)
+			checked(s.DeleteVersion(ctx, name(key), public))(t)
+			after("new metadata for an older version, and its promotion")
+		}
+	})
 }
 
 // Node 2 lacks the encrypted base, so only the client can tell it that the append must be encrypted.
 func TestAppendToALaggingReplicaStaysEncrypted(t *testing.T) {
 	t.Parallel()
-	c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) { cfg.CompareEvery = -1 })
-	marking := c.dial(markedWrites).With(client.SessionOptions{Ack: foci.All})
-	put(t, marking, "first", nil)
-	c.forget(2, func() { put(t, marking, "log", nil) })
-	s := c.dial(client.SessionOptions{Ack: foci.All})
-	soon(t, "all nodes accept writes", func() bool { return putSize(t, s, "plain", 1, client.PutOptions{}) == nil })
-	appended(t, s, "log", confidential)
-	c.wantNoPlainText("an append")
+	bubble.Test(t, func(t *testing.T) {
+		c := newClusterWith(t, 3, func(_ int, cfg *node.Config) { cfg.CompareEvery = -1 })
+		marking := c.dial(markedWrites).With(client.SessionOptions{Ack: foci.All})
+		put(t, marking, "first", nil)
+		c.forget(2, func() { put(t, marking, "log", nil) })
+		s := c.dial(client.SessionOptions{Ack: foci.All})
+		soon(t, "all nodes accept writes", func() bool { return putSize(t, s, "plain", 1, client.PutOptions{}) == nil })
+		appended(t, s, "log", confidential)
+		c.wantNoPlainText("an append")
+	})
 }
 
 // A bucket gets its default key between the write and the repair.
 func TestPlainAndEncryptedCopiesAreEqual(t *testing.T) {
 	t.Parallel()
-	c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) { cfg.CompareEvery = -1 })
-	s, content := c.dial(client.SessionOptions{}), confidentialText("", 100<<10)
-	put(t, s.Client().Session(markedWrites), "first", nil) // creates the data key, which needs all nodes
-	c.stop(2)
-	writer := c.dial(client.SessionOptions{})
-	put(t, writer, "key", content)
-	if err := writer.Client().Close(); err != nil { // or it might still deliver the put under the earlier layout
-		t.Fatal(err)
-	}
-	soon(t, "the bucket has its default", func() bool { // the keepers may be electing a leader
-		return s.Client().SetBucket(t.Context(), name("").Bucket, client.BucketSettings{Encryption: &markedWrites.Encryption}) == nil
+	bubble.Test(t, func(t *testing.T) {
+		c := newClusterWith(t, 3, func(_ int, cfg *node.Config) { cfg.CompareEvery = -1 })
+		s, content := c.dial(client.SessionOptions{}), confidentialText("", 100<<10)
+		put(t, s.Client().Session(markedWrites), "first", nil) // creates the data key, which needs all nodes
+		c.stop(2)
+		writer := c.dial(client.SessionOptions{})
+		put(t, writer, "key", content)
+		if err := writer.Client().Close(); err != nil { // or it might still deliver the put under the earlier layout
+			t.Fatal(err)
+		}
+		soon(t, "the bucket has its default", func() bool { // the keepers may be electing a leader
+			return s.Client().SetBucket(t.Context(), name("").Bucket, client.BucketSettings{Encryption: &markedWrites.Encryption}) == nil
+		})
+		soon(t, "the running nodes know the default", func() bool {
+			return c.Nodes[0].Layout().EncryptionOf(name("").Bucket) != "" && c.Nodes[1].Layout().EncryptionOf(name("").Bucket) != ""
+		})
+		c.start(2)
+		soon(t, "the last node has the object", func() bool {
+			_, err := s.With(client.SessionOptions{Read: foci.All}).Stat(t.Context(), name("key"))
+			return err == nil
+		})
+		if len(c.holdsPlainText(0)) == 0 || len(c.holdsPlainText(2)) > 0 {
+			t.Fatal("want a plain copy on the first node and an encrypted copy on the last")
+		}
+		// The first comparison may repair other objects that the stopped node has missed.
+		before := c.compared(s.Client())
+		if repaired := c.compared(s.Client()) - before; repaired > 0 {
+			t.Errorf("%d objects still differ after a comparison", repaired)
+		}
+		wantContent(t, s.With(client.SessionOptions{Read: foci.All}), "key", client.GetOptions{}, content)
 	})
-	soon(t, "the running nodes know the default", func() bool {
-		return c.Nodes[0].Layout().EncryptionOf(name("").Bucket) != "" && c.Nodes[1].Layout().EncryptionOf(name("").Bucket) != ""
-	})
-	c.start(2)
-	soon(t, "the last node has the object", func() bool {
-		_, err := s.With(client.SessionOptions{Read: foci.All}).Stat(t.Context(), name("key"))
-		return err == nil
-	})
-	if len(c.holdsPlainText(0)) == 0 || len(c.holdsPlainText(2)) > 0 {
-		t.Fatal("want a plain copy on the first node and an encrypted copy on the last")
-	}
-	// The first comparison may repair other objects that the stopped node has missed.
-	before := c.compared(s.Client())
-	if repaired := c.compared(s.Client()) - before; repaired > 0 {
-		t.Errorf("%d objects still differ after a comparison", repaired)
-	}
-	wantContent(t, s.With(client.SessionOptions{Read: foci.All}), "key", client.GetOptions{}, content)
 }
 
 func TestNodeWithoutTheKey(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	var lacks [3]atomic.Bool
-	c := newClusterWith(t, 3, 3, func(i int, cfg *node.Config) {
-		if lacks[i].Load() {
-			cfg.MasterKeys = nil
+	bubble.Test(t, func(t *testing.T) {
+		var lacks [3]atomic.Bool
+		c := newClusterWith(t, 3, func(i int, cfg *node.Config) {
+			if lacks[i].Load() {
+				cfg.MasterKeys = nil
+			}
+		})
+		s := c.dial(markedWrites).With(client.SessionOptions{Ack: foci.All})
+		all := writeConfidential(t, s)
+		restart := func(without ...int) *client.Session {
+			for i := range lacks {
+				if now := slices.Contains(without, i); lacks[i].Swap(now) != now {
+					c.stop(i)
+					c.start(i)
+				}
+			}
+			plain := c.dial(client.SessionOptions{Ack: foci.All})
+			soon(t, "all nodes accept plain writes", func() bool { return putSize(t, plain, "plain", 1, client.PutOptions{}) == nil })
+			return plain.Client().Session(markedWrites)
 		}
-	})
-	s := c.dial(markedWrites).With(client.SessionOptions{Ack: foci.All})
-	all := writeConfidential(t, s)
-	restart := func(without ...int) *client.Session {
-		for i := range lacks {
-			if now := slices.Contains(without, i); lacks[i].Swap(now) != now {
-				c.stop(i)
-				c.start(i)
+		wantRefusal := func(what string, err error) {
+			t.Helper()
+			if err == nil || errors.Is(err, foci.NotFound) || errors.Is(err, foci.Corrupt) || !strings.Contains(err.Error(), `lacks master key "default"`) {
+				t.Errorf("%s: %v", what, err)
 			}
 		}
-		plain := c.dial(client.SessionOptions{Ack: foci.All})
-		soon(t, "all nodes accept plain writes", func() bool { return putSize(t, plain, "plain", 1, client.PutOptions{}) == nil })
-		return plain.Client().Session(markedWrites)
-	}
-	wantRefusal := func(what string, err error) {
-		t.Helper()
-		if err == nil || errors.Is(err, foci.NotFound) || errors.Is(err, foci.Corrupt) || !strings.Contains(err.Error(), `lacks master key "default"`) {
-			t.Errorf("%s: %v", what, err)
+		for i := range lacks { // one of them is the nearest
+			s = restart(i)
+			all.put(t, s, fmt.Sprint("missed by ", i), 100, client.PutOptions{})
+			all.check(t, s)
 		}
-	}
-	for i := range lacks { // one of them is the nearest
-		s = restart(i)
-		all.put(t, s, fmt.Sprint("missed by ", i), 100, client.PutOptions{})
-		all.check(t, s)
-	}
-	s = restart(0, 1, 2)
-	_, err := s.Put(t.Context(), name("refused"), strings.NewReader(confidential), int64(len(confidential)), client.PutOptions{})
-	wantRefusal("put", err)
-	wantRefusal("get", failed(s.Get(t.Context(), name("small"), client.GetOptions{})))
-	wantRefusal("stat", failed(s.Stat(t.Context(), name("chunks"))))
-	checked(s.Remove(t.Context(), name("empty")))(t)
-	delete(all, "empty")
+		s = restart(0, 1, 2)
+		_, err := s.Put(t.Context(), name("refused"), strings.NewReader(confidential), int64(len(confidential)), client.PutOptions{})
+		wantRefusal("put", err)
+		wantRefusal("get", failed(s.Get(t.Context(), name("small"), client.GetOptions{})))
+		wantRefusal("stat", failed(s.Stat(t.Context(), name("chunks"))))
+		checked(s.Remove(t.Context(), name("empty")))(t)
+		delete(all, "empty")
 
-	s = restart()
-	c.hintsDelivered(t, s.Client())
-	all.check(t, s.With(client.SessionOptions{Read: foci.All}))
-	c.wantNoPlainText("the key has returned")
+		s = restart()
+		c.hintsDelivered(t, s.Client())
+		all.check(t, s.With(client.SessionOptions{Read: foci.All}))
+		c.wantNoPlainText("the key has returned")
+	})
 }

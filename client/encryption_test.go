@@ -12,6 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -35,12 +36,8 @@ type vault struct {
 }
 
 func newVault(t *testing.T, versioned bool) *vault {
-	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
-	conn := checked(client.Dial(t.Context(), client.Config{Remotes: c.Addrs}))(t)
+	c := testcluster.Start(t, testcluster.Config{Tables: testcluster.Nodes(1)})
+	conn := checked(client.Dial(t.Context(), client.Config{Network: bubble.Net(t), Remotes: c.Addrs}))(t)
 	t.Cleanup(func() { _ = conn.Close() })
 	v := &vault{t: t, s: conn.Session(client.SessionOptions{}), dir: c.Dir(0)}
 	if versioned {
@@ -51,8 +48,8 @@ func newVault(t *testing.T, versioned bool) *vault {
 
 // inBothBuckets runs a test in an unversioned and in a versioned bucket.
 func inBothBuckets(t *testing.T, test func(t *testing.T, v *vault)) {
-	t.Run("unversioned", func(t *testing.T) { test(t, newVault(t, false)) })
-	t.Run("versioned", func(t *testing.T) { test(t, newVault(t, true)) })
+	bubble.Run(t, "unversioned", func(t *testing.T) { test(t, newVault(t, false)) })
+	bubble.Run(t, "versioned", func(t *testing.T) { test(t, newVault(t, true)) })
 }
 
 func (v *vault) with(e client.Encryption) *client.Session {
@@ -160,15 +157,17 @@ func TestEncryptedPuts(t *testing.T) {
 
 func TestInvalidEncryptionStoresNothing(t *testing.T) {
 	t.Parallel()
-	v := newVault(t, false)
-	for _, e := range []client.Encryption{{Key: "unknown"}, {Key: "not a name"}, {Key: client.DefaultKey, Customer: true}} {
-		for _, content := range [][]byte{smallSecret, largeSecret} {
-			_, err := v.s.Put(t.Context(), name("a"), bytes.NewReader(content), int64(len(content)), client.PutOptions{Encryption: e})
-			wantKind(t, foci.Invalid, err)
+	bubble.Test(t, func(t *testing.T) {
+		v := newVault(t, false)
+		for _, e := range []client.Encryption{{Key: "unknown"}, {Key: "not a name"}, {Key: client.DefaultKey, Customer: true}} {
+			for _, content := range [][]byte{smallSecret, largeSecret} {
+				_, err := v.s.Put(t.Context(), name("a"), bytes.NewReader(content), int64(len(content)), client.PutOptions{Encryption: e})
+				wantKind(t, foci.Invalid, err)
+			}
 		}
-	}
-	wantKind(t, foci.NotFound, failed(v.s.Stat(t.Context(), name("a"))))
-	v.wantHidden()
+		wantKind(t, foci.NotFound, failed(v.s.Stat(t.Context(), name("a"))))
+		v.wantHidden()
+	})
 }
 
 func TestChangesKeepAnObjectEncrypted(t *testing.T) {
@@ -208,21 +207,23 @@ func TestChangesKeepAnObjectEncrypted(t *testing.T) {
 
 func TestNullVersionAndUndeleteStayEncrypted(t *testing.T) {
 	t.Parallel()
-	v := newVault(t, false)
-	contents := map[string][]byte{"small": smallSecret, "large": largeSecret}
-	for key, content := range contents {
-		put(t, v.with(defaultKey), key, content)
-		v.must(v.add(v.s, key, smallSecret))
-	}
-	keepVersions(t, v.s, client.VersioningEnabled)
-	for key, content := range contents {
-		checked(v.s.Remove(t.Context(), name(key)))(t)
-		if got := checked(v.s.Undelete(t.Context(), name(key)))(t); got.Encryption != defaultKey {
-			t.Errorf("Undelete of %s reports %v", key, got.Encryption)
+	bubble.Test(t, func(t *testing.T) {
+		v := newVault(t, false)
+		contents := map[string][]byte{"small": smallSecret, "large": largeSecret}
+		for key, content := range contents {
+			put(t, v.with(defaultKey), key, content)
+			v.must(v.add(v.s, key, smallSecret))
 		}
-		v.want(key, defaultKey, content, smallSecret)
-	}
-	v.wantHidden()
+		keepVersions(t, v.s, client.VersioningEnabled)
+		for key, content := range contents {
+			checked(v.s.Remove(t.Context(), name(key)))(t)
+			if got := checked(v.s.Undelete(t.Context(), name(key)))(t); got.Encryption != defaultKey {
+				t.Errorf("Undelete of %s reports %v", key, got.Encryption)
+			}
+			v.want(key, defaultKey, content, smallSecret)
+		}
+		v.wantHidden()
+	})
 }
 
 func TestEncryptedAppendToPlainObjectIsNeverStoredInPlainText(t *testing.T) {
@@ -245,105 +246,113 @@ func TestEncryptedAppendToPlainObjectIsNeverStoredInPlainText(t *testing.T) {
 func TestCopySharesOnlyChunksWithItsEncryption(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	v := newVault(t, true)
-	plain := phrase("plain", chunkedSize)
-	put(t, v.s, "plain", plain)
-	put(t, v.with(defaultKey), "sealed", largeSecret)
-	check := func(s *client.Session, from string, want client.Encryption, shared bool) {
-		t.Helper()
-		if r := checked(v.copy(s, "copy", from))(t); r.Shared != shared || r.Encryption != want {
-			t.Errorf("the copy of %s has %v, shared %v; want %v, shared %v", from, r.Encryption, r.Shared, want, shared)
+	bubble.Test(t, func(t *testing.T) {
+		v := newVault(t, true)
+		plain := phrase("plain", chunkedSize)
+		put(t, v.s, "plain", plain)
+		put(t, v.with(defaultKey), "sealed", largeSecret)
+		check := func(s *client.Session, from string, want client.Encryption, shared bool) {
+			t.Helper()
+			if r := checked(v.copy(s, "copy", from))(t); r.Shared != shared || r.Encryption != want {
+				t.Errorf("the copy of %s has %v, shared %v; want %v, shared %v", from, r.Encryption, r.Shared, want, shared)
+			}
+			v.want("copy", want, map[string][]byte{"plain": plain, "sealed": largeSecret}[from])
 		}
-		v.want("copy", want, map[string][]byte{"plain": plain, "sealed": largeSecret}[from])
-	}
-	check(v.s, "plain", noKey, true)
-	check(v.s, "sealed", defaultKey, true)
-	check(v.with(defaultKey), "sealed", defaultKey, true)
-	check(v.with(namedKey), "sealed", namedKey, false)
-	check(v.with(defaultKey), "plain", defaultKey, false)
+		check(v.s, "plain", noKey, true)
+		check(v.s, "sealed", defaultKey, true)
+		check(v.with(defaultKey), "sealed", defaultKey, true)
+		check(v.with(namedKey), "sealed", namedKey, false)
+		check(v.with(defaultKey), "plain", defaultKey, false)
 
-	elsewhere := foci.Name{Bucket: "other-bucket", Key: "copy"}
-	if r := checked(v.s.Copy(t.Context(), elsewhere, name("sealed"), client.CopyOptions{}))(t); r.Encryption != defaultKey {
-		t.Errorf("the copy in another bucket has %v", r.Encryption)
-	}
+		elsewhere := foci.Name{Bucket: "other-bucket", Key: "copy"}
+		if r := checked(v.s.Copy(t.Context(), elsewhere, name("sealed"), client.CopyOptions{}))(t); r.Encryption != defaultKey {
+			t.Errorf("the copy in another bucket has %v", r.Encryption)
+		}
 
-	v.must(v.s.Client().SetBucket(t.Context(), name("").Bucket, client.BucketSettings{Encryption: &namedKey}))
-	check(v.s, "sealed", namedKey, false)
-	checked(v.s.SetMeta(t.Context(), name("plain"), "", newSecretMeta))(t) // The head is now encrypted, but its chunks are not.
-	check(v.s, "plain", namedKey, false)
-	if r := checked(v.copy(v.s, "second", "copy"))(t); !r.Shared {
-		t.Error("a copy under the bucket's default key does not share chunks")
-	}
-	if n := v.plainBytes("secret"); n > 0 {
-		t.Errorf("the node's files hold %d bytes of encrypted objects", n)
-	}
+		v.must(v.s.Client().SetBucket(t.Context(), name("").Bucket, client.BucketSettings{Encryption: &namedKey}))
+		check(v.s, "sealed", namedKey, false)
+		checked(v.s.SetMeta(t.Context(), name("plain"), "", newSecretMeta))(t) // The head is now encrypted, but its chunks are not.
+		check(v.s, "plain", namedKey, false)
+		if r := checked(v.copy(v.s, "second", "copy"))(t); !r.Shared {
+			t.Error("a copy under the bucket's default key does not share chunks")
+		}
+		if n := v.plainBytes("secret"); n > 0 {
+			t.Errorf("the node's files hold %d bytes of encrypted objects", n)
+		}
+	})
 }
 
 func TestRedescribeEncryptsOnRequest(t *testing.T) {
 	t.Parallel()
-	v := newVault(t, false)
-	content := phrase("plain", chunkedSize)
-	put(t, v.s, "a", content)
-	o := checked(v.s.Open(t.Context(), name("a"), client.OpenOptions{}))(t)
-	defer o.Close()
-	checked(o.Redescribe(t.Context(), client.PutOptions{Encryption: defaultKey}))(t)
-	v.want("a", defaultKey, content)
-	if r := checked(v.copy(v.s, "b", "a"))(t); !r.Shared {
-		t.Error("the object still lists plain chunks")
-	}
+	bubble.Test(t, func(t *testing.T) {
+		v := newVault(t, false)
+		content := phrase("plain", chunkedSize)
+		put(t, v.s, "a", content)
+		o := checked(v.s.Open(t.Context(), name("a"), client.OpenOptions{}))(t)
+		defer o.Close()
+		checked(o.Redescribe(t.Context(), client.PutOptions{Encryption: defaultKey}))(t)
+		v.want("a", defaultKey, content)
+		if r := checked(v.copy(v.s, "b", "a"))(t); !r.Shared {
+			t.Error("the object still lists plain chunks")
+		}
+	})
 }
 
 // The replicas would encrypt the new head, and the object would be reported as encrypted.
 func TestNewMetadataUnderBucketDefaultEncryptsChunks(t *testing.T) {
 	t.Parallel()
-	v := newVault(t, false)
-	ctx, content := t.Context(), phrase("plain", chunkedSize)
-	put(t, v.s, "redescribed", content)
-	put(t, v.s, "tagged", content)
-	v.must(v.s.Client().SetBucket(ctx, name("").Bucket, client.BucketSettings{Encryption: &namedKey}))
-	o := checked(v.s.Open(ctx, name("redescribed"), client.OpenOptions{}))(t)
-	defer o.Close()
-	checked(o.Redescribe(ctx, client.PutOptions{}))(t)
-	checked(v.s.SetMeta(ctx, name("tagged"), "", newSecretMeta))(t)
-	v.must(v.s.Client().SetBucket(ctx, name("").Bucket, client.BucketSettings{Quota: &client.Quota{Objects: 100}})) // This change allows sharing.
-	for _, key := range []string{"redescribed", "tagged"} {
-		v.want(key, namedKey, content)
-		if r := checked(v.copy(v.s, "copy", key))(t); !r.Shared {
-			t.Errorf("%s still lists plain chunks", key)
+	bubble.Test(t, func(t *testing.T) {
+		v := newVault(t, false)
+		ctx, content := t.Context(), phrase("plain", chunkedSize)
+		put(t, v.s, "redescribed", content)
+		put(t, v.s, "tagged", content)
+		v.must(v.s.Client().SetBucket(ctx, name("").Bucket, client.BucketSettings{Encryption: &namedKey}))
+		o := checked(v.s.Open(ctx, name("redescribed"), client.OpenOptions{}))(t)
+		defer o.Close()
+		checked(o.Redescribe(ctx, client.PutOptions{}))(t)
+		checked(v.s.SetMeta(ctx, name("tagged"), "", newSecretMeta))(t)
+		v.must(v.s.Client().SetBucket(ctx, name("").Bucket, client.BucketSettings{Quota: &client.Quota{Objects: 100}})) // This change allows sharing.
+		for _, key := range []string{"redescribed", "tagged"} {
+			v.want(key, namedKey, content)
+			if r := checked(v.copy(v.s, "copy", key))(t); !r.Shared {
+				t.Errorf("%s still lists plain chunks", key)
+			}
 		}
-	}
+	})
 }
 
 func TestUploadNeedsPartsWithItsEncryption(t *testing.T) {
 	t.Parallel()
-	v := newVault(t, false)
-	ctx := t.Context()
-	for _, c := range []struct {
-		part, object client.Encryption
-		ok           bool
-	}{
-		{defaultKey, defaultKey, true},
-		{customerKey, customerKey, true},
-		{noKey, defaultKey, false},
-		{namedKey, defaultKey, false},
-		{customerKey, noKey, false},
-		{noKey, customerKey, false},
-	} {
-		content := map[bool][]byte{true: smallSecret, false: []byte("plain")}[c.part.Key != ""]
-		first := checked(v.with(c.part).Upload(name("a")))(t)
-		parts := []client.Part{checked(first.Part(ctx, 1, bytes.NewReader(content), int64(len(content))))(t)}
-		_, err := checked(v.with(c.object).Upload(name("a")))(t).Complete(ctx, parts, client.PutOptions{})
-		if c.ok {
-			v.must(err)
-			v.want("a", c.object, content)
-			continue
+	bubble.Test(t, func(t *testing.T) {
+		v := newVault(t, false)
+		ctx := t.Context()
+		for _, c := range []struct {
+			part, object client.Encryption
+			ok           bool
+		}{
+			{defaultKey, defaultKey, true},
+			{customerKey, customerKey, true},
+			{noKey, defaultKey, false},
+			{namedKey, defaultKey, false},
+			{customerKey, noKey, false},
+			{noKey, customerKey, false},
+		} {
+			content := map[bool][]byte{true: smallSecret, false: []byte("plain")}[c.part.Key != ""]
+			first := checked(v.with(c.part).Upload(name("a")))(t)
+			parts := []client.Part{checked(first.Part(ctx, 1, bytes.NewReader(content), int64(len(content))))(t)}
+			_, err := checked(v.with(c.object).Upload(name("a")))(t).Complete(ctx, parts, client.PutOptions{})
+			if c.ok {
+				v.must(err)
+				v.want("a", c.object, content)
+				continue
+			}
+			wantKind(t, foci.Invalid, err)
+			if !c.object.IsZero() {
+				wantKind(t, foci.Invalid, failed(first.Complete(ctx, nil, client.PutOptions{Encryption: c.object})))
+			}
 		}
-		wantKind(t, foci.Invalid, err)
-		if !c.object.IsZero() {
-			wantKind(t, foci.Invalid, failed(first.Complete(ctx, nil, client.PutOptions{Encryption: c.object})))
-		}
-	}
-	v.wantHidden()
+		v.wantHidden()
+	})
 }
 
 func TestCustomerKeyContentIsNeverReturned(t *testing.T) {

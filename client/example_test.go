@@ -34,7 +34,7 @@ func remotes() []string {
 		if examples.dir, err = os.MkdirTemp("", "foci-examples-"); err != nil {
 			log.Fatal(err)
 		}
-		examples.cluster, err = testcluster.New(testcluster.Config{Dir: examples.dir, Tables: testcluster.Nodes(3), Groups: 3})
+		examples.cluster, err = testcluster.New(testcluster.Config{Dir: examples.dir, Tables: testcluster.Nodes(3)})
 		if err != nil {
 			log.Fatal(err)
 		}

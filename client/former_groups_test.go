@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -19,41 +20,41 @@ import (
 func TestClientOutlivesItsGroups(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
-	ok := func(_ any, err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+		defer cancel()
+		ok := func(_ any, err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	nodes, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(4), Groups: 4, Change: func(i int, cfg *node.Config) {
-		if i == 0 { // The nodes share the layout.
-			cfg.Layout.DefaultGroups = []foci.Group{1, 2, 3}
-		}
-	}})
-	ok(nil, err)
-	defer func() { _ = nodes.Close() }()
-	c, err := Dial(ctx, Config{Remotes: nodes.Addrs[:1], Logger: testcluster.Logger()})
-	ok(nil, err)
-	defer func() { _ = c.Close() }()
-	s, n, first := c.Session(SessionOptions{}), foci.Name{Bucket: "books", Key: "emma"}, c.layout.Load()
-	ok(s.Put(ctx, n, strings.NewReader("text"), 4, PutOptions{}))
-	testwait.True(t, time.Minute, "all backends are ready for the change", func() bool {
-		_, err := c.ChangeGroups(ctx, "", []foci.Group{4}, GroupOptions{AcceptLowerRedundancy: true})
-		return err == nil
-	})
-	testwait.True(t, time.Minute, "the idle client and node 1 know the new groups", func() bool {
-		return c.layout.Load().Retains(4, "") && nodes.Nodes[0].Layout().Retains(4, "") && nodes.Nodes[3].Layout().Retains(4, "")
-	})
+		nodes := testcluster.Start(t, testcluster.Config{Tables: testcluster.Nodes(4), Groups: 4, Change: func(i int, cfg *node.Config) {
+			if i == 0 { // The nodes share the layout.
+				cfg.Layout.DefaultGroups = []foci.Group{1, 2, 3}
+			}
+		}})
+		c, err := Dial(ctx, Config{Network: bubble.Net(t), Remotes: nodes.Addrs[:1], Logger: testcluster.Logger()})
+		ok(nil, err)
+		defer func() { _ = c.Close() }()
+		s, n, first := c.Session(SessionOptions{}), foci.Name{Bucket: "books", Key: "emma"}, c.layout.Load()
+		ok(s.Put(ctx, n, strings.NewReader("text"), 4, PutOptions{}))
+		testwait.True(t, time.Minute, "all backends are ready for the change", func() bool {
+			_, err := c.ChangeGroups(ctx, "", []foci.Group{4}, GroupOptions{AcceptLowerRedundancy: true})
+			return err == nil
+		})
+		testwait.True(t, time.Minute, "the idle client and node 1 know the new groups", func() bool {
+			return c.layout.Load().Retains(4, "") && nodes.Nodes[0].Layout().Retains(4, "") && nodes.Nodes[3].Layout().Retains(4, "")
+		})
 
-	ok(nil, errors.Join(nodes.Stop(1), nodes.Stop(2)))
-	if _, err := s.With(SessionOptions{Timeout: time.Hour}).askBuckets(ctx, first, "", ""); err != nil {
-		t.Errorf("a listing under the first layout waited for the stopped groups: %v", err)
-	}
-	ok(nil, nodes.Stop(0))
-	ok(s.Stat(ctx, n))
-	if page, err := s.prefixedBuckets(ctx, "", ""); err != nil || !slices.Equal(page.names, []string{"books"}) {
-		t.Errorf("the buckets are %v (%v)", page.names, err)
-	}
+		ok(nil, errors.Join(nodes.Stop(1), nodes.Stop(2)))
+		if _, err := s.With(SessionOptions{Timeout: time.Hour}).askBuckets(ctx, first, "", ""); err != nil {
+			t.Errorf("a listing under the first layout waited for the stopped groups: %v", err)
+		}
+		ok(nil, nodes.Stop(0))
+		ok(s.Stat(ctx, n))
+		if page, err := s.prefixedBuckets(ctx, "", ""); err != nil || !slices.Equal(page.names, []string{"books"}) {
+			t.Errorf("the buckets are %v (%v)", page.names, err)
+		}
+	})
 }

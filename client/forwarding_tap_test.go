@@ -13,8 +13,10 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/testing/testwait"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // twoNetworks is a cluster of three nodes that use table 0 among themselves. Clients use table 1,
@@ -145,7 +147,7 @@ func (c *twoNetworks) holdForwarder(t *testing.T, bytes int64, start func()) *ta
 }
 
 func (p *tap) serve(t *testing.T, at, to string) {
-	ln := checked(net.Listen("tcp", at))(t)
+	ln := checked(network.Listen(bubble.Net(t), at))(t)
 	var all sync.WaitGroup
 	all.Go(func() {
 		for {
@@ -153,7 +155,7 @@ func (p *tap) serve(t *testing.T, at, to string) {
 			if err != nil {
 				return
 			}
-			out, err := net.Dial("tcp", to)
+			out, err := bubble.Net(t).Dial(t.Context(), "tcp", to)
 			if err != nil {
 				_ = in.Close()
 				continue

@@ -19,6 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -43,12 +44,13 @@ func (c *twoNetworks) wantSent(t *testing.T, what string, times, size int, write
 func TestForwardingSendsContentOnce(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := newTwoNetworks(t, func(_ int, cfg *node.Config) { cfg.Auth = auth.WithKey(auth.Key{1}) })
-	c.credential = credential(t, "admin,*=rw")
-	large, small := random(foci.MaxPayload+1<<20, 1), random(1<<20, 2)
-	put(t, c.connect(t, client.Config{}).Session(ackAll), "first", nil)
+	bubble.Test(t, func(t *testing.T) {
+		c := newTwoNetworks(t, func(_ int, cfg *node.Config) { cfg.Auth = auth.WithKey(auth.Key{1}) })
+		c.credential = credential(t, "admin,*=rw")
+		large, small := random(foci.MaxPayload+1<<20, 1), random(1<<20, 2)
+		put(t, c.connect(t, client.Config{}).Session(ackAll), "first", nil)
 
-	t.Run("modes", func(t *testing.T) {
+		t.Log("modes")
 		// The nodes are on loopback, where the mode auto sends directly.
 		for mode, times := range map[foci.Forwarding]int{foci.ForwardAlways: 1, foci.ForwardNever: 3, foci.ForwardAuto: 3} {
 			s, before := c.connect(t, client.Config{Forward: mode}).Session(ackAll), c.records()
@@ -56,10 +58,9 @@ func TestForwardingSendsContentOnce(t *testing.T) {
 			c.awaitRecords(t, before, 3)
 			wantContent(t, s, mode.String(), client.GetOptions{}, large)
 		}
-		_, err := client.Dial(t.Context(), client.Config{Remotes: c.Addrs, Forward: foci.ForwardNever + 1})
+		_, err := client.Dial(t.Context(), client.Config{Network: bubble.Net(t), Remotes: c.Addrs, Forward: foci.ForwardNever + 1})
 		wantKind(t, foci.Invalid, err)
-	})
-	t.Run("kinds of writes", func(t *testing.T) {
+		t.Log("kinds of writes")
 		s := c.connect(t, forwardAlways).Session(ackAll)
 		for _, content := range [][]byte{small, large} {
 			key, size := fmt.Sprint("kinds/", len(content)), int64(len(content))
@@ -75,16 +76,17 @@ func TestForwardingSendsContentOnce(t *testing.T) {
 			put(t, s, "tiny", small[:size])
 			wantContent(t, s, "tiny", client.GetOptions{}, small[:size])
 		}
-	})
-	t.Run("write-only credential", func(t *testing.T) {
-		s := c.connect(t, client.Config{Forward: foci.ForwardAlways, Credential: credential(t, name("").Bucket+"=w")}).Session(ackAll)
+		t.Log("write-only credential")
+		s = c.connect(t, client.Config{Forward: foci.ForwardAlways, Credential: credential(t, name("").Bucket+"=w")}).Session(ackAll)
 		c.wantSent(t, "put", 1, len(small), func() { put(t, s, "allowed", small) })
-	})
-	t.Run("trace", func(t *testing.T) { tracesForwarding(t, c, small) })
-	t.Run("encryption, versioning and object lock", func(t *testing.T) { forwardsProtectedContent(t, c) })
-	t.Run("quota", func(t *testing.T) { forwardsWithinQuota(t, c) })
-	// The bytes of a refused put may still arrive after its result, so no measurement follows this subtest.
-	t.Run("missing rights", func(t *testing.T) {
+		t.Log("trace")
+		tracesForwarding(t, c, small)
+		t.Log("encryption, versioning and object lock")
+		forwardsProtectedContent(t, c)
+		t.Log("quota")
+		forwardsWithinQuota(t, c)
+		// The bytes of a refused put may still arrive after its result, so no measurement follows this subtest.
+		t.Log("missing rights")
 		for _, rights := range []string{name("").Bucket + "=r", "other=rw"} {
 			s := c.connect(t, client.Config{Forward: foci.ForwardAlways, Credential: credential(t, rights)}).Session(client.SessionOptions{})
 			for _, content := range [][]byte{small, large} {
@@ -155,11 +157,12 @@ func forwardsProtectedContent(t *testing.T, c *twoNetworks) {
 func TestForwarderIsCutOff(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := newTwoNetworks(t, nil)
-	content := random(foci.MaxPayload, 3)
-	put(t, c.connect(t, client.Config{}).Session(ackAll), "first", nil)
-	for _, fault := range []string{"silent", "disconnected", "shut down"} {
-		t.Run(fault, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := newTwoNetworks(t, nil)
+		content := random(foci.MaxPayload, 3)
+		put(t, c.connect(t, client.Config{}).Session(ackAll), "first", nil)
+		for _, fault := range []string{"silent", "disconnected", "shut down"} {
+			t.Log(fault)
 			conn := c.connect(t, client.Config{Forward: foci.ForwardAlways, Stall: 500 * time.Millisecond, Resends: 50})
 			s, before := conn.Session(client.SessionOptions{}), c.records()
 			var write *client.Future[client.Result]
@@ -186,111 +189,119 @@ func TestForwarderIsCutOff(t *testing.T) {
 			if k := peer.Of(conn).Txns().Counters; k.Forwarded != 2 || k.ForwardFallbacks == 0 {
 				t.Errorf("%d copies were forwarded and %d fell back, want 2 and at least 1", k.Forwarded, k.ForwardFallbacks)
 			}
-		})
-	}
+		}
+	})
 }
 
 func TestPendingCopiesAreShown(t *testing.T) {
 	t.Parallel()
-	c := newTwoNetworks(t, nil)
-	conn, content := c.connect(t, forwardAlways), random(foci.MaxPayload, 4)
-	put(t, conn.Session(ackAll), "first", nil) // A node refuses writes for a moment after it has started.
-	var write *client.Future[client.Result]
-	held := c.holdForwarder(t, 1<<20, func() {
-		write = conn.Session(ackAll).PutAsync(t.Context(), name("key"), bytes.NewReader(content), int64(len(content)), client.PutOptions{}, nil)
-	})
-	pending, forwarder := peer.Of(conn).Txns().Pending, c.Nodes[held.node].ID()
-	held.resume()
-	uploads, copies := 0, 0
-	for _, p := range pending {
-		if p.Peer == forwarder && p.Copies == 2 && !p.Forwarded {
-			uploads++
-		} else if p.Peer != forwarder && p.Via == forwarder && p.Forwarded {
-			copies++
+	bubble.Test(t, func(t *testing.T) {
+		c := newTwoNetworks(t, nil)
+		conn, content := c.connect(t, forwardAlways), random(foci.MaxPayload, 4)
+		put(t, conn.Session(ackAll), "first", nil) // A node refuses writes for a moment after it has started.
+		var write *client.Future[client.Result]
+		held := c.holdForwarder(t, 1<<20, func() {
+			write = conn.Session(ackAll).PutAsync(t.Context(), name("key"), bytes.NewReader(content), int64(len(content)), client.PutOptions{}, nil)
+		})
+		pending, forwarder := peer.Of(conn).Txns().Pending, c.Nodes[held.node].ID()
+		held.resume()
+		uploads, copies := 0, 0
+		for _, p := range pending {
+			if p.Peer == forwarder && p.Copies == 2 && !p.Forwarded {
+				uploads++
+			} else if p.Peer != forwarder && p.Via == forwarder && p.Forwarded {
+				copies++
+			}
 		}
-	}
-	if uploads != 1 || copies != 2 {
-		t.Errorf("want one upload and two copies, got %+v", pending)
-	}
-	checked(write.Wait(t.Context()))(t)
+		if uploads != 1 || copies != 2 {
+			t.Errorf("want one upload and two copies, got %+v", pending)
+		}
+		checked(write.Wait(t.Context()))(t)
+	})
 }
 
 // Neither reusing the content nor closing the client after the put may lose the remaining copies.
 func TestCloseWaitsForForwardedCopies(t *testing.T) {
 	t.Parallel()
-	c := newTwoNetworks(t, nil)
-	put(t, c.connect(t, client.Config{}).Session(ackAll), "first", nil)
-	for i, ack := range []foci.Level{foci.Quorum, foci.One} {
-		conn, content, before := c.connect(t, forwardAlways), random(1<<20, uint64(i)), c.records()
-		c.wantSent(t, ack.String(), 1, len(content), func() {
-			put(t, conn.Session(client.SessionOptions{Ack: ack}), ack.String(), content)
-			clear(content)
-			if err := conn.Close(); err != nil {
-				t.Fatal(err)
-			}
-		})
-		c.awaitRecords(t, before, 1)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		c := newTwoNetworks(t, nil)
+		put(t, c.connect(t, client.Config{}).Session(ackAll), "first", nil)
+		for i, ack := range []foci.Level{foci.Quorum, foci.One} {
+			conn, content, before := c.connect(t, forwardAlways), random(1<<20, uint64(i)), c.records()
+			c.wantSent(t, ack.String(), 1, len(content), func() {
+				put(t, conn.Session(client.SessionOptions{Ack: ack}), ack.String(), content)
+				clear(content)
+				if err := conn.Close(); err != nil {
+					t.Fatal(err)
+				}
+			})
+			c.awaitRecords(t, before, 1)
+		}
+	})
 }
 
 func TestForwarderWithAFullDisk(t *testing.T) {
 	t.Parallel()
-	var full [3]atomic.Bool
-	c := newTwoNetworks(t, func(i int, cfg *node.Config) {
-		// The disks are in memory, because writes to real segments bypass the injected errors.
-		cfg.FS = vfs.WithErrors(vfs.NewCrashable(), func(op vfs.Op) error {
-			if full[i].Load() && op.Kind == errorfs.OpFileWrite && strings.Contains(op.Path, ".seg") {
-				return errno.DiskFull
-			}
-			return nil
+	bubble.Test(t, func(t *testing.T) {
+		var full [3]atomic.Bool
+		c := newTwoNetworks(t, func(i int, cfg *node.Config) {
+			// The disks are in memory, because writes to real segments bypass the injected errors.
+			cfg.FS = vfs.WithErrors(vfs.NewCrashable(), func(op vfs.Op) error {
+				if full[i].Load() && op.Kind == errorfs.OpFileWrite && strings.Contains(op.Path, ".seg") {
+					return errno.DiskFull
+				}
+				return nil
+			})
 		})
-	})
-	s := c.connect(t, forwardAlways).Session(client.SessionOptions{})
-	put(t, s.With(ackAll), "first", nil)
-	want, content := c.records(), random(foci.MaxPayload, 5)
-	var write *client.Future[client.Result]
-	held := c.holdForwarder(t, 1<<20, func() {
-		write = s.PutAsync(t.Context(), name("key"), bytes.NewReader(content), int64(len(content)), client.PutOptions{}, nil)
-	})
-	full[held.node].Store(true)
-	defer full[held.node].Store(false)
-	held.resume()
-	checked(write.Wait(t.Context()))(t)
-	for i := range want {
-		if i != held.node {
-			want[i]++
+		s := c.connect(t, forwardAlways).Session(client.SessionOptions{})
+		put(t, s.With(ackAll), "first", nil)
+		want, content := c.records(), random(foci.MaxPayload, 5)
+		var write *client.Future[client.Result]
+		held := c.holdForwarder(t, 1<<20, func() {
+			write = s.PutAsync(t.Context(), name("key"), bytes.NewReader(content), int64(len(content)), client.PutOptions{}, nil)
+		})
+		full[held.node].Store(true)
+		defer full[held.node].Store(false)
+		held.resume()
+		checked(write.Wait(t.Context()))(t)
+		for i := range want {
+			if i != held.node {
+				want[i]++
+			}
 		}
-	}
-	if got := c.records(); got != want {
-		t.Errorf("the groups have %v records, want %v", got, want)
-	}
-	if k := peer.Of(s.Client()).Txns().Counters; k.Forwarded != 2 || k.ForwardFallbacks != 0 && !fallsBackByChance() {
-		t.Errorf("%d copies were forwarded and %d fell back, want 2 and 0", k.Forwarded, k.ForwardFallbacks)
-	}
+		if got := c.records(); got != want {
+			t.Errorf("the groups have %v records, want %v", got, want)
+		}
+		if k := peer.Of(s.Client()).Txns().Counters; k.Forwarded != 2 || k.ForwardFallbacks != 0 && !fallsBackByChance() {
+			t.Errorf("%d copies were forwarded and %d fell back, want 2 and 0", k.Forwarded, k.ForwardFallbacks)
+		}
+	})
 }
 
 // The layout changes while the forwarder receives the content.
 func TestForwardingDuringALayoutChange(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := newTwoNetworks(t, nil)
-	s, content := c.connect(t, client.Config{Forward: foci.ForwardAlways, Stall: 5 * time.Second}).Session(client.SessionOptions{}), random(foci.MaxPayload, 6)
-	put(t, s.With(ackAll), "first", nil)
-	var write *client.Future[client.Result]
-	held := c.holdForwarder(t, 1<<20, func() {
-		write = s.AppendAsync(t.Context(), name("key"), bytes.NewReader(content), int64(len(content)), nil)
+	bubble.Test(t, func(t *testing.T) {
+		c := newTwoNetworks(t, nil)
+		s, content := c.connect(t, client.Config{Forward: foci.ForwardAlways, Stall: 5 * time.Second}).Session(client.SessionOptions{}), random(foci.MaxPayload, 6)
+		put(t, s.With(ackAll), "first", nil)
+		var write *client.Future[client.Result]
+		held := c.holdForwarder(t, 1<<20, func() {
+			write = s.AppendAsync(t.Context(), name("key"), bytes.NewReader(content), int64(len(content)), nil)
+		})
+		if n := peer.Of(s.Client()).Txns().Counters.Forwarded; n != 2 {
+			t.Errorf("%d copies are being forwarded, want 2", n)
+		}
+		checked(c.Nodes[0].ChangeLayout(t.Context(), &layout.Change{AddBackends: []layout.Backend{{Node: c.Layout.Nodes[1].ID, Group: 1}}}, true))(t)
+		held.resume()
+		checked(write.Wait(t.Context()))(t)
+		large := random(3*foci.MaxPayload, 7)
+		put(t, s, "during", large)
+		c.settled()
+		put(t, s.With(ackAll), "after", large) // One node now holds two replicas of some chunks.
+		wantContent(t, s, "key", client.GetOptions{}, content)
+		wantContent(t, s, "during", client.GetOptions{}, large)
+		wantContent(t, s, "after", client.GetOptions{}, large)
 	})
-	if n := peer.Of(s.Client()).Txns().Counters.Forwarded; n != 2 {
-		t.Errorf("%d copies are being forwarded, want 2", n)
-	}
-	checked(c.Nodes[0].ChangeLayout(t.Context(), &layout.Change{AddBackends: []layout.Backend{{Node: c.Layout.Nodes[1].ID, Group: 1}}}, true))(t)
-	held.resume()
-	checked(write.Wait(t.Context()))(t)
-	large := random(3*foci.MaxPayload, 7)
-	put(t, s, "during", large)
-	c.settled()
-	put(t, s.With(ackAll), "after", large) // One node now holds two replicas of some chunks.
-	wantContent(t, s, "key", client.GetOptions{}, content)
-	wantContent(t, s, "during", client.GetOptions{}, large)
-	wantContent(t, s, "after", client.GetOptions{}, large)
 }

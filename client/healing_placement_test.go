@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -19,51 +20,53 @@ import (
 func TestHealingPlacesData(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	const limit = 1 << 30
-	objects := testmain.Size(16, 40)
-	c, ctx := startCluster(t, testcluster.Config{Disks: [][]int64{{limit}, {}, {}, {}}}), t.Context()
-	s := c.dial(client.SessionOptions{Read: foci.All})
-	cl := s.Client()
-	nameOf := func(i int) foci.Name { return foci.Name{Bucket: "photos", Key: fmt.Sprint(i)} }
-	for i := range objects {
-		n := nameOf(i)
-		if _, err := s.Put(ctx, n, strings.NewReader(n.Key), int64(len(n.Key)), client.PutOptions{}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	// await waits for the placement, and then reads all replicas.
-	await := func(nodes int) *client.HealingStatus {
-		t.Helper()
-		h := awaitThreeReplicasOn(t, cl, nodes)
+	bubble.Test(t, func(t *testing.T) {
+		const limit = 1 << 30
+		objects := testmain.Size(16, 40)
+		c, ctx := startCluster(t, testcluster.Config{Disks: [][]int64{{limit}, {}, {}, {}}}), t.Context()
+		s := c.dial(client.SessionOptions{Read: foci.All})
+		cl := s.Client()
+		nameOf := func(i int) foci.Name { return foci.Name{Bucket: "photos", Key: fmt.Sprint(i)} }
 		for i := range objects {
-			r, err := s.Get(ctx, nameOf(i), client.GetOptions{})
-			if err != nil {
+			n := nameOf(i)
+			if _, err := s.Put(ctx, n, strings.NewReader(n.Key), int64(len(n.Key)), client.PutOptions{}); err != nil {
 				t.Fatal(err)
 			}
-			if got, err := io.ReadAll(r); err != nil || string(got) != nameOf(i).Key || r.Close() != nil {
-				t.Fatalf("object %d has the content %q, %v", i, got, err)
+		}
+		// await waits for the placement, and then reads all replicas.
+		await := func(nodes int) *client.HealingStatus {
+			t.Helper()
+			h := awaitThreeReplicasOn(t, cl, nodes)
+			for i := range objects {
+				r, err := s.Get(ctx, nameOf(i), client.GetOptions{})
+				if err != nil {
+					t.Fatal(err)
+				}
+				if got, err := io.ReadAll(r); err != nil || string(got) != nameOf(i).Key || r.Close() != nil {
+					t.Fatalf("object %d has the content %q, %v", i, got, err)
+				}
+			}
+			return h
+		}
+		for _, n := range c.Layout.Nodes[1:] {
+			if _, err := cl.ChangeLayout(ctx, &client.LayoutChange{AddBackends: []client.NewBackend{{Node: n.ID, Limit: limit}}}); err != nil {
+				t.Fatal(err)
 			}
 		}
-		return h
-	}
-	for _, n := range c.Layout.Nodes[1:] {
-		if _, err := cl.ChangeLayout(ctx, &client.LayoutChange{AddBackends: []client.NewBackend{{Node: n.ID, Limit: limit}}}); err != nil {
+		if h := await(4); len(h.Actions) > 0 {
+			t.Errorf("routine placement would raise alerts for %+v", h.Actions)
+		}
+
+		c.stop(3)
+		if _, err := cl.Admin().SetHealing(ctx, client.HealingChange{DiskDelay: new(time.Second), NodeDelay: new(time.Second)}); err != nil {
 			t.Fatal(err)
 		}
-	}
-	if h := await(4); len(h.Actions) > 0 {
-		t.Errorf("routine placement would raise alerts for %+v", h.Actions)
-	}
-
-	c.stop(3)
-	if _, err := cl.Admin().SetHealing(ctx, client.HealingChange{DiskDelay: new(time.Second), NodeDelay: new(time.Second)}); err != nil {
-		t.Fatal(err)
-	}
-	if h := await(3); len(h.Backends) != 1 || h.Backends[0].State != client.BackendVacant {
-		t.Errorf("healing reports the disks %+v, want one vacant disk", h.Backends)
-	}
-	c.start(3)
-	await(4)
+		if h := await(3); len(h.Backends) != 1 || h.Backends[0].State != client.BackendVacant {
+			t.Errorf("healing reports the disks %+v, want one vacant disk", h.Backends)
+		}
+		c.start(3)
+		await(4)
+	})
 }
 
 // awaitThreeReplicasOn waits until the placement is final, with data on the given number of nodes.

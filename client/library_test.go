@@ -25,7 +25,7 @@ import (
 func TestInsideAnotherProgram(t *testing.T) {
 	testmain.Slow(t)
 	before := goleak.IgnoreCurrent()
-	c := newCluster(t, 3, 3)
+	c := newInRealTime(t, 3) // Signals cannot enter a bubble.
 	got := make(chan os.Signal, 4096)
 	signal.Notify(got, syscall.SIGUSR1, syscall.SIGALRM, syscall.SIGPIPE)
 	defer signal.Stop(got)

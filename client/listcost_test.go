@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -28,10 +29,9 @@ type listMeter struct {
 
 const costBucket = "cost"
 
-func newListMeter(tb testing.TB, nodes, groups int) *listMeter {
-	c := newCluster(tb, nodes, groups)
+func newListMeter(c *cluster, groups int) *listMeter {
 	conn := c.dialWith(client.Config{})
-	return &listMeter{tb, c, conn.Session(client.SessionOptions{}), peer.Of(conn), groups/2 + 1}
+	return &listMeter{c.t, c, conn.Session(client.SessionOptions{}), peer.Of(conn), groups/2 + 1}
 }
 
 // store puts n empty objects, and then removes the objects for which key returns true. It uses
@@ -129,35 +129,39 @@ func countListed[T any](items iter.Seq2[T, error]) (n int, err error) {
 func TestListingCost(t *testing.T) {
 	t.Parallel()
 	testmain.Slow(t)
-	var bytes []int64
-	for _, nodes := range []int{1, 10} {
-		m := newListMeter(t, nodes, 1)
-		m.store(3000, func(i int) (string, bool) { return fmt.Sprintf("%03d/%d", i/10, i%10), false })
-		bytes = append(bytes, m.page(1000, client.ListOptions{}).bytes)
-		if c := m.page(10, client.ListOptions{Prefix: "007/"}); c.requests > int64(nodes) {
-			t.Errorf("a small listing took %d requests with %d backends", c.requests, nodes)
+	bubble.Test(t, func(t *testing.T) {
+		var bytes []int64
+		for _, nodes := range []int{1, 10} {
+			m := newListMeter(newManual(t, nodes, 1, nil), 1)
+			m.store(3000, func(i int) (string, bool) { return fmt.Sprintf("%03d/%d", i/10, i%10), false })
+			bytes = append(bytes, m.page(1000, client.ListOptions{}).bytes)
+			if c := m.page(10, client.ListOptions{Prefix: "007/"}); c.requests > int64(nodes) {
+				t.Errorf("a small listing took %d requests with %d backends", c.requests, nodes)
+			}
+			if c := m.page(300, client.ListOptions{Delimiter: "/"}); c.requests > int64(nodes) {
+				t.Errorf("a repeated page of folders took %d requests with %d backends", c.requests, nodes)
+			}
 		}
-		if c := m.page(300, client.ListOptions{Delimiter: "/"}); c.requests > int64(nodes) {
-			t.Errorf("a repeated page of folders took %d requests with %d backends", c.requests, nodes)
+		if bytes[0] < 1000 || bytes[1] > 2*bytes[0] {
+			t.Errorf("a page has %d bytes with one backend and %d bytes with ten", bytes[0], bytes[1])
 		}
-	}
-	if bytes[0] < 1000 || bytes[1] > 2*bytes[0] {
-		t.Errorf("a page has %d bytes with one backend and %d bytes with ten", bytes[0], bytes[1])
-	}
+	})
 }
 
 // TestListingOmitsTombstones lists one key behind 400 removed keys, whose tombstones have 40 kB on each replica.
 func TestListingOmitsTombstones(t *testing.T) {
 	t.Parallel()
-	const removed = 400
-	m := newListMeter(t, 2, 2) // A quorum has both groups, so a slow response never makes the client ask for tombstones.
-	m.store(removed+1, func(i int) (string, bool) { return fmt.Sprintf("%05d", i), i < removed })
-	if c := m.page(1, client.ListOptions{}); c.bytes > 4000 {
-		t.Errorf("the listing received %d bytes", c.bytes)
-	}
-	if keys := keysOf(t, m.s, costBucket, client.ListOptions{Removed: true}); len(keys) != removed+1 {
-		t.Errorf("a listing with removed keys has %d keys, want %d", len(keys), removed+1)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		const removed = 400
+		m := newListMeter(newManual(t, 2, 2, nil), 2) // A quorum has both groups, so a slow response never makes the client ask for tombstones.
+		m.store(removed+1, func(i int) (string, bool) { return fmt.Sprintf("%05d", i), i < removed })
+		if c := m.page(1, client.ListOptions{}); c.bytes > 4000 {
+			t.Errorf("the listing received %d bytes", c.bytes)
+		}
+		if keys := keysOf(t, m.s, costBucket, client.ListOptions{Removed: true}); len(keys) != removed+1 {
+			t.Errorf("a listing with removed keys has %d keys, want %d", len(keys), removed+1)
+		}
+	})
 }
 
 // BenchmarkListingCost counts the requests and the received bytes of listings in three groups. Run
@@ -166,7 +170,7 @@ func BenchmarkListingCost(b *testing.B) {
 	for _, nodes := range []int{3, 12, 30} {
 		b.Run(fmt.Sprintf("nodes=%d", nodes), func(b *testing.B) {
 			const folders, files = 1000, 20
-			m := newListMeter(b, nodes, 3)
+			m := newListMeter(newInRealTime(b, nodes), 3)
 			m.store(folders*files, func(i int) (string, bool) { return fmt.Sprintf("live/%04d/%02d", i/files, i%files), false })
 			m.store(6000, func(i int) (string, bool) { return fmt.Sprintf("sparse/%05d", i), i%5 != 0 })
 			report := func(name string, pages int, cost func(page int) listCost) {

@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -22,15 +23,14 @@ import (
 // not end before they have finished, and must return them.
 func TestSlowLocalDisksBorrowChunks(t *testing.T) {
 	t.Parallel()
-	t.Run("one machine", func(t *testing.T) { testLoans(t, 1) })
-	t.Run("two machines", func(t *testing.T) { testLoans(t, 2) })
+	bubble.Run(t, "one machine", func(t *testing.T) { testLoans(t, 1) })
+	bubble.Run(t, "two machines", func(t *testing.T) { testLoans(t, 2) })
 }
 
 func testLoans(t *testing.T, machines int) {
-	t.Parallel()
 	var watched atomic.Pointer[peer.Loans]
 	var hasLent atomic.Bool
-	c := newClusterWith(t, machines, machines, func(_ int, cfg *node.Config) {
+	c := newClusterWith(t, machines, func(_ int, cfg *node.Config) {
 		cfg.FS = vfs.WithErrors(vfs.NewCrashable(), func(op vfs.Op) error {
 			l := watched.Load()
 			if l == nil || !strings.Contains(op.Path, ".seg") {

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -213,17 +214,19 @@ func (m *model) history() {
 func TestObjectModel(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
-	pool := random(3*chunk, 11)
-	objects := 0
-	rapid.Check(t, func(rt *rapid.T) {
-		objects++
-		m := &model{t: rt, s: s, pool: pool, key: fmt.Sprintf("object %d", objects)}
-		rt.Repeat(map[string]func(*rapid.T){
-			"write":   func(*rapid.T) { m.write() },
-			"void":    func(*rapid.T) { m.void() },
-			"read":    func(*rapid.T) { m.read() },
-			"history": func(*rapid.T) { m.history() },
+	bubble.Test(t, func(t *testing.T) {
+		s := newCluster(t, 3).dial(client.SessionOptions{})
+		pool := random(3*chunk, 11)
+		objects := 0
+		rapid.Check(inBubble{t}, func(rt *rapid.T) {
+			objects++
+			m := &model{t: rt, s: s, pool: pool, key: fmt.Sprintf("object %d", objects)}
+			rt.Repeat(map[string]func(*rapid.T){
+				"write":   func(*rapid.T) { m.write() },
+				"void":    func(*rapid.T) { m.void() },
+				"read":    func(*rapid.T) { m.read() },
+				"history": func(*rapid.T) { m.history() },
+			})
 		})
 	})
 }

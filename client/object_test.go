@@ -18,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
@@ -82,28 +83,30 @@ func reads(t *testing.T, obj *client.Object, content []byte) {
 func TestOpen(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
-	for _, sizes := range [][]int{{0}, {7}, {100 << 10}, {9<<20 + 5}, {3, 4, 5}, {5 << 20, 1, 6 << 20, 70 << 10, 0, 9}} {
-		var content []byte
-		for i, size := range sizes {
-			b := random(size, uint64(i+1))
-			content = append(content, b...)
-			var err error
-			if i == 0 {
-				_, err = s.Put(t.Context(), name("k"), bytes.NewReader(b), int64(size), client.PutOptions{Meta: client.Meta([]byte("meta"))})
-			} else {
-				_, err = s.Append(t.Context(), name("k"), bytes.NewReader(b), int64(size))
+	bubble.Test(t, func(t *testing.T) {
+		s := newCluster(t, 3).dial(client.SessionOptions{})
+		for _, sizes := range [][]int{{0}, {7}, {100 << 10}, {9<<20 + 5}, {3, 4, 5}, {5 << 20, 1, 6 << 20, 70 << 10, 0, 9}} {
+			var content []byte
+			for i, size := range sizes {
+				b := random(size, uint64(i+1))
+				content = append(content, b...)
+				var err error
+				if i == 0 {
+					_, err = s.Put(t.Context(), name("k"), bytes.NewReader(b), int64(size), client.PutOptions{Meta: client.Meta([]byte("meta"))})
+				} else {
+					_, err = s.Append(t.Context(), name("k"), bytes.NewReader(b), int64(size))
+				}
+				if err != nil {
+					t.Fatal(err)
+				}
 			}
-			if err != nil {
-				t.Fatal(err)
+			obj := open(t, s, "k", client.OpenOptions{})
+			if info := obj.Info(); string(info.Meta) != "meta" || info.Appends != len(sizes)-1 || info.Name != name("k") {
+				t.Errorf("%v: %+v", sizes, info)
 			}
+			reads(t, obj, content)
 		}
-		obj := open(t, s, "k", client.OpenOptions{})
-		if info := obj.Info(); string(info.Meta) != "meta" || info.Appends != len(sizes)-1 || info.Name != name("k") {
-			t.Errorf("%v: %+v", sizes, info)
-		}
-		reads(t, obj, content)
-	}
+	})
 }
 
 // TestOpenPins: an object that is open stays what it was, and an older version
@@ -111,58 +114,62 @@ func TestOpen(t *testing.T) {
 func TestOpenPins(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	s := newCluster(t, 1, 1).dial(client.SessionOptions{})
-	content := random(5<<20, 1)
-	r := put(t, s, "k", content)
-	if _, err := s.Append(t.Context(), name("k"), strings.NewReader("first"), 5); err != nil {
-		t.Fatal(err)
-	}
-	pinned := open(t, s, "k", client.OpenOptions{})
-	for _, change := range []func() error{
-		func() error { return failed(s.Append(t.Context(), name("k"), strings.NewReader("more"), 4)) },
-		func() error {
-			return failed(s.Put(t.Context(), name("k"), strings.NewReader("other"), 5, client.PutOptions{}))
-		},
-		func() error { return failed(s.Remove(t.Context(), name("k"))) },
-	} {
-		if err := change(); err != nil {
+	bubble.Test(t, func(t *testing.T) {
+		s := newCluster(t, 1).dial(client.SessionOptions{})
+		content := random(5<<20, 1)
+		r := put(t, s, "k", content)
+		if _, err := s.Append(t.Context(), name("k"), strings.NewReader("first"), 5); err != nil {
 			t.Fatal(err)
 		}
-		reads(t, pinned, append(slices.Clone(content), "first"...))
-	}
-	reads(t, open(t, s, "k", client.OpenOptions{Version: r.Version}), content)
-	if _, err := s.Open(t.Context(), name("k"), client.OpenOptions{}); foci.KindOf(err) != foci.NotFound {
-		t.Errorf("open of a removed object: %v", err)
-	}
-	_ = pinned.Close()
-	if _, err := pinned.ReadAt(make([]byte, 1), 0); !errors.Is(err, foci.Closed) {
-		t.Errorf("after Close: %v", err)
-	}
+		pinned := open(t, s, "k", client.OpenOptions{})
+		for _, change := range []func() error{
+			func() error { return failed(s.Append(t.Context(), name("k"), strings.NewReader("more"), 4)) },
+			func() error {
+				return failed(s.Put(t.Context(), name("k"), strings.NewReader("other"), 5, client.PutOptions{}))
+			},
+			func() error { return failed(s.Remove(t.Context(), name("k"))) },
+		} {
+			if err := change(); err != nil {
+				t.Fatal(err)
+			}
+			reads(t, pinned, append(slices.Clone(content), "first"...))
+		}
+		reads(t, open(t, s, "k", client.OpenOptions{Version: r.Version}), content)
+		if _, err := s.Open(t.Context(), name("k"), client.OpenOptions{}); foci.KindOf(err) != foci.NotFound {
+			t.Errorf("open of a removed object: %v", err)
+		}
+		_ = pinned.Close()
+		if _, err := pinned.ReadAt(make([]byte, 1), 0); !errors.Is(err, foci.Closed) {
+			t.Errorf("after Close: %v", err)
+		}
+	})
 }
 
 // TestOpenOutlivesHolders: an open object is read from a group that did not have it
 // when it was opened, once that has been brought it.
 func TestOpenOutlivesHolders(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, 3)
-	conn := c.dialWith(client.Config{})
-	s := conn.Session(client.SessionOptions{Timeout: patience})
-	c.stop(2)
-	content := random(300<<10, 1)
-	put(t, s, "k", content)
-	if _, err := s.Append(t.Context(), name("k"), strings.NewReader("more"), 4); err != nil {
-		t.Fatal(err)
-	}
-	obj := open(t, s, "k", client.OpenOptions{})
-	soon(t, "hints are kept", func() bool { n, _ := hintsOf(t, conn); return n > 0 })
-	c.start(2)
-	soon(t, "hints are delivered", func() bool {
-		n, objects := hintsOf(t, conn)
-		return n == 0 && len(objects) == 3 && slices.Min(objects) > 0
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		conn := c.dialWith(client.Config{})
+		s := conn.Session(client.SessionOptions{Timeout: patience})
+		c.stop(2)
+		content := random(300<<10, 1)
+		put(t, s, "k", content)
+		if _, err := s.Append(t.Context(), name("k"), strings.NewReader("more"), 4); err != nil {
+			t.Fatal(err)
+		}
+		obj := open(t, s, "k", client.OpenOptions{})
+		soon(t, "hints are kept", func() bool { n, _ := hintsOf(t, conn); return n > 0 })
+		c.start(2)
+		soon(t, "hints are delivered", func() bool {
+			n, objects := hintsOf(t, conn)
+			return n == 0 && len(objects) == 3 && slices.Min(objects) > 0
+		})
+		c.stop(0)
+		c.stop(1)
+		reads(t, obj, append(content, "more"...))
 	})
-	c.stop(0)
-	c.stop(1)
-	reads(t, obj, append(content, "more"...))
 }
 
 // logServer is the log of one object, as a node gives it.
@@ -259,20 +266,22 @@ func longLog(appends int) (*logServer, []byte) {
 
 func TestOpenLongLog(t *testing.T) {
 	t.Parallel()
-	l, content := longLog(10_000)
-	s := liar(t, l.answer)
-	obj := open(t, s, "k", client.OpenOptions{})
-	reads(t, obj, content)
-	// One after the other a span is asked for once, and its content beside.
-	before := l.fetches.Load()
-	for off := int64(0); off < 4000; off += 100 {
-		if _, err := obj.ReadAt(make([]byte, 100), off); err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		l, content := longLog(10_000)
+		s := liar(t, l.answer)
+		obj := open(t, s, "k", client.OpenOptions{})
+		reads(t, obj, content)
+		// One after the other a span is asked for once, and its content beside.
+		before := l.fetches.Load()
+		for off := int64(0); off < 4000; off += 100 {
+			if _, err := obj.ReadAt(make([]byte, 100), off); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	if n := l.fetches.Load() - before; n > 42 {
-		t.Errorf("%d requests for 40 reads", n)
-	}
+		if n := l.fetches.Load() - before; n > 42 {
+			t.Errorf("%d requests for 40 reads", n)
+		}
+	})
 }
 
 // TestOpenNeverMixes: appends that slide in, or transactions that are destroyed,
@@ -280,68 +289,72 @@ func TestOpenLongLog(t *testing.T) {
 func TestOpenNeverMixes(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	for _, appends := range []int{3, 9000} {
-		for what, change := range map[string]func(l *logServer){
-			"slid in":       func(l *logServer) { l.add(record.OpAppend, 25, "late"); l.add(record.OpAppend, 15, "later") },
-			"put within":    func(l *logServer) { l.add(record.OpPut, 25, "late") },
-			"destroyed":     func(l *logServer) { l.log = slices.Delete(l.log, 1, 2) },
-			"replaced":      func(l *logServer) { l.log = nil; l.add(record.OpPut, 1e6, "other") },
-			"base is gone":  func(l *logServer) { l.log = l.log[1:] },
-			"appended only": func(l *logServer) { l.add(record.OpAppend, 1e6, "newer") },
-		} {
-			l, content := longLog(appends)
-			s := liar(t, l.answer)
-			obj := open(t, s, "k", client.OpenOptions{})
-			l.mu.Lock()
-			change(l)
-			l.mu.Unlock()
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
-			for range 50 {
-				off := rand.IntN(len(content) - 20)
-				got := make([]byte, 20)
-				n, err := obj.ReadAt(got, int64(off))
-				switch {
-				case err == nil && bytes.Equal(got, content[off:off+20]):
-				case err != nil && foci.KindOf(err) == foci.Gone && bytes.Equal(got[:n], content[off:off+n]) && what != "appended only":
-				default:
-					t.Fatalf("%d appends, %s: read %q at %d, want %q: %v", appends, what, got[:n], off, content[off:off+20], err)
+	bubble.Test(t, func(t *testing.T) {
+		for _, appends := range []int{3, 9000} {
+			for what, change := range map[string]func(l *logServer){
+				"slid in":       func(l *logServer) { l.add(record.OpAppend, 25, "late"); l.add(record.OpAppend, 15, "later") },
+				"put within":    func(l *logServer) { l.add(record.OpPut, 25, "late") },
+				"destroyed":     func(l *logServer) { l.log = slices.Delete(l.log, 1, 2) },
+				"replaced":      func(l *logServer) { l.log = nil; l.add(record.OpPut, 1e6, "other") },
+				"base is gone":  func(l *logServer) { l.log = l.log[1:] },
+				"appended only": func(l *logServer) { l.add(record.OpAppend, 1e6, "newer") },
+			} {
+				l, content := longLog(appends)
+				s := liar(t, l.answer)
+				obj := open(t, s, "k", client.OpenOptions{})
+				l.mu.Lock()
+				change(l)
+				l.mu.Unlock()
+				ctx, cancel := context.WithTimeout(t.Context(), patience)
+				for range 50 {
+					off := rand.IntN(len(content) - 20)
+					got := make([]byte, 20)
+					n, err := obj.ReadAt(got, int64(off))
+					switch {
+					case err == nil && bytes.Equal(got, content[off:off+20]):
+					case err != nil && foci.KindOf(err) == foci.Gone && bytes.Equal(got[:n], content[off:off+n]) && what != "appended only":
+					default:
+						t.Fatalf("%d appends, %s: read %q at %d, want %q: %v", appends, what, got[:n], off, content[off:off+20], err)
+					}
 				}
+				if ctx.Err() != nil {
+					t.Fatalf("%s: too slow", what)
+				}
+				cancel()
 			}
-			if ctx.Err() != nil {
-				t.Fatalf("%s: too slow", what)
-			}
-			cancel()
 		}
-	}
+	})
 }
 
 // TestClosedObject: no read of a closed object succeeds, nor one of a range that was
 // opened before.
 func TestClosedObject(t *testing.T) {
 	t.Parallel()
-	s := newCluster(t, 1, 1).dial(client.SessionOptions{})
-	for _, size := range []int{0, 5, twoChunks} {
-		put(t, s, "k", random(size, 1))
-		obj := open(t, s, "k", client.OpenOptions{})
-		before := obj.Range(0, -1)
-		_ = obj.Close()
-		wantClosed := func(what string, n int64, err error) {
-			t.Helper()
-			if n != 0 || foci.KindOf(err) != foci.Closed || strings.Contains(err.Error(), "changed") {
-				t.Errorf("%d bytes, %s: %d bytes, %v", size, what, n, err)
+	bubble.Test(t, func(t *testing.T) {
+		s := newCluster(t, 1).dial(client.SessionOptions{})
+		for _, size := range []int{0, 5, twoChunks} {
+			put(t, s, "k", random(size, 1))
+			obj := open(t, s, "k", client.OpenOptions{})
+			before := obj.Range(0, -1)
+			_ = obj.Close()
+			wantClosed := func(what string, n int64, err error) {
+				t.Helper()
+				if n != 0 || foci.KindOf(err) != foci.Closed || strings.Contains(err.Error(), "changed") {
+					t.Errorf("%d bytes, %s: %d bytes, %v", size, what, n, err)
+				}
+			}
+			_, err := before.Read(make([]byte, 1))
+			wantClosed("range of before", 0, err)
+			for range 20 {
+				for _, off := range []int64{-1, 0, 2, int64(size), int64(size) + 1} {
+					n, err := obj.ReadAt(make([]byte, 2), off)
+					wantClosed("ReadAt", int64(n), err)
+					n, err = obj.Range(off, -1).Read(make([]byte, 2))
+					wantClosed("Range", int64(n), err)
+				}
+				n, err := obj.WriteTo(io.Discard)
+				wantClosed("WriteTo", n, err)
 			}
 		}
-		_, err := before.Read(make([]byte, 1))
-		wantClosed("range of before", 0, err)
-		for range 20 {
-			for _, off := range []int64{-1, 0, 2, int64(size), int64(size) + 1} {
-				n, err := obj.ReadAt(make([]byte, 2), off)
-				wantClosed("ReadAt", int64(n), err)
-				n, err = obj.Range(off, -1).Read(make([]byte, 2))
-				wantClosed("Range", int64(n), err)
-			}
-			n, err := obj.WriteTo(io.Discard)
-			wantClosed("WriteTo", n, err)
-		}
-	}
+	})
 }

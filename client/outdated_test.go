@@ -10,9 +10,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -25,7 +25,7 @@ type replacing struct {
 }
 
 func startReplacing(t *testing.T) *replacing {
-	c := &replacing{cluster: newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) { cfg.KeepersNow = true })}
+	c := &replacing{cluster: newManual(t, 3, 3, nil)}
 	c.conn, c.id, c.dir = c.dialWith(client.Config{}), c.Layout.Backends[2].ID, c.Nodes[2].Status().Backends[0].Dir
 	put(t, c.conn.Session(client.SessionOptions{Ack: foci.All, Timeout: patience}), "shared", []byte("content"))
 	return c
@@ -93,57 +93,61 @@ func (c *replacing) wantRefused(birth foci.Birth) {
 func TestOutdatedDiskNeedsACommand(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := startReplacing(t)
-	s := c.conn.Session(client.SessionOptions{Timeout: patience})
-	only := foci.Name{Bucket: "single", Key: "key"}
-	if err := c.conn.CreateBucket(t.Context(), only.Bucket, client.BucketOptions{Groups: []foci.Group{3}}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := s.Put(t.Context(), only, strings.NewReader("only copy"), -1, client.PutOptions{}); err != nil {
-		t.Fatal(err)
-	}
-	old := c.swap("")
-	birth := c.refill(client.LayoutChange{AcceptLoss: true})
-	c.settled()
-	if _, err := c.conn.ChangeLayout(t.Context(), &client.LayoutChange{Refill: c.id, Merge: true}); !errors.Is(err, foci.Invalid) {
-		t.Errorf("a merge of the current disk returned %v", err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		c := startReplacing(t)
+		s := c.conn.Session(client.SessionOptions{Timeout: patience})
+		only := foci.Name{Bucket: "single", Key: "key"}
+		if err := c.conn.CreateBucket(t.Context(), only.Bucket, client.BucketOptions{Groups: []foci.Group{3}}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := s.Put(t.Context(), only, strings.NewReader("only copy"), -1, client.PutOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		old := c.swap("")
+		birth := c.refill(client.LayoutChange{AcceptLoss: true})
+		c.settled()
+		if _, err := c.conn.ChangeLayout(t.Context(), &client.LayoutChange{Refill: c.id, Merge: true}); !errors.Is(err, foci.Invalid) {
+			t.Errorf("a merge of the current disk returned %v", err)
+		}
 
-	c.swap(old)
-	c.wantRefused(birth)
-	merge := client.LayoutChange{Refill: c.id, Merge: true, AcceptLoss: true}
-	soon(t, "the merge is previewed", func() bool { // The client reconnects to the restarted node in the background.
-		return failed(c.conn.PlanLayout(t.Context(), &merge)) == nil
+		c.swap(old)
+		c.wantRefused(birth)
+		merge := client.LayoutChange{Refill: c.id, Merge: true, AcceptLoss: true}
+		soon(t, "the merge is previewed", func() bool { // The client reconnects to the restarted node in the background.
+			return failed(c.conn.PlanLayout(t.Context(), &merge)) == nil
+		})
+		c.stop(2)
+		c.start(2)
+		c.wantRefused(birth)
+
+		c.refill(merge)
+		c.settled()
+		if info, err := s.Stat(t.Context(), only); err != nil || info.Size != int64(len("only copy")) {
+			t.Errorf("after the merge, the object is %+v, %v", info, err)
+		}
 	})
-	c.stop(2)
-	c.start(2)
-	c.wantRefused(birth)
-
-	c.refill(merge)
-	c.settled()
-	if info, err := s.Stat(t.Context(), only); err != nil || info.Size != int64(len("only copy")) {
-		t.Errorf("after the merge, the object is %+v, %v", info, err)
-	}
 }
 
 // TestReplacedMachineStartsAgain also restores the node's own old directory, whose layout does not show the replacement.
 func TestReplacedMachineStartsAgain(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := startReplacing(t)
-	birth := c.bringBackMachine()
-	c.start(2)
-	c.wantRefused(birth)
+	bubble.Test(t, func(t *testing.T) {
+		c := startReplacing(t)
+		birth := c.bringBackMachine()
+		c.start(2)
+		c.wantRefused(birth)
 
-	c.stop(2)
-	c.start(2)
-	c.wantRefused(birth)
-	c.refill(client.LayoutChange{})
-	c.settled()
-	all := c.conn.Session(client.SessionOptions{Read: foci.All, Timeout: patience})
-	if got := get(t, all, "shared", client.GetOptions{}); string(got) != "content" {
-		t.Errorf("got %q", got)
-	}
+		c.stop(2)
+		c.start(2)
+		c.wantRefused(birth)
+		c.refill(client.LayoutChange{})
+		c.settled()
+		all := c.conn.Session(client.SessionOptions{Read: foci.All, Timeout: patience})
+		if got := get(t, all, "shared", client.GetOptions{}); string(got) != "content" {
+			t.Errorf("got %q", got)
+		}
+	})
 }
 
 // TestReplacedMachineCrashesAfterItsRenewal reproduces a crash between two steps. The rollback detector has given the
@@ -151,42 +155,46 @@ func TestReplacedMachineStartsAgain(t *testing.T) {
 func TestReplacedMachineCrashesAfterItsRenewal(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := startReplacing(t)
-	soon(t, "the directory has joined", func() bool {
-		label, err := datadir.ReadLabel(vfs.OS(), c.dir)
-		return err == nil && !label.IsNew
+	bubble.Test(t, func(t *testing.T) {
+		c := startReplacing(t)
+		soon(t, "the directory has joined", func() bool {
+			label, err := datadir.ReadLabel(vfs.OS(), c.dir)
+			return err == nil && !label.IsNew
+		})
+		birth := c.bringBackMachine()
+		dir, err := datadir.Open(datadir.Config{
+			FS: vfs.OS(), Dir: c.dir, Cluster: c.Layout.Cluster, Logger: slog.New(slog.DiscardHandler),
+			WriteRefusal: func() error { return nil },
+		})
+		if err == nil {
+			err = dir.Rebirth(datadir.Origin{Epoch: c.Layout.Epoch})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.start(2)
+		c.wantRefused(birth)
 	})
-	birth := c.bringBackMachine()
-	dir, err := datadir.Open(datadir.Config{
-		FS: vfs.OS(), Dir: c.dir, Cluster: c.Layout.Cluster, Logger: slog.New(slog.DiscardHandler),
-		WriteRefusal: func() error { return nil },
-	})
-	if err == nil {
-		err = dir.Rebirth(datadir.Origin{Epoch: c.Layout.Epoch})
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	c.start(2)
-	c.wantRefused(birth)
 }
 
 // TestOnlyThePredecessorReturnsDuringARefill replaces a disk twice. The second refill cannot finish, because a node is down.
 func TestOnlyThePredecessorReturnsDuringARefill(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := startReplacing(t)
-	first := c.swap("")
-	c.refill(client.LayoutChange{})
-	c.settled()
-	c.stop(1)
-	second := c.swap("")
-	birth := c.refill(client.LayoutChange{})
+	bubble.Test(t, func(t *testing.T) {
+		c := startReplacing(t)
+		first := c.swap("")
+		c.refill(client.LayoutChange{})
+		c.settled()
+		c.stop(1)
+		second := c.swap("")
+		birth := c.refill(client.LayoutChange{})
 
-	c.swap(first)
-	c.wantRefused(birth)
-	c.swap(second)
-	soon(t, "the layout has accepted the predecessor", func() bool { return c.birth() != birth })
-	c.start(1)
-	c.settled()
+		c.swap(first)
+		c.wantRefused(birth)
+		c.swap(second)
+		soon(t, "the layout has accepted the predecessor", func() bool { return c.birth() != birth })
+		c.start(1)
+		c.settled()
+	})
 }

@@ -14,8 +14,10 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -31,9 +33,9 @@ func beforeLogSync(f func()) vfs.FS {
 }
 
 // newStoppableNode starts one node whose disk stands still while the mutex is locked.
-func newStoppableNode(t *testing.T) (*cluster, *sync.RWMutex) {
-	var disk sync.RWMutex
-	c := newClusterWith(t, 1, 1, func(_ int, cfg *node.Config) {
+func newStoppableNode(t *testing.T) (*cluster, *wait.RWMutex) {
+	var disk wait.RWMutex
+	c := newClusterWith(t, 1, func(_ int, cfg *node.Config) {
 		cfg.FS = beforeLogSync(func() {
 			disk.RLock()
 			defer disk.RUnlock()
@@ -43,7 +45,7 @@ func newStoppableNode(t *testing.T) (*cluster, *sync.RWMutex) {
 }
 
 // putFromEach puts count objects at once from each session. The function that it returns waits for them.
-func putFromEach(t *testing.T, sessions []*client.Session, count int, content []byte) (wait func()) {
+func putFromEach(t *testing.T, sessions []*client.Session, count int, content []byte) func() {
 	var puts sync.WaitGroup
 	for _, s := range sessions {
 		for range count {
@@ -60,56 +62,60 @@ func putFromEach(t *testing.T, sessions []*client.Session, count int, content []
 // TestOverloadWaitsAtTheClients: three clients put 96 MiB while the node's disk stands still.
 // The node takes 32 MiB and the first bytes of the other bodies. Then all puts succeed.
 func TestOverloadWaitsAtTheClients(t *testing.T) {
-	c, disk := newStoppableNode(t)
-	var sessions []*client.Session
-	for range 3 {
-		sessions = append(sessions, c.dial(client.SessionOptions{Timeout: patience, Stall: patience}))
-		put(t, sessions[len(sessions)-1], "first", []byte("x"))
-	}
-	content, idle := random(foci.MaxPayload, 1), c.Nodes[0].Mesh().Serving
-	disk.Lock()
-	resume := sync.OnceFunc(disk.Unlock)
-	holds := func(requests, bytes int64) func() bool {
-		return func() bool {
-			s := c.Nodes[0].Mesh()
-			return s.Serving >= idle+requests && s.BytesHeld >= bytes
+	bubble.Test(t, func(t *testing.T) {
+		c, disk := newStoppableNode(t)
+		var sessions []*client.Session
+		for range 3 {
+			sessions = append(sessions, c.dial(client.SessionOptions{Timeout: patience, Stall: patience}))
+			put(t, sessions[len(sessions)-1], "first", []byte("x"))
 		}
-	}
-	defer putFromEach(t, sessions[:1], 8, content)()
-	defer resume()
-	testwait.True(t, time.Minute, "eight admitted bodies", holds(8, 32<<20))
-	defer putFromEach(t, sessions[1:], 8, content)()
-	defer resume()
-	testwait.True(t, time.Minute, "sixteen more bodies", holds(24, 36<<20))
-	for range 100 { // reads go on meanwhile
-		if _, err := sessions[2].Stat(t.Context(), name("first")); err != nil {
-			t.Fatal(err)
+		content, idle := random(foci.MaxPayload, 1), c.Nodes[0].Mesh().Serving
+		disk.Lock()
+		resume := sync.OnceFunc(disk.Unlock)
+		holds := func(requests, bytes int64) func() bool {
+			return func() bool {
+				s := c.Nodes[0].Mesh()
+				return s.Serving >= idle+requests && s.BytesHeld >= bytes
+			}
 		}
-	}
-	if held := c.Nodes[0].Mesh().BytesHeld; held > 64<<20 {
-		t.Errorf("the node holds %d MiB, want about 36", held>>20)
-	}
+		defer putFromEach(t, sessions[:1], 8, content)()
+		defer resume()
+		testwait.True(t, time.Minute, "eight admitted bodies", holds(8, 32<<20))
+		defer putFromEach(t, sessions[1:], 8, content)()
+		defer resume()
+		testwait.True(t, time.Minute, "sixteen more bodies", holds(24, 36<<20))
+		for range 100 { // reads go on meanwhile
+			if _, err := sessions[2].Stat(t.Context(), name("first")); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if held := c.Nodes[0].Mesh().BytesHeld; held > 64<<20 {
+			t.Errorf("the node holds %d MiB, want about 36", held>>20)
+		}
+	})
 }
 
 // TestDefaultTimeoutWithoutQuorum: a long put to a node whose disk hangs ends by the default
 // timeout, and so do the changes of the same key that wait behind it.
 func TestDefaultTimeoutWithoutQuorum(t *testing.T) {
-	c, disk := newStoppableNode(t)
-	s := c.dial(client.SessionOptions{Stall: time.Hour})
-	put(t, s, "first", []byte("x"))
-	s.SetDefaultTimeout(200 * time.Millisecond)
-	disk.Lock()
-	defer disk.Unlock()
-	content := random(1<<20, 1)
-	var puts []*client.Future[client.Result]
-	for range 3 {
-		puts = append(puts, s.PutAsync(t.Context(), name("key"), bytes.NewReader(content), int64(len(content)), client.PutOptions{}, nil))
-	}
-	for _, f := range puts {
-		if _, err := f.Wait(t.Context()); err == nil {
-			t.Error("a put succeeded without an fsync")
+	bubble.Test(t, func(t *testing.T) {
+		c, disk := newStoppableNode(t)
+		s := c.dial(client.SessionOptions{Stall: time.Hour})
+		put(t, s, "first", []byte("x"))
+		s.SetDefaultTimeout(200 * time.Millisecond)
+		disk.Lock()
+		defer disk.Unlock()
+		content := random(1<<20, 1)
+		var puts []*client.Future[client.Result]
+		for range 3 {
+			puts = append(puts, s.PutAsync(t.Context(), name("key"), bytes.NewReader(content), int64(len(content)), client.PutOptions{}, nil))
 		}
-	}
+		for _, f := range puts {
+			if _, err := f.Wait(t.Context()); err == nil {
+				t.Error("a put succeeded without an fsync")
+			}
+		}
+	})
 }
 
 // TestUpdateWaitsBehindLongWrites: the default timeout does not end an update that waits for a
@@ -126,7 +132,7 @@ func TestUpdateWaitsBehindLongWrites(t *testing.T) {
 			return s.Put(ctx, key, bytes.NewReader(content), int64(len(content)), client.PutOptions{})
 		},
 	} {
-		t.Run(what, func(t *testing.T) {
+		bubble.Run(t, what, func(t *testing.T) {
 			c, disk := newStoppableNode(t)
 			s := c.dial(client.SessionOptions{Stall: time.Hour})
 			put(t, s, "first", []byte("x"))
@@ -158,17 +164,19 @@ func TestUpdateWaitsBehindLongWrites(t *testing.T) {
 // TestOverloadOutlastsTheDefaultTimeout: twelve clients put more than three slow disks store in
 // 30 s. All puts succeed with the default settings.
 func TestOverloadOutlastsTheDefaultTimeout(t *testing.T) {
-	if os.Getenv("FOCI_OVERLOAD") == "" {
-		t.Skip("takes a minute and 2 GiB: set FOCI_OVERLOAD=1")
-	}
-	c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) {
-		cfg.FS = beforeLogSync(func() { time.Sleep(time.Second) }) // at most 16 MiB a second
+	bubble.Test(t, func(t *testing.T) {
+		if os.Getenv("FOCI_OVERLOAD") == "" {
+			t.Skip("takes a minute and 2 GiB: set FOCI_OVERLOAD=1")
+		}
+		c := newClusterWith(t, 3, func(_ int, cfg *node.Config) {
+			cfg.FS = beforeLogSync(func() { time.Sleep(time.Second) }) // at most 16 MiB a second
+		})
+		var sessions []*client.Session
+		for range 12 {
+			sessions = append(sessions, c.dial(client.SessionOptions{}))
+		}
+		began := time.Now()
+		putFromEach(t, sessions, 6, random(2*foci.MaxPayload, 1))()
+		t.Logf("576 MiB in %v", time.Since(began))
 	})
-	var sessions []*client.Session
-	for range 12 {
-		sessions = append(sessions, c.dial(client.SessionOptions{}))
-	}
-	began := time.Now()
-	putFromEach(t, sessions, 6, random(2*foci.MaxPayload, 1))()
-	t.Logf("576 MiB in %v", time.Since(began))
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -26,62 +27,66 @@ func putZeros(t *testing.T, s *client.Session, bucket, key string, size int) err
 
 func TestPrefixQuotaLimitsEveryKindOfBucket(t *testing.T) {
 	t.Parallel()
-	ctx, cl := t.Context(), newCluster(t, 1, 1).dialWith(client.Config{})
-	s := cl.Session(client.SessionOptions{})
-	wantCause(t, "the quota", cl.SetPrefixQuota(ctx, "acme-", client.PrefixQuotaOptions{Bytes: new(int64(100)), Buckets: new(int64(3))}), nil)
-	wantCause(t, "a reserved prefix", cl.SetPrefixQuota(ctx, "foci.", client.PrefixQuotaOptions{}), foci.Invalid)
-	wantCause(t, "an overlap", cl.SetPrefixQuota(ctx, "acme-corp-", client.PrefixQuotaOptions{}), foci.PreconditionFailed)
-	wantCause(t, "an accepted overlap", cl.SetPrefixQuota(ctx, "acme-corp-", client.PrefixQuotaOptions{Objects: new(int64(1)), AcceptOverlap: true}), nil)
+	bubble.Test(t, func(t *testing.T) {
+		ctx, cl := t.Context(), newCluster(t, 1).dialWith(client.Config{})
+		s := cl.Session(client.SessionOptions{})
+		wantCause(t, "the quota", cl.SetPrefixQuota(ctx, "acme-", client.PrefixQuotaOptions{Bytes: new(int64(100)), Buckets: new(int64(3))}), nil)
+		wantCause(t, "a reserved prefix", cl.SetPrefixQuota(ctx, "foci.", client.PrefixQuotaOptions{}), foci.Invalid)
+		wantCause(t, "an overlap", cl.SetPrefixQuota(ctx, "acme-corp-", client.PrefixQuotaOptions{}), foci.PreconditionFailed)
+		wantCause(t, "an accepted overlap", cl.SetPrefixQuota(ctx, "acme-corp-", client.PrefixQuotaOptions{Objects: new(int64(1)), AcceptOverlap: true}), nil)
 
-	wantCause(t, "a file system", cl.CreateBucket(ctx, "acme-fs", client.BucketOptions{FileSystem: true}), nil)
-	wantCause(t, "a first write", putZeros(t, s, "acme-corp-a", "a", 60), nil)
-	wantCause(t, "the inner quota", putZeros(t, s, "acme-corp-a", "b", 1), foci.ErrQuotaExceeded)
-	_, err := s.RegisterBucket(ctx, "acme-b")
-	wantCause(t, "a marker", err, nil)
-	wantCause(t, "a fourth bucket", cl.CreateBucket(ctx, "acme-c", client.BucketOptions{}), foci.ErrQuotaExceeded)
-	wantCause(t, "a fourth bucket by a write", putZeros(t, s, "acme-c", "a", 1), foci.ErrQuotaExceeded)
-	wantCause(t, "the outer quota", putZeros(t, s, "acme-b", "a", 41), foci.ErrQuotaExceeded)
-	wantCause(t, "another prefix", putZeros(t, s, "acme", "a", 1000), nil)
-	if q, err := s.EffectiveQuota(ctx, "acme-fs"); err != nil || q != (client.Quota{Bytes: 40}) {
-		t.Errorf("the file system may hold %+v: %v", q, err)
-	}
-	want := client.PrefixUsage{PrefixQuota: client.PrefixQuota{Prefix: "acme-", Bytes: 100, Buckets: 3}, UsedBytes: 60, UsedObjects: 1, UsedBuckets: 3}
-	if all, err := s.PrefixUsages(ctx); err != nil || len(all) != 2 || all[0] != want {
-		t.Errorf("the usage is %+v: %v", all, err)
-	}
+		wantCause(t, "a file system", cl.CreateBucket(ctx, "acme-fs", client.BucketOptions{FileSystem: true}), nil)
+		wantCause(t, "a first write", putZeros(t, s, "acme-corp-a", "a", 60), nil)
+		wantCause(t, "the inner quota", putZeros(t, s, "acme-corp-a", "b", 1), foci.ErrQuotaExceeded)
+		_, err := s.RegisterBucket(ctx, "acme-b")
+		wantCause(t, "a marker", err, nil)
+		wantCause(t, "a fourth bucket", cl.CreateBucket(ctx, "acme-c", client.BucketOptions{}), foci.ErrQuotaExceeded)
+		wantCause(t, "a fourth bucket by a write", putZeros(t, s, "acme-c", "a", 1), foci.ErrQuotaExceeded)
+		wantCause(t, "the outer quota", putZeros(t, s, "acme-b", "a", 41), foci.ErrQuotaExceeded)
+		wantCause(t, "another prefix", putZeros(t, s, "acme", "a", 1000), nil)
+		if q, err := s.EffectiveQuota(ctx, "acme-fs"); err != nil || q != (client.Quota{Bytes: 40}) {
+			t.Errorf("the file system may hold %+v: %v", q, err)
+		}
+		want := client.PrefixUsage{PrefixQuota: client.PrefixQuota{Prefix: "acme-", Bytes: 100, Buckets: 3}, UsedBytes: 60, UsedObjects: 1, UsedBuckets: 3}
+		if all, err := s.PrefixUsages(ctx); err != nil || len(all) != 2 || all[0] != want {
+			t.Errorf("the usage is %+v: %v", all, err)
+		}
 
-	wantCause(t, "a lower limit", cl.SetPrefixQuota(ctx, "acme-", client.PrefixQuotaOptions{Bytes: new(int64(50))}), nil)
-	_, err = s.Remove(ctx, foci.Name{Bucket: "acme-corp-a", Key: "a"})
-	wantCause(t, "a delete above the quota", err, nil)
-	wantCause(t, "a write after the delete", putZeros(t, s, "acme-c", "a", 50), nil)
-	wantCause(t, "the removal", cl.RemovePrefixQuota(ctx, "acme-", ""), nil)
-	wantCause(t, "a write without a quota", putZeros(t, s, "acme-d", "a", 1000), nil)
+		wantCause(t, "a lower limit", cl.SetPrefixQuota(ctx, "acme-", client.PrefixQuotaOptions{Bytes: new(int64(50))}), nil)
+		_, err = s.Remove(ctx, foci.Name{Bucket: "acme-corp-a", Key: "a"})
+		wantCause(t, "a delete above the quota", err, nil)
+		wantCause(t, "a write after the delete", putZeros(t, s, "acme-c", "a", 50), nil)
+		wantCause(t, "the removal", cl.RemovePrefixQuota(ctx, "acme-", ""), nil)
+		wantCause(t, "a write without a quota", putZeros(t, s, "acme-d", "a", 1000), nil)
+	})
 }
 
 // TestPrefixQuotaSpansNodes fills a quota on one node. The other nodes have confirmed their figures, and learn of the write by a poll.
 func TestPrefixQuotaSpansNodes(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	cl := newCluster(t, 3, 1).dialWith(client.Config{})
-	s := cl.Session(client.SessionOptions{})
-	wantCause(t, "the quota", cl.SetPrefixQuota(t.Context(), "acme-", client.PrefixQuotaOptions{Bytes: new(int64(1000))}), nil)
-	for i := range 12 { // The keys are on all nodes.
-		wantCause(t, "an empty object", putZeros(t, s, "acme-a", fmt.Sprint("key-", i), 0), nil)
-	}
-	wantCause(t, "the large object", putZeros(t, s, "acme-b", "full", 1000), nil)
-	for i := range 12 {
-		key := fmt.Sprint("key-", i)
-		testwait.Until(t, patience, "a refusal of "+key, func() error {
-			if err := putZeros(t, s, "acme-a", key, 1); err != nil {
-				wantCause(t, key, err, foci.ErrQuotaExceeded)
-				return nil
-			}
-			return errors.Join(errors.New("the put was accepted"), putZeros(t, s, "acme-a", key, 0))
-		})
-	}
-	_, err := s.Remove(t.Context(), foci.Name{Bucket: "acme-b", Key: "full"})
-	wantCause(t, "the delete", err, nil)
-	for i := range 12 {
-		wantCause(t, "a put after the delete", putZeros(t, s, "acme-a", fmt.Sprint("key-", i), 1), nil)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		cl := newManual(t, 3, 1, nil).dialWith(client.Config{})
+		s := cl.Session(client.SessionOptions{})
+		wantCause(t, "the quota", cl.SetPrefixQuota(t.Context(), "acme-", client.PrefixQuotaOptions{Bytes: new(int64(1000))}), nil)
+		for i := range 12 { // The keys are on all nodes.
+			wantCause(t, "an empty object", putZeros(t, s, "acme-a", fmt.Sprint("key-", i), 0), nil)
+		}
+		wantCause(t, "the large object", putZeros(t, s, "acme-b", "full", 1000), nil)
+		for i := range 12 {
+			key := fmt.Sprint("key-", i)
+			testwait.Until(t, patience, "a refusal of "+key, func() error {
+				if err := putZeros(t, s, "acme-a", key, 1); err != nil {
+					wantCause(t, key, err, foci.ErrQuotaExceeded)
+					return nil
+				}
+				return errors.Join(errors.New("the put was accepted"), putZeros(t, s, "acme-a", key, 0))
+			})
+		}
+		_, err := s.Remove(t.Context(), foci.Name{Bucket: "acme-b", Key: "full"})
+		wantCause(t, "the delete", err, nil)
+		for i := range 12 {
+			wantCause(t, "a put after the delete", putZeros(t, s, "acme-a", fmt.Sprint("key-", i), 1), nil)
+		}
+	})
 }

@@ -4,18 +4,19 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/diskhealth"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -87,52 +88,55 @@ func (c *cluster) awaitLayout(cl *client.Client) {
 // TestQuotaFinishesAdmittedWrites gives two of three replicas an object that fills the quota. Only the third replica admits a write.
 func TestQuotaFinishesAdmittedWrites(t *testing.T) {
 	t.Parallel()
-	c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) { cfg.CompareEvery = -1 })
-	s, ctx := c.dial(client.SessionOptions{Timeout: patience}), t.Context()
-	p := peer.Of(s.Client())
-	for _, w := range quotaWrites {
-		w.createBucket(t, s.Client(), w.label, "2+1")
-		filler := record.Record{Name: foci.Name{Bucket: w.label, Key: "filler"}, Payload: make([]byte, w.size)}
-		filler.Entry = record.Entry{Op: record.OpPut, Version: foci.Version{Time: time.Now().UnixNano(), Nonce: 1}, Size: uint64(w.size)}
-		filler.ID = foci.ObjectID(filler.Name)
-		filler.Seal()
-		for _, g := range p.Layout().GroupsOf(w.label)[:2] {
-			_, _, err := p.Call(ctx, &wire.Store{Target: wire.Target{Epoch: p.Layout().Epoch, Group: g}, Record: filler}, foci.Reg, p.Now()+patience)
-			checked(0, err)(t)
+	bubble.Test(t, func(t *testing.T) {
+		c := newClusterWith(t, 3, func(_ int, cfg *node.Config) { cfg.CompareEvery = -1 })
+		s, ctx := c.dial(client.SessionOptions{Timeout: patience}), t.Context()
+		p := peer.Of(s.Client())
+		for _, w := range quotaWrites {
+			w.createBucket(t, s.Client(), w.label, "2+1")
+			filler := record.Record{Name: foci.Name{Bucket: w.label, Key: "filler"}, Payload: make([]byte, w.size)}
+			filler.Entry = record.Entry{Op: record.OpPut, Version: foci.Version{Time: time.Now().UnixNano(), Nonce: 1}, Size: uint64(w.size)}
+			filler.ID = foci.ObjectID(filler.Name)
+			filler.Seal()
+			for _, g := range p.Layout().GroupsOf(w.label)[:2] {
+				_, _, err := p.Call(ctx, &wire.Store{Target: wire.Target{Epoch: p.Layout().Epoch, Group: g}, Record: filler}, foci.Reg, p.Now()+patience)
+				checked(0, err)(t)
+			}
+			w.configure(t, s.Client(), w.label, &client.Quota{Bytes: int64(w.size)})
+			c.awaitLayout(s.Client())
+			n, size, err := w.write(t, s, w.label, 0, 0)
+			if err != nil {
+				t.Errorf("%s: %v", w.label, err)
+			} else if info, err := s.Stat(ctx, n); err != nil || info.Size != int64(size) {
+				t.Errorf("%s: the object has %d bytes, want %d: %v", w.label, info.Size, size, err)
+			}
 		}
-		w.configure(t, s.Client(), w.label, &client.Quota{Bytes: int64(w.size)})
-		c.awaitLayout(s.Client())
-		n, size, err := w.write(t, s, w.label, 0, 0)
-		if err != nil {
-			t.Errorf("%s: %v", w.label, err)
-		} else if info, err := s.Stat(ctx, n); err != nil || info.Size != int64(size) {
-			t.Errorf("%s: the object has %d bytes, want %d: %v", w.label, info.Size, size, err)
-		}
-	}
+	})
 }
 
 // TestQuotaOnFourDisks writes until a quota refuses. It then empties the bucket, and uses the whole quota at once.
 func TestQuotaOnFourDisks(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := startCluster(t, testcluster.Config{Disks: [][]int64{{1 << 30, 1 << 30, 1 << 30, 1 << 30}}})
-	s := c.dial(client.SessionOptions{Read: foci.All, Timeout: patience})
-	for _, w := range quotaWrites {
-		limit := int64(5 * w.size)
-		own, tenant := "own-"+w.label, "tenant-"+w.label
-		w.createBucket(t, s.Client(), own, "2+2")
-		w.configure(t, s.Client(), own, &client.Quota{Bytes: limit})
-		w.createBucket(t, s.Client(), tenant, "2+2")
-		w.configure(t, s.Client(), tenant, nil)
-		checked(0, s.Client().SetPrefixQuota(t.Context(), tenant, client.PrefixQuotaOptions{Bytes: &limit}))(t)
-		for _, bucket := range []string{own, tenant} {
-			t.Run(bucket, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := startCluster(t, testcluster.Config{Disks: [][]int64{{1 << 30, 1 << 30, 1 << 30, 1 << 30}}})
+		s := c.dial(client.SessionOptions{Read: foci.All, Timeout: patience})
+		for _, w := range quotaWrites {
+			limit := int64(5 * w.size)
+			own, tenant := "own-"+w.label, "tenant-"+w.label
+			w.createBucket(t, s.Client(), own, "2+2")
+			w.configure(t, s.Client(), own, &client.Quota{Bytes: limit})
+			w.createBucket(t, s.Client(), tenant, "2+2")
+			w.configure(t, s.Client(), tenant, nil)
+			checked(0, s.Client().SetPrefixQuota(t.Context(), tenant, client.PrefixQuotaOptions{Bytes: &limit}))(t)
+			for _, bucket := range []string{own, tenant} {
+				t.Log(bucket)
 				w.fill(t, s, bucket)
 				emptyBucket(t, s, bucket, w.settings.Versioning != "")
 				wantCause(t, "a put after the deletes", putZeros(t, s, bucket, "whole", int(limit)), nil)
-			})
+			}
 		}
-	}
+	})
 }
 
 // fill writes until the quota has refused two writes, and checks that each write has either succeeded or had no effect.
@@ -170,7 +174,7 @@ func emptyBucket(t *testing.T, s *client.Session, bucket string, isVersioned boo
 }
 
 // syncGate delays a disk's fsyncs while it is locked.
-type syncGate struct{ sync.Mutex }
+type syncGate struct{ wait.Mutex }
 
 func (g *syncGate) Begin(c diskhealth.Call) (none diskhealth.Ticket) {
 	if c.Op == diskhealth.Sync {
@@ -186,46 +190,50 @@ func (g *syncGate) End(diskhealth.Ticket) {}
 func TestQuotaIgnoresAReplicaThatIsStillDeleting(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	var gates [3]syncGate
-	c := newClusterWith(t, 3, 3, func(i int, cfg *node.Config) { cfg.FS = vfs.Observe(cfg.FS, &gates[i]) })
-	s, all := c.dial(client.SessionOptions{Timeout: patience}), c.dial(client.SessionOptions{Ack: foci.All, Timeout: patience})
-	checked(0, s.Client().SetPrefixQuota(t.Context(), "acme-", client.PrefixQuotaOptions{Bytes: new(int64(100))}))(t)
-	c.awaitLayout(s.Client())
-	for i := range 9 {
-		old := foci.Name{Bucket: "acme-a", Key: fmt.Sprint("old-", i)}
-		wantCause(t, "the old object", putZeros(t, all, old.Bucket, old.Key, 100), nil)
-		gates[i%3].Lock()
-		_, err := s.Remove(t.Context(), old)
-		err = errors.Join(err, putZeros(t, s, old.Bucket, "new", 100))
-		gates[i%3].Unlock()
-		wantCause(t, "a put after the delete", err, nil)
-		checked(all.Remove(t.Context(), old))(t)
-		checked(all.Remove(t.Context(), foci.Name{Bucket: old.Bucket, Key: "new"}))(t)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		var gates [3]syncGate
+		c := newClusterWith(t, 3, func(i int, cfg *node.Config) { cfg.FS = vfs.Observe(cfg.FS, &gates[i]) })
+		s, all := c.dial(client.SessionOptions{Timeout: patience}), c.dial(client.SessionOptions{Ack: foci.All, Timeout: patience})
+		checked(0, s.Client().SetPrefixQuota(t.Context(), "acme-", client.PrefixQuotaOptions{Bytes: new(int64(100))}))(t)
+		c.awaitLayout(s.Client())
+		for i := range 9 {
+			old := foci.Name{Bucket: "acme-a", Key: fmt.Sprint("old-", i)}
+			wantCause(t, "the old object", putZeros(t, all, old.Bucket, old.Key, 100), nil)
+			gates[i%3].Lock()
+			_, err := s.Remove(t.Context(), old)
+			err = errors.Join(err, putZeros(t, s, old.Bucket, "new", 100))
+			gates[i%3].Unlock()
+			wantCause(t, "a put after the delete", err, nil)
+			checked(all.Remove(t.Context(), old))(t)
+			checked(all.Remove(t.Context(), foci.Name{Bucket: old.Bucket, Key: "new"}))(t)
+		}
+	})
 }
 
 // TestQuotaCountersWaitForDeletes checks that a backend does not report an object at once while the object's delete waits for the disk.
 func TestQuotaCountersWaitForDeletes(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	var gate syncGate
-	c := newClusterWith(t, 1, 1, func(_ int, cfg *node.Config) { cfg.FS = vfs.Observe(cfg.FS, &gate) })
-	b := newUsageBucket(t, c, client.BucketSettings{Quota: &client.Quota{Bytes: 100}})
-	b.store("old", 100)
-	removed := make(chan error, 1)
-	gate.Lock()
-	go func() {
-		_, err := b.With(client.SessionOptions{Timeout: patience}).Remove(t.Context(), b.name("old"))
-		removed <- err
-	}()
-	func() {
-		defer gate.Unlock()
-		testwait.True(t, patience, "the backend delays its counters", func() bool {
-			began := time.Now()
-			checked(b.Usage(t.Context(), "counted"))(t)
-			return time.Since(began) >= time.Second
-		})
-	}()
-	checked(0, <-removed)(t)
-	b.wantUsage(client.Usage{})
+	bubble.Test(t, func(t *testing.T) {
+		var gate syncGate
+		c := newClusterWith(t, 1, func(_ int, cfg *node.Config) { cfg.FS = vfs.Observe(cfg.FS, &gate) })
+		b := newUsageBucket(t, c, client.BucketSettings{Quota: &client.Quota{Bytes: 100}})
+		b.store("old", 100)
+		removed := make(chan error, 1)
+		gate.Lock()
+		go func() {
+			_, err := b.With(client.SessionOptions{Timeout: patience}).Remove(t.Context(), b.name("old"))
+			removed <- err
+		}()
+		func() {
+			defer gate.Unlock()
+			testwait.True(t, patience, "the backend delays its counters", func() bool {
+				began := time.Now()
+				checked(b.Usage(t.Context(), "counted"))(t)
+				return time.Since(began) >= time.Second
+			})
+		}()
+		checked(0, <-removed)(t)
+		b.wantUsage(client.Usage{})
+	})
 }

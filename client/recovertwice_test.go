@@ -15,9 +15,11 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testports"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // fence is in front of a node, and lets nothing of it through while shut says so.
@@ -29,7 +31,7 @@ type fence struct {
 
 func newFence(t *testing.T, at, to string, shut func() bool) {
 	t.Helper()
-	ln, err := net.Listen("tcp", at)
+	ln, err := network.Listen(bubble.Net(t), at)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +42,7 @@ func newFence(t *testing.T, at, to string, shut func() bool) {
 			if err != nil {
 				return
 			}
-			out, err := net.Dial("tcp", f.to)
+			out, err := bubble.Net(t).Dial(t.Context(), "tcp", f.to)
 			if err != nil {
 				_ = in.Close()
 				continue
@@ -75,86 +77,82 @@ func (f *fence) carry(from, to net.Conn) {
 func TestRecoveryWithoutAnAnswer(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	var open atomic.Bool
-	var first atomic.Pointer[node.Node]
-	recovered := func() bool {
-		n := first.Load()
-		return n != nil && n.Layout().Epoch > layout.Span && !open.Load()
-	}
-	c, err := testcluster.New(testcluster.Config{
-		Dir: t.TempDir(), Tables: testcluster.Nodes(4), Groups: 2,
-		Change: func(i int, cfg *node.Config) {
-			if i > 0 {
-				return
-			}
-			behind := testports.Addr(t)
-			at := cfg.Layout.Nodes[0].Addrs[0]
-			cfg.Addresses = []route.Bind{{Addr: at, Listen: netip.MustParseAddrPort(behind)}}
-			newFence(t, at.HostPort(), behind, recovered)
-		},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
-	first.Store(c.Nodes[0])
-	conn, err := client.Dial(t.Context(), client.Config{Remotes: c.Addrs})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	put(t, conn.Session(client.SessionOptions{Ack: foci.All, Timeout: patience}), "key", []byte("content"))
-	for _, i := range []int{1, 2} {
-		if err := c.Stop(i); err != nil {
+	bubble.Test(t, func(t *testing.T) {
+		var open atomic.Bool
+		var first atomic.Pointer[node.Node]
+		recovered := func() bool {
+			n := first.Load()
+			return n != nil && n.Layout().Epoch > layout.Span && !open.Load()
+		}
+		c := testcluster.Start(t, testcluster.Config{
+			Tables: testcluster.Nodes(4), Groups: 2,
+			Change: func(i int, cfg *node.Config) {
+				if i > 0 {
+					return
+				}
+				behind := testports.Addr(t)
+				at := cfg.Layout.Nodes[0].Addrs[0]
+				cfg.Addresses = []route.Bind{{Addr: at, Listen: netip.MustParseAddrPort(behind)}}
+				newFence(t, at.HostPort(), behind, recovered)
+			},
+		})
+		first.Store(c.Nodes[0])
+		conn, err := client.Dial(t.Context(), client.Config{Network: bubble.Net(t), Remotes: c.Addrs})
+		if err != nil {
 			t.Fatal(err)
 		}
-	}
-	_, err = conn.RecoverLayout(t.Context(), foci.NodeID{}, false, "test")
-	if !recovered() {
-		t.Fatalf("the first node has not done it: %v", err)
-	}
-	if !errors.Is(err, foci.OutcomeUnknown) {
-		t.Errorf("the answer was lost: %v", err)
-	}
-	open.Store(true)
-	soon(t, "both nodes have one layout", func() bool { return c.Nodes[3].Layout().Sum() == c.Nodes[0].Layout().Sum() })
-	for _, i := range []int{0, 3} {
-		if why := c.Nodes[i].Status().NotVoting; why != "" {
-			t.Errorf("node %d does not vote: %s", i+1, why)
+		defer conn.Close()
+		put(t, conn.Session(client.SessionOptions{Ack: foci.All, Timeout: patience}), "key", []byte("content"))
+		for _, i := range []int{1, 2} {
+			if err := c.Stop(i); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
+		_, err = conn.RecoverLayout(t.Context(), foci.NodeID{}, false, "test")
+		if !recovered() {
+			t.Fatalf("the first node has not done it: %v", err)
+		}
+		if !errors.Is(err, foci.OutcomeUnknown) {
+			t.Errorf("the answer was lost: %v", err)
+		}
+		open.Store(true)
+		soon(t, "both nodes have one layout", func() bool { return c.Nodes[3].Layout().Sum() == c.Nodes[0].Layout().Sum() })
+		for _, i := range []int{0, 3} {
+			if why := c.Nodes[i].Status().NotVoting; why != "" {
+				t.Errorf("node %d does not vote: %s", i+1, why)
+			}
+		}
+	})
 }
 
 // TestRecoveriesAtOnce: a node is asked by several administrators at the same time.
 func TestRecoveriesAtOnce(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(4), Groups: 2})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	conn, err := client.Dial(t.Context(), client.Config{Remotes: c.Addrs[:1]})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	for _, i := range []int{1, 2} {
-		if err := c.Stop(i); err != nil {
+	bubble.Test(t, func(t *testing.T) {
+		c := testcluster.Start(t, testcluster.Config{Tables: testcluster.Nodes(4), Groups: 2})
+		conn, err := client.Dial(t.Context(), client.Config{Network: bubble.Net(t), Remotes: c.Addrs[:1]})
+		if err != nil {
 			t.Fatal(err)
 		}
-	}
-	var all sync.WaitGroup
-	for range 4 {
-		all.Go(func() {
-			_, err := conn.RecoverLayout(t.Context(), c.Layout.Nodes[0].ID, false, "test")
-			t.Log(err)
-		})
-	}
-	all.Wait()
-	if why := c.Nodes[0].Status().NotVoting; why != "" {
-		t.Errorf("the node does not vote: %s", why)
-	}
+		defer conn.Close()
+		for _, i := range []int{1, 2} {
+			if err := c.Stop(i); err != nil {
+				t.Fatal(err)
+			}
+		}
+		var all sync.WaitGroup
+		for range 4 {
+			all.Go(func() {
+				_, err := conn.RecoverLayout(t.Context(), c.Layout.Nodes[0].ID, false, "test")
+				t.Log(err)
+			})
+		}
+		all.Wait()
+		if why := c.Nodes[0].Status().NotVoting; why != "" {
+			t.Errorf("the node does not vote: %s", why)
+		}
+	})
 }
 
 // TestOtherLayoutIsGone: nodes have stopped because of another layout, and the node that had it is
@@ -162,36 +160,34 @@ func TestRecoveriesAtOnce(t *testing.T) {
 func TestOtherLayoutIsGone(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c, err := testcluster.New(testcluster.Config{
-		Dir: t.TempDir(), Tables: testcluster.Nodes(4), Groups: 3,
-		Change: func(i int, cfg *node.Config) {
-			cfg.Layout = cfg.Layout.Clone()
-			cfg.Layout.Epoch = 5
-			if i == 3 {
-				cfg.Layout.Record(time.Unix(1, 0), "another change")
-			}
-		},
+	bubble.Test(t, func(t *testing.T) {
+		c := testcluster.Start(t, testcluster.Config{
+			Tables: testcluster.Nodes(4), Groups: 3,
+			Change: func(i int, cfg *node.Config) {
+				cfg.Layout = cfg.Layout.Clone()
+				cfg.Layout.Epoch = 5
+				if i == 3 {
+					cfg.Layout.Record(time.Unix(1, 0), "another change")
+				}
+			},
+		})
+		soon(t, "a node has seen the other layout", func() bool {
+			return slices.ContainsFunc(c.Nodes[:3], func(n *node.Node) bool { return n.Status().NotVoting != "" })
+		})
+		conn, err := client.Dial(t.Context(), client.Config{Network: bubble.Net(t), Remotes: c.Addrs[:3]})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		awaitKeepers(t, conn)
+		if err := c.Stop(3); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := conn.RecoverLayout(t.Context(), foci.NodeID{}, false, "test"); err != nil {
+			t.Fatal(err)
+		}
+		for _, n := range c.Nodes[:3] {
+			soon(t, "the node votes", func() bool { return n.Status().NotVoting == "" })
+		}
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	soon(t, "a node has seen the other layout", func() bool {
-		return slices.ContainsFunc(c.Nodes[:3], func(n *node.Node) bool { return n.Status().NotVoting != "" })
-	})
-	conn, err := client.Dial(t.Context(), client.Config{Remotes: c.Addrs[:3]})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	awaitKeepers(t, conn)
-	if err := c.Stop(3); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := conn.RecoverLayout(t.Context(), foci.NodeID{}, false, "test"); err != nil {
-		t.Fatal(err)
-	}
-	for _, n := range c.Nodes[:3] {
-		soon(t, "the node votes", func() bool { return n.Status().NotVoting == "" })
-	}
 }

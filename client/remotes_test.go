@@ -7,6 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -15,20 +16,22 @@ import (
 // when it fails.
 func TestRemotesInTheirOrder(t *testing.T) {
 	t.Parallel()
-	c := newClusterIn(t, [][]foci.Table{{0, 1}, {0, 1}, {0, 1}}, 3, nil)
-	for _, order := range [][]foci.Table{{1, 0}, {0, 1}} {
-		remotes := []string{c.remotesIn(order[0])[0], c.remotesIn(order[1])[1]}
-		cl := c.dialWith(client.Config{Remotes: remotes})
-		testwait.Until(t, patience, "the table of the first remote is used, and the other known", func() error {
-			for _, r := range cl.Routes() {
-				if len(r.Tables) != 2 {
-					return fmt.Errorf("%s has tables %+v", r.Name, r.Tables)
+	bubble.Test(t, func(t *testing.T) {
+		c := newClusterIn(t, [][]foci.Table{{0, 1}, {0, 1}, {0, 1}}, 3, nil)
+		for _, order := range [][]foci.Table{{1, 0}, {0, 1}} {
+			remotes := []string{c.remotesIn(order[0])[0], c.remotesIn(order[1])[1]}
+			cl := c.dialWith(client.Config{Remotes: remotes})
+			testwait.Until(t, patience, "the table of the first remote is used, and the other known", func() error {
+				for _, r := range cl.Routes() {
+					if len(r.Tables) != 2 {
+						return fmt.Errorf("%s has tables %+v", r.Name, r.Tables)
+					}
+					if i := slices.IndexFunc(r.Classes, func(c client.ClassTable) bool { return c.Table != order[0] }); i >= 0 {
+						return fmt.Errorf("%s: %+v", r.Name, r.Classes[i])
+					}
 				}
-				if i := slices.IndexFunc(r.Classes, func(c client.ClassTable) bool { return c.Table != order[0] }); i >= 0 {
-					return fmt.Errorf("%s: %+v", r.Name, r.Classes[i])
-				}
-			}
-			return nil
-		})
-	}
+				return nil
+			})
+		}
+	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -25,33 +26,35 @@ import (
 func TestReplicasAreCompared(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) { cfg.CompareEvery = -1 })
-	conn := c.dialWith(client.Config{})
-	s := conn.Session(client.SessionOptions{Ack: foci.All, Timeout: patience})
-	const keys = 60
-	for i := range keys {
-		put(t, s, fmt.Sprint("old/", i), []byte("old"))
-	}
-	c.forget(2, func() {
+	bubble.Test(t, func(t *testing.T) {
+		c := newClusterWith(t, 3, func(_ int, cfg *node.Config) { cfg.CompareEvery = -1 })
+		conn := c.dialWith(client.Config{})
+		s := conn.Session(client.SessionOptions{Ack: foci.All, Timeout: patience})
+		const keys = 60
 		for i := range keys {
-			put(t, s, fmt.Sprint("new/", i), []byte("new"))
-			switch i % 3 {
-			case 0:
-				put(t, s, fmt.Sprint("old/", i), []byte("newer"))
-			case 1:
-				if _, err := s.Remove(t.Context(), name(fmt.Sprint("old/", i))); err != nil {
-					t.Fatal(err)
+			put(t, s, fmt.Sprint("old/", i), []byte("old"))
+		}
+		c.forget(2, func() {
+			for i := range keys {
+				put(t, s, fmt.Sprint("new/", i), []byte("new"))
+				switch i % 3 {
+				case 0:
+					put(t, s, fmt.Sprint("old/", i), []byte("newer"))
+				case 1:
+					if _, err := s.Remove(t.Context(), name(fmt.Sprint("old/", i))); err != nil {
+						t.Fatal(err)
+					}
 				}
 			}
+		})
+		repaired := c.compared(conn)
+		if want := uint64(keys + 2*keys/3); repaired < want {
+			t.Errorf("%d objects were repaired, want %d", repaired, want)
+		}
+		if sums := liveSums(t, conn); len(sums) != 1 || sums[""] {
+			t.Errorf("the replicas have the sums %v", sums)
 		}
 	})
-	repaired := c.compared(conn)
-	if want := uint64(keys + 2*keys/3); repaired < want {
-		t.Errorf("%d objects were repaired, want %d", repaired, want)
-	}
-	if sums := liveSums(t, conn); len(sums) != 1 || sums[""] {
-		t.Errorf("the replicas have the sums %v", sums)
-	}
 }
 
 // TestAskedComparisonWaitsForHints asks for a comparison while a node that was away is brought
@@ -59,48 +62,50 @@ func TestReplicasAreCompared(t *testing.T) {
 func TestAskedComparisonWaitsForHints(t *testing.T) {
 	t.Parallel()
 	testmain.Slow(t)
-	c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) { cfg.CompareEvery = -1 })
-	conn := c.dialWith(client.Config{})
-	s := conn.Session(client.SessionOptions{Timeout: patience})
-	put(t, s, "before", []byte("before"))
-	c.stop(2)
-	var eg errgroup.Group
-	eg.SetLimit(64)
-	for i := range 3000 {
-		eg.Go(func() error {
-			_, err := s.Put(t.Context(), name(fmt.Sprint("missed/", i)), strings.NewReader("missed"), 6, client.PutOptions{})
-			return err
-		})
-	}
-	if err := eg.Wait(); err != nil {
-		t.Fatal(err)
-	}
-	c.start(2)
-	waited := false
-	soon(t, "the hints are delivered", func() bool {
-		n, _ := hintsOf(t, conn)
-		if n > 0 && !waited {
-			_, err := conn.Comparisons(t.Context(), true)
-			waited = err == nil
+	bubble.Test(t, func(t *testing.T) {
+		c := newClusterWith(t, 3, func(_ int, cfg *node.Config) { cfg.CompareEvery = -1 })
+		conn := c.dialWith(client.Config{})
+		s := conn.Session(client.SessionOptions{Timeout: patience})
+		put(t, s, "before", []byte("before"))
+		c.stop(2)
+		var eg errgroup.Group
+		eg.SetLimit(64)
+		for i := range 3000 {
+			eg.Go(func() error {
+				_, err := s.Put(t.Context(), name(fmt.Sprint("missed/", i)), strings.NewReader("missed"), 6, client.PutOptions{})
+				return err
+			})
 		}
-		return n == 0
-	})
-	if !waited {
-		t.Fatal("no comparison was asked for while there were hints")
-	}
-	soon(t, "the comparison ends", func() bool {
-		all, err := conn.Comparisons(t.Context(), false)
-		for _, p := range all {
-			if p.Is == nil || slices.ContainsFunc(*p.Is, func(r client.ComparisonReport) bool { return r.Asked }) {
-				return false
+		if err := eg.Wait(); err != nil {
+			t.Fatal(err)
+		}
+		c.start(2)
+		waited := false
+		soon(t, "the hints are delivered", func() bool {
+			n, _ := hintsOf(t, conn)
+			if n > 0 && !waited {
+				_, err := conn.Comparisons(t.Context(), true)
+				waited = err == nil
 			}
-			for _, r := range *p.Is {
-				if r.Error != "" {
-					t.Errorf("node %s, with node %s: %s", p.Name, r.WithNode, r.Error)
+			return n == 0
+		})
+		if !waited {
+			t.Fatal("no comparison was asked for while there were hints")
+		}
+		soon(t, "the comparison ends", func() bool {
+			all, err := conn.Comparisons(t.Context(), false)
+			for _, p := range all {
+				if p.Is == nil || slices.ContainsFunc(*p.Is, func(r client.ComparisonReport) bool { return r.Asked }) {
+					return false
+				}
+				for _, r := range *p.Is {
+					if r.Error != "" {
+						t.Errorf("node %s, with node %s: %s", p.Name, r.WithNode, r.Error)
+					}
 				}
 			}
-		}
-		return err == nil
+			return err == nil
+		})
 	})
 }
 
@@ -197,38 +202,40 @@ func liveSums(t *testing.T, conn *client.Client) map[string]bool {
 // the record is replaced by that of another group.
 func TestBadRecordsAreReplaced(t *testing.T) {
 	t.Parallel()
-	c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) { cfg.CompareEvery, cfg.ScrubRate = -1, 1<<40 })
-	conn := c.dialWith(client.Config{})
-	s := conn.Session(client.SessionOptions{Ack: foci.All, Timeout: patience})
-	content := []byte("content that rots")
-	put(t, s, "rots", content)
-	spoil(t, c.Dir(0), content)
-	damaged := func() (n uint64) {
-		nodes, err := conn.Nodes(t.Context())
-		if err != nil {
+	bubble.Test(t, func(t *testing.T) {
+		c := newClusterWith(t, 3, func(_ int, cfg *node.Config) { cfg.CompareEvery, cfg.ScrubRate = -1, 1<<40 })
+		conn := c.dialWith(client.Config{})
+		s := conn.Session(client.SessionOptions{Ack: foci.All, Timeout: patience})
+		content := []byte("content that rots")
+		put(t, s, "rots", content)
+		spoil(t, c.Dir(0), content)
+		damaged := func() (n uint64) {
+			nodes, err := conn.Nodes(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, s := range nodes {
+				if s.Node != nil {
+					n += s.Node.Backends[0].Damaged
+				}
+			}
+			return n
+		}
+		if _, err := conn.Scrubs(t.Context(), true); err != nil {
 			t.Fatal(err)
 		}
-		for _, s := range nodes {
-			if s.Node != nil {
-				n += s.Node.Backends[0].Damaged
-			}
+		soon(t, "it is found", func() bool { return damaged() == 1 })
+		if _, err := conn.Comparisons(t.Context(), true); err != nil {
+			t.Fatal(err)
 		}
-		return n
-	}
-	if _, err := conn.Scrubs(t.Context(), true); err != nil {
-		t.Fatal(err)
-	}
-	soon(t, "it is found", func() bool { return damaged() == 1 })
-	if _, err := conn.Comparisons(t.Context(), true); err != nil {
-		t.Fatal(err)
-	}
-	soon(t, "it is replaced", func() bool { return damaged() == 0 })
-	c.stop(1)
-	c.stop(2)
-	one := conn.Session(client.SessionOptions{Read: foci.One, Timeout: patience})
-	if got := get(t, one, "rots", client.GetOptions{}); !bytes.Equal(got, content) {
-		t.Errorf("got %q", got)
-	}
+		soon(t, "it is replaced", func() bool { return damaged() == 0 })
+		c.stop(1)
+		c.stop(2)
+		one := conn.Session(client.SessionOptions{Read: foci.One, Timeout: patience})
+		if got := get(t, one, "rots", client.GetOptions{}); !bytes.Equal(got, content) {
+			t.Errorf("got %q", got)
+		}
+	})
 }
 
 // spoil changes a byte of some content in the segments below a directory.

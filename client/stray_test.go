@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -53,12 +54,14 @@ func (c *cluster) leftBehind(conn *client.Client, groups ...foci.Group) {
 func TestLeftBehindIsNoDifference(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	for _, groups := range [][]foci.Group{{1, 2}, {2, 3}} {
-		c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) { cfg.CompareEvery = -1 })
-		conn := c.dialWith(client.Config{})
-		c.leftBehind(conn, groups...)
-		c.compared(conn)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		for _, groups := range [][]foci.Group{{1, 2}, {2, 3}} {
+			c := newClusterWith(t, 3, func(_ int, cfg *node.Config) { cfg.CompareEvery = -1 })
+			conn := c.dialWith(client.Config{})
+			c.leftBehind(conn, groups...)
+			c.compared(conn)
+		}
+	})
 }
 
 // TestLeftBehindStaysAway: it does not come back above a later remove when the bucket gets its
@@ -66,31 +69,33 @@ func TestLeftBehindIsNoDifference(t *testing.T) {
 func TestLeftBehindStaysAway(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) {
-		cfg.CompareEvery, cfg.UploadAge, cfg.HistoryAge, cfg.SegmentBytes, cfg.CompactGarbage = -1, 4*time.Second, time.Millisecond, 64<<10, 5
-	})
-	conn := c.dialWith(client.Config{})
-	c.leftBehind(conn, 3)
-	s := conn.Session(client.SessionOptions{Timeout: patience})
-	if _, err := s.Put(t.Context(), moved, bytes.NewReader([]byte("newer")), 5, client.PutOptions{}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := s.Remove(t.Context(), moved); err != nil {
-		t.Fatal(err)
-	}
-	soon(t, "the bucket is removed", func() bool { // a node that has just started may not know it yet
-		return conn.RemoveBucket(t.Context(), moved.Bucket, client.BucketOptions{}) == nil
-	})
-	kept := random(70<<10, 1) // more than a segment: the newest one is not compacted
-	soon(t, "the tombstone is destroyed, and the bucket has its former groups again", func() bool {
-		put(t, s, "kept", kept)
-		if _, err := conn.Compactions(t.Context(), true); err != nil {
+	bubble.Test(t, func(t *testing.T) {
+		c := newClusterWith(t, 3, func(_ int, cfg *node.Config) {
+			cfg.CompareEvery, cfg.UploadAge, cfg.HistoryAge, cfg.SegmentBytes, cfg.CompactGarbage = -1, 4*time.Second, time.Millisecond, 64<<10, 5
+		})
+		conn := c.dialWith(client.Config{})
+		c.leftBehind(conn, 3)
+		s := conn.Session(client.SessionOptions{Timeout: patience})
+		if _, err := s.Put(t.Context(), moved, bytes.NewReader([]byte("newer")), 5, client.PutOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		return conn.CreateBucket(t.Context(), moved.Bucket, client.BucketOptions{Groups: []foci.Group{1, 2, 3}}) == nil
+		if _, err := s.Remove(t.Context(), moved); err != nil {
+			t.Fatal(err)
+		}
+		soon(t, "the bucket is removed", func() bool { // a node that has just started may not know it yet
+			return conn.RemoveBucket(t.Context(), moved.Bucket, client.BucketOptions{}) == nil
+		})
+		kept := random(70<<10, 1) // more than a segment: the newest one is not compacted
+		soon(t, "the tombstone is destroyed, and the bucket has its former groups again", func() bool {
+			put(t, s, "kept", kept)
+			if _, err := conn.Compactions(t.Context(), true); err != nil {
+				t.Fatal(err)
+			}
+			return conn.CreateBucket(t.Context(), moved.Bucket, client.BucketOptions{Groups: []foci.Group{1, 2, 3}}) == nil
+		})
+		all := conn.Session(client.SessionOptions{Read: foci.All, Timeout: patience})
+		if _, err := all.Get(t.Context(), moved, client.GetOptions{}); !errors.Is(err, foci.NotFound) {
+			t.Errorf("a removed object is back: %v", err)
+		}
 	})
-	all := conn.Session(client.SessionOptions{Read: foci.All, Timeout: patience})
-	if _, err := all.Get(t.Context(), moved, client.GetOptions{}); !errors.Is(err, foci.NotFound) {
-		t.Errorf("a removed object is back: %v", err)
-	}
 }

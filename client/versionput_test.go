@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -32,8 +33,11 @@ func putVersion(t *testing.T, s *client.Session, key string, content []byte, o c
 
 func TestPutVersion(t *testing.T) {
 	t.Parallel()
-	s, small, large := versionedSession(t), []byte("small"), bytes.Repeat([]byte("large"), 1<<20)
-	t.Run("any order", func(t *testing.T) {
+	small, large := []byte("small"), bytes.Repeat([]byte("large"), 1<<20)
+	run := func(what string, test func(*testing.T, *client.Session)) {
+		bubble.Run(t, what, func(t *testing.T) { test(t, versionedSession(t)) })
+	}
+	run("any order", func(t *testing.T, s *client.Session) {
 		checked(putVersion(t, s, "a", small, client.PutVersionOptions{ID: pastID(2), Meta: client.Meta([]byte("m"))}))(t)
 		checked(putVersion(t, s, "a", nil, client.PutVersionOptions{ID: pastID(4), DeleteMarker: true}))(t)
 		native := checked(s.Put(t.Context(), name("a"), bytes.NewReader(nil), 0, client.PutOptions{}))(t)
@@ -46,7 +50,7 @@ func TestPutVersion(t *testing.T) {
 			t.Error("the version was stored twice")
 		}
 	})
-	t.Run("appended content", func(t *testing.T) {
+	run("appended content", func(t *testing.T, s *client.Session) {
 		for _, day := range []int{1, 2} {
 			checked(putVersion(t, s, "b", small, client.PutVersionOptions{ID: pastID(day)}))(t)
 		}
@@ -56,7 +60,7 @@ func TestPutVersion(t *testing.T) {
 			wantContent(t, s, "b", client.GetOptions{VersionID: textOf(pastID(day))}, []byte("small+"))
 		}
 	})
-	t.Run("deleted IDs", func(t *testing.T) {
+	run("deleted IDs", func(t *testing.T, s *client.Session) {
 		checked(putVersion(t, s, "c", small, client.PutVersionOptions{ID: pastID(3)}))(t)
 		checked(s.RetractVersion(t.Context(), name("c"), textOf(pastID(3))))(t)
 		_, err := putVersion(t, s, "c", small, client.PutVersionOptions{ID: pastID(3)})
@@ -68,7 +72,7 @@ func TestPutVersion(t *testing.T) {
 		wantKind(t, foci.Gone, err)
 		wantVersions(t, s, "c", textOf(pastID(4)))
 	})
-	t.Run("refusals", func(t *testing.T) {
+	run("refusals", func(t *testing.T, s *client.Session) {
 		for want, o := range map[foci.Kind]client.PutVersionOptions{
 			foci.ClockAhead: {ID: foci.Version{Time: time.Now().Add(time.Hour).UnixNano(), Nonce: 1}},
 			foci.Invalid:    {ID: pastID(1), Lock: client.ObjectLock{LegalHold: true}},
@@ -81,44 +85,48 @@ func TestPutVersion(t *testing.T) {
 		wantKind(t, foci.Invalid, err)
 		wantVersions(t, s, "d")
 	})
-	t.Run("erasure code and encryption", func(t *testing.T) { putCodedVersions(t, s, large[:1<<20]) })
-	t.Run("object lock", func(t *testing.T) { putLockedVersions(t, s, large) })
-	t.Run("quota", func(t *testing.T) { putVersionsOverQuota(t, s, small) })
+	run("erasure code and encryption", func(t *testing.T, s *client.Session) { putCodedVersions(t, s, large[:1<<20]) })
+	run("object lock", func(t *testing.T, s *client.Session) { putLockedVersions(t, s, large) })
+	run("quota", func(t *testing.T, s *client.Session) { putVersionsOverQuota(t, s, small) })
 }
 
 // TestDelayedDeletionKeepsAnInsertedVersion sends the request of a client that was paused while it deleted the object's only version.
 // Meanwhile, another client has inserted an older version.
 func TestDelayedDeletionKeepsAnInsertedVersion(t *testing.T) {
 	t.Parallel()
-	c, n := newTimed(t, false), name("a")
-	s := c.session()
-	keepVersions(t, s, client.VersioningEnabled)
-	for _, day := range []int{2, 1} {
-		checked(putVersion(t, s, n.Key, []byte("content"), client.PutVersionOptions{ID: pastID(day)}))(t)
-	}
-	c.Layout = peer.Of(s.Client()).Layout().Layout
-	for i := range c.Nodes {
-		checked(0, c.send(i, c.raw(i), wire.Store{Record: record.Erasure{ID: pastID(2), AndOlder: true}.Record(foci.ObjectID(n), n)}))(t)
-	}
-	checked(s.DeleteVersion(t.Context(), n, textOf(pastID(2))))(t)
-	wantVersions(t, s, n.Key, textOf(pastID(1)))
-	wantContent(t, s, n.Key, client.GetOptions{}, []byte("content"))
+	bubble.Test(t, func(t *testing.T) {
+		c, n := newTimed(t, false), name("a")
+		s := c.session()
+		keepVersions(t, s, client.VersioningEnabled)
+		for _, day := range []int{2, 1} {
+			checked(putVersion(t, s, n.Key, []byte("content"), client.PutVersionOptions{ID: pastID(day)}))(t)
+		}
+		c.Layout = peer.Of(s.Client()).Layout().Layout
+		for i := range c.Nodes {
+			checked(0, c.send(i, c.raw(i), wire.Store{Record: record.Erasure{ID: pastID(2), AndOlder: true}.Record(foci.ObjectID(n), n)}))(t)
+		}
+		checked(s.DeleteVersion(t.Context(), n, textOf(pastID(2))))(t)
+		wantVersions(t, s, n.Key, textOf(pastID(1)))
+		wantContent(t, s, n.Key, client.GetOptions{}, []byte("content"))
+	})
 }
 
 func TestPutVersionNeedsTheAdminRight(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := startCluster(t, testcluster.Config{Tables: testcluster.Nodes(3), Groups: 3, Change: func(_ int, nc *node.Config) { nc.Auth = auth.WithKey(auth.Key{1}) }})
-	admin := c.dialWith(client.Config{Credential: credential(t, "admin,*=rw")}).Session(client.SessionOptions{})
-	writer := c.dialWith(client.Config{Credential: credential(t, "*=rw")}).Session(client.SessionOptions{})
-	keepVersions(t, admin, client.VersioningEnabled)
-	checked(putVersion(t, admin, "a", nil, client.PutVersionOptions{ID: pastID(2)}))(t)
-	for _, o := range []client.PutVersionOptions{{ID: pastID(3)}, {ID: pastID(1)}, {ID: pastID(3), DeleteMarker: true}, {ID: pastID(1), DeleteMarker: true}} {
-		if _, err := putVersion(t, writer, "a", nil, o); !errors.Is(err, foci.Denied) || !strings.Contains(err.Error(), "admin") {
-			t.Errorf("a writer stores %+v: got %v", o, err)
+	bubble.Test(t, func(t *testing.T) {
+		c := startCluster(t, testcluster.Config{Tables: testcluster.Nodes(3), Change: func(_ int, nc *node.Config) { nc.Auth = auth.WithKey(auth.Key{1}) }})
+		admin := c.dialWith(client.Config{Credential: credential(t, "admin,*=rw")}).Session(client.SessionOptions{})
+		writer := c.dialWith(client.Config{Credential: credential(t, "*=rw")}).Session(client.SessionOptions{})
+		keepVersions(t, admin, client.VersioningEnabled)
+		checked(putVersion(t, admin, "a", nil, client.PutVersionOptions{ID: pastID(2)}))(t)
+		for _, o := range []client.PutVersionOptions{{ID: pastID(3)}, {ID: pastID(1)}, {ID: pastID(3), DeleteMarker: true}, {ID: pastID(1), DeleteMarker: true}} {
+			if _, err := putVersion(t, writer, "a", nil, o); !errors.Is(err, foci.Denied) || !strings.Contains(err.Error(), "admin") {
+				t.Errorf("a writer stores %+v: got %v", o, err)
+			}
 		}
-	}
-	wantVersions(t, admin, "a", textOf(pastID(2)))
+		wantVersions(t, admin, "a", textOf(pastID(2)))
+	})
 }
 
 func putVersionsOverQuota(t *testing.T, s *client.Session, small []byte) {

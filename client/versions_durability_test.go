@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -106,23 +107,25 @@ func awaitKeepers(t *testing.T, conn *client.Client) {
 func TestVersionsSurviveLostDisksAndMoves(t *testing.T) {
 	t.Parallel()
 	testmain.Slow(t)
-	c := newCluster(t, 3, 3)
-	s, all := startVersioned(t, c), keptVersions{}
-	for k := range testmain.Size(6, 8) {
-		key := fmt.Sprint("key/", k)
-		var ids []client.VersionID
-		for i := range 6 {
-			ids = append(ids, all.put(t, s, key, fmt.Appendf(nil, "version %d of %s", i, key)))
+	bubble.Test(t, func(t *testing.T) {
+		c := newManual(t, 3, 3, nil)
+		s, all := startVersioned(t, c), keptVersions{}
+		for k := range testmain.Size(6, 8) {
+			key := fmt.Sprint("key/", k)
+			var ids []client.VersionID
+			for i := range 6 {
+				ids = append(ids, all.put(t, s, key, fmt.Appendf(nil, "version %d of %s", i, key)))
+			}
+			all.delete(t, s, key, ids[k%6])
 		}
-		all.delete(t, s, key, ids[k%6])
-	}
-	all.put(t, s, "large", random(5<<20, 1))
-	all.put(t, s, "large", []byte("small"))
-	c.refill(t, 0)
-	c.refill(t, 1)
-	c.change(&layout.Change{AddBackends: []layout.Backend{{Node: c.Layout.Nodes[0].ID, Group: 3}}})
-	c.change(&layout.Change{Remove: []foci.BackendID{c.Layout.Backends[2].ID}})
-	all.check(t, s, "after all disks were replaced")
+		all.put(t, s, "large", random(5<<20, 1))
+		all.put(t, s, "large", []byte("small"))
+		c.refill(t, 0)
+		c.refill(t, 1)
+		c.change(&layout.Change{AddBackends: []layout.Backend{{Node: c.Layout.Nodes[0].ID, Group: 3}}})
+		c.change(&layout.Change{Remove: []foci.BackendID{c.Layout.Backends[2].ID}})
+		all.check(t, s, "after all disks were replaced")
+	})
 }
 
 // TestDeletedVersionsStayDeleted puts an old copy of a disk back after the tombstones of its objects
@@ -130,45 +133,47 @@ func TestVersionsSurviveLostDisksAndMoves(t *testing.T) {
 func TestDeletedVersionsStayDeleted(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) {
-		cfg.UploadAge, cfg.HistoryAge, cfg.SegmentBytes, cfg.CompactGarbage = 7*time.Second, time.Millisecond, 64<<10, 5
-	})
-	s, all := startVersioned(t, c), keptVersions{}
-	for i := range 6 {
-		all.put(t, s, []string{"gone", "again"}[i%2], []byte("deleted content"))
-	}
-	older := c.copyOf(2)
-	for key, versions := range all {
-		for id := range versions {
-			all.delete(t, s, key, id)
+	bubble.Test(t, func(t *testing.T) {
+		c := newClusterWith(t, 3, func(_ int, cfg *node.Config) {
+			cfg.UploadAge, cfg.HistoryAge, cfg.SegmentBytes, cfg.CompactGarbage = 7*time.Second, time.Millisecond, 64<<10, 5
+		})
+		s, all := startVersioned(t, c), keptVersions{}
+		for i := range 6 {
+			all.put(t, s, []string{"gone", "again"}[i%2], []byte("deleted content"))
 		}
-	}
-	litter := func() {
-		if _, err := s.Put(t.Context(), foci.Name{Bucket: "litter", Key: "kept"}, bytes.NewReader(random(70<<10, 1)), 70<<10, client.PutOptions{}); err != nil {
-			t.Fatal(err)
+		older := c.copyOf(2)
+		for key, versions := range all {
+			for id := range versions {
+				all.delete(t, s, key, id)
+			}
 		}
-		if _, err := s.Client().Compactions(t.Context(), true); err != nil {
-			t.Fatal(err)
+		litter := func() {
+			if _, err := s.Put(t.Context(), foci.Name{Bucket: "litter", Key: "kept"}, bytes.NewReader(random(70<<10, 1)), 70<<10, client.PutOptions{}); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := s.Client().Compactions(t.Context(), true); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	sometimes := rarely(litter)
-	soon(t, "all groups have destroyed the tombstones", func() bool {
-		sometimes()
-		return c.objects(0, 1) == 1 && c.objects(1, 2) == 1 && c.objects(2, 3) == 1
+		sometimes := rarely(litter)
+		soon(t, "all groups have destroyed the tombstones", func() bool {
+			sometimes()
+			return c.objects(0, 1) == 1 && c.objects(1, 2) == 1 && c.objects(2, 3) == 1
+		})
+		all.put(t, s, "again", []byte("new content"))
+		c.stop(0)
+		before := c.remembered(0, 2)
+		litter()
+		c.start(0)
+		soon(t, "the log's end is remembered", func() bool { return c.remembered(0, 2) > before })
+		c.stop(2)
+		c.putBack(2, older)
+		c.start(2)
+		soon(t, "the older copy is brought up to date", func() bool {
+			l := c.Nodes[2].Layout()
+			return len(l.Moves) == 0 && !l.Backend(c.Layout.Backends[2].ID).Birth.IsZero()
+		})
+		c.stop(0)
+		all.check(t, s, "after an older copy was put back")
 	})
-	all.put(t, s, "again", []byte("new content"))
-	c.stop(0)
-	before := c.remembered(0, 2)
-	litter()
-	c.start(0)
-	soon(t, "the log's end is remembered", func() bool { return c.remembered(0, 2) > before })
-	c.stop(2)
-	c.putBack(2, older)
-	c.start(2)
-	soon(t, "the older copy is brought up to date", func() bool {
-		l := c.Nodes[2].Layout()
-		return len(l.Moves) == 0 && !l.Backend(c.Layout.Backends[2].ID).Birth.IsZero()
-	})
-	c.stop(0)
-	all.check(t, s, "after an older copy was put back")
 }

@@ -8,23 +8,24 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/lock"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
-	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // TestOnlyNodeWritesNoRenewals waits until an ordinary session that started later has renewed. By then, the node's own
 // session would have renewed too.
 func TestOnlyNodeWritesNoRenewals(t *testing.T) {
-	testmain.Slow(t)
 	t.Parallel()
-	alone, pair := newNodeSessions(t, 1), newNodeSessions(t, 2)
-	testwait.True(t, 2*time.Minute, "the sessions with rivals are renewed", func() bool {
-		return pair.isRenewed("among-nodes") && alone.isRenewed("ordinary")
+	bubble.Test(t, func(t *testing.T) {
+		alone, pair := newNodeSessions(t, 1), newNodeSessions(t, 2)
+		testwait.True(t, 2*time.Minute, "the sessions with rivals are renewed", func() bool {
+			return pair.isRenewed("among-nodes") && alone.isRenewed("ordinary")
+		})
+		if alone.isRenewed("among-nodes") {
+			t.Error("the only node has written a renewal")
+		}
 	})
-	if alone.isRenewed("among-nodes") {
-		t.Error("the only node has written a renewal")
-	}
 }
 
 // nodeSessions are two sessions of a cluster's first node, each in its own bucket.
@@ -35,11 +36,7 @@ type nodeSessions struct {
 }
 
 func newNodeSessions(t *testing.T, nodes int) *nodeSessions {
-	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(nodes), Groups: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
+	c := testcluster.Start(t, testcluster.Config{Tables: testcluster.Nodes(nodes), Groups: 1})
 	n := &nodeSessions{t, client.Hosted(c.Nodes[0].Peer()).Session(client.SessionOptions{}), map[string]time.Time{}}
 	n.start(peer.With(n.store, peer.Options{AmongNodes: true}), "among-nodes")
 	n.start(n.store, "ordinary")

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
 // servedBy returns the number of requests of each method that the nodes have served.
@@ -29,27 +30,29 @@ func servedBy(t *testing.T, requester *client.Client) map[string]uint64 {
 // TestRoundTrips: to lock and to unlock without others takes one round trip each, after the first time.
 func TestRoundTrips(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t)
-	m, requester := c.session(time.Minute).Mutex("alone"), c.dial()
-	once := func() {
-		t.Helper()
-		held, err := m.Lock(t.Context())
-		if err == nil {
-			err = held.Unlock(t.Context())
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		m, requester := c.session(time.Minute).Mutex("alone"), c.dial()
+		once := func() {
+			t.Helper()
+			held, err := m.Lock(t.Context())
+			if err == nil {
+				err = held.Unlock(t.Context())
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	once()
-	before := servedBy(t, requester)
-	const times = 20
-	for range times {
 		once()
-	}
-	after := servedBy(t, requester)
-	// Each time that the test stands still for seconds takes promises once more.
-	if reads, promises := after["query"]-before["query"], after["prepare"]-before["prepare"]; reads > times/2 || promises > times/2 {
-		t.Errorf("%d queries and %d prepares for %d times", reads, promises, times)
-	}
+		before := servedBy(t, requester)
+		const times = 20
+		for range times {
+			once()
+		}
+		after := servedBy(t, requester)
+		// The slowest replica may count its requests of the first time late.
+		if reads, promises := after["query"]-before["query"], after["prepare"]-before["prepare"]; reads > 3 || promises > 3 {
+			t.Errorf("%d queries and %d prepares for %d times", reads, promises, times)
+		}
+	})
 }
