@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -26,15 +27,12 @@ type regroupedCluster struct {
 func startRegrouped(t *testing.T, disks [][]int64) *regroupedCluster {
 	c := &regroupedCluster{t: t}
 	var err error
-	c.Cluster, err = testcluster.New(testcluster.Config{Dir: t.TempDir(), Disks: disks, Change: func(i int, cfg *node.Config) {
-		cfg.KeepersNow = true
+	c.Cluster = testcluster.Start(t, testcluster.Config{Disks: disks, Change: func(i int, cfg *node.Config) {
 		if i == 0 {
 			cfg.Layout.Regrouped = 1
 		}
 	}})
-	c.check(err)
-	t.Cleanup(func() { c.check(c.Close()) })
-	c.client, err = client.Dial(t.Context(), client.Config{Remotes: c.Addrs, Logger: testcluster.Logger()})
+	c.client, err = client.Dial(t.Context(), client.Config{Network: bubble.Net(t), Remotes: c.Addrs, Logger: testcluster.Logger()})
 	c.check(err)
 	t.Cleanup(func() { _ = c.client.Close() })
 	c.put("docs")
@@ -62,23 +60,25 @@ func (c *regroupedCluster) createCoded(bucket string) error {
 func TestDeadMachineIsRebuiltOnDisksAddedLater(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	const limit = 256 << 20
-	c, ctx := startRegrouped(t, [][]int64{{limit}, {limit}, {limit}, {}, {}}), t.Context()
-	_, err := c.client.Admin().SetHealing(ctx, client.HealingChange{NodeDelay: new(5 * time.Second), DiskDelay: new(5 * time.Second)})
-	c.check(err)
-	c.check(c.Stop(2))
-	nodes := c.Layout.Nodes
-	_, err = c.client.ChangeLayout(ctx, &client.LayoutChange{AddBackends: []client.NewBackend{{Node: nodes[3].ID, Limit: limit}, {Node: nodes[4].ID, Limit: limit}}})
-	c.check(err)
-	testwait.Until(t, 2*time.Minute, "the rebuild", func() error {
-		h, err := c.client.Admin().Healing(ctx)
-		if err != nil || !c.Nodes[0].Layout().IsVacated(nodes[2].ID) || h.Placement == nil || !h.Placement.Final {
-			return fmt.Errorf("healing reports %+v: %w", h, err)
-		}
-		return nil
+	bubble.Test(t, func(t *testing.T) {
+		const limit = 256 << 20
+		c, ctx := startRegrouped(t, [][]int64{{limit}, {limit}, {limit}, {}, {}}), t.Context()
+		_, err := c.client.Admin().SetHealing(ctx, client.HealingChange{NodeDelay: new(5 * time.Second), DiskDelay: new(5 * time.Second)})
+		c.check(err)
+		c.check(c.Stop(2))
+		nodes := c.Layout.Nodes
+		_, err = c.client.ChangeLayout(ctx, &client.LayoutChange{AddBackends: []client.NewBackend{{Node: nodes[3].ID, Limit: limit}, {Node: nodes[4].ID, Limit: limit}}})
+		c.check(err)
+		testwait.Until(t, 2*time.Minute, "the rebuild", func() error {
+			h, err := c.client.Admin().Healing(ctx)
+			if err != nil || !c.Nodes[0].Layout().IsVacated(nodes[2].ID) || h.Placement == nil || !h.Placement.Final {
+				return fmt.Errorf("healing reports %+v: %w", h, err)
+			}
+			return nil
+		})
+		c.check(c.createCoded("coded"))
+		c.put("coded")
 	})
-	c.check(c.createCoded("coded"))
-	c.put("coded")
 }
 
 // stopOwner stops a node that has a backend of group g, and returns the node's name.
@@ -101,30 +101,34 @@ func (c *regroupedCluster) awaitSweep() {
 func TestDefaultCodeAppliesWhileANodeIsDown(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c, ctx := startRegrouped(t, slices.Repeat([][]int64{{256 << 20}}, 4)), t.Context()
-	c.check(c.client.SetDefaultErasure(ctx, "2+2", nil, client.GroupOptions{}))
-	c.awaitSweep()
-	c.stopOwner(4)
-	c.check(c.client.CreateBucket(ctx, "coded", client.BucketOptions{}))
-	if c.client.Bucket("coded").Erasure == nil {
-		t.Error("the bucket lacks the default code")
-	}
-	_, err := c.client.Session(client.SessionOptions{}).Put(ctx, foci.Name{Bucket: "coded", Key: "key"}, strings.NewReader("x"), 1, client.PutOptions{})
-	c.check(err)
+	bubble.Test(t, func(t *testing.T) {
+		c, ctx := startRegrouped(t, slices.Repeat([][]int64{{256 << 20}}, 4)), t.Context()
+		c.check(c.client.SetDefaultErasure(ctx, "2+2", nil, client.GroupOptions{}))
+		c.awaitSweep()
+		c.stopOwner(4)
+		c.check(c.client.CreateBucket(ctx, "coded", client.BucketOptions{}))
+		if c.client.Bucket("coded").Erasure == nil {
+			t.Error("the bucket lacks the default code")
+		}
+		_, err := c.client.Session(client.SessionOptions{}).Put(ctx, foci.Name{Bucket: "coded", Key: "key"}, strings.NewReader("x"), 1, client.PutOptions{})
+		c.check(err)
+	})
 }
 
 func TestCreationNamesTheNodeThatHasNotSwept(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c, ctx := startRegrouped(t, slices.Repeat([][]int64{{256 << 20}}, 3)), t.Context()
-	c.check(c.client.CreateBucket(ctx, "first", client.BucketOptions{Replicas: 1}))
-	c.awaitSweep()
-	name := c.stopOwner(3)
-	_, err := c.client.SetReplicas(ctx, "docs", 2, client.GroupOptions{AcceptLowerRedundancy: true})
-	c.check(err)
-	c.check(c.client.CreateBucket(ctx, "replicated", client.BucketOptions{}))
-	err = c.client.CreateBucket(ctx, "second", client.BucketOptions{Replicas: 1})
-	if err == nil || !strings.Contains(err.Error(), name+" is down") || c.client.HasBucket("second") {
-		t.Errorf("the creation returns %v", err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		c, ctx := startRegrouped(t, slices.Repeat([][]int64{{256 << 20}}, 3)), t.Context()
+		c.check(c.client.CreateBucket(ctx, "first", client.BucketOptions{Replicas: 1}))
+		c.awaitSweep()
+		name := c.stopOwner(3)
+		_, err := c.client.SetReplicas(ctx, "docs", 2, client.GroupOptions{AcceptLowerRedundancy: true})
+		c.check(err)
+		c.check(c.client.CreateBucket(ctx, "replicated", client.BucketOptions{}))
+		err = c.client.CreateBucket(ctx, "second", client.BucketOptions{Replicas: 1})
+		if err == nil || !strings.Contains(err.Error(), name+" is down") || c.client.HasBucket("second") {
+			t.Errorf("the creation returns %v", err)
+		}
+	})
 }

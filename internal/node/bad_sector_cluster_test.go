@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -55,101 +56,109 @@ func (c *movingCluster) awaitMerge(node int) {
 // a time.
 func TestBadSectorCostsOneMerge(t *testing.T) {
 	t.Parallel()
-	c := startMovingCluster(t, 3, 0, 1, 2, 3)
-	id := c.Layout.Backends[0].ID
-	c.putEverywhere("removed key", []byte("old"))
-	c.must(nil, c.Stop(2)) // Only groups 1 and 2 get the following writes at once.
-	c.put(moving("lost key"), 100, client.PutOptions{})
-	c.must(c.session.Remove(t.Context(), moving("removed key")))
-	kept := c.want[c.put(moving("kept"), 100<<10, client.PutOptions{})]
-	c.must(nil, errors.Join(c.Stop(0), c.Stop(1)))
-	c.loseHeads(0, "lost key", "removed key")
+	bubble.Test(t, func(t *testing.T) {
+		c := startMovingCluster(t, 3, 0, 1, 2, 3)
+		id := c.Layout.Backends[0].ID
+		c.putEverywhere("removed key", []byte("old"))
+		c.must(nil, c.Stop(2)) // Only groups 1 and 2 get the following writes at once.
+		c.put(moving("lost key"), 100, client.PutOptions{})
+		c.must(c.session.Remove(t.Context(), moving("removed key")))
+		kept := c.want[c.put(moving("kept"), 100<<10, client.PutOptions{})]
+		c.must(nil, errors.Join(c.Stop(0), c.Stop(1)))
+		c.loseHeads(0, "lost key", "removed key")
 
-	for range 2 { // No other node can report the loss, and the second start does not replay the gap.
-		c.must(nil, c.Start(0))
-		if c.Nodes[0].InQuorum(id) {
-			t.Fatal("the backend is in quorum before the merge")
+		for range 2 { // No other node can report the loss, and the second start does not replay the gap.
+			c.must(nil, c.Start(0))
+			if c.Nodes[0].InQuorum(id) {
+				t.Fatal("the backend is in quorum before the merge")
+			}
+			c.must(nil, c.Stop(0))
 		}
-		c.must(nil, c.Stop(0))
-	}
-	c.must(nil, errors.Join(c.Start(0), c.Start(1), c.Start(2)))
-	c.awaitMerge(0)
-	if s := c.Nodes[0].Status().Backends[0]; s.LogBytes < uint64(len(kept)) || s.LogBytes > uint64(len(kept))*3/2 {
-		t.Errorf("the log has %d bytes, want one copy of %d bytes", s.LogBytes, len(kept))
-	}
-	for key, isRemoved := range map[string]bool{"lost key": false, "removed key": true} {
-		state, _, err := c.Nodes[0].OwnBackend(id).Query(foci.ObjectID(moving(key)), 0)
-		if err != nil || state.Base.IsZero() || state.BaseOp.IsTombstone() != isRemoved {
-			t.Errorf("%s after the merge: %+v, %v", key, state, err)
+		c.must(nil, errors.Join(c.Start(0), c.Start(1), c.Start(2)))
+		c.awaitMerge(0)
+		if s := c.Nodes[0].Status().Backends[0]; s.LogBytes < uint64(len(kept)) || s.LogBytes > uint64(len(kept))*3/2 {
+			t.Errorf("the log has %d bytes, want one copy of %d bytes", s.LogBytes, len(kept))
 		}
-	}
+		for key, isRemoved := range map[string]bool{"lost key": false, "removed key": true} {
+			state, _, err := c.Nodes[0].OwnBackend(id).Query(foci.ObjectID(moving(key)), 0)
+			if err != nil || state.Base.IsZero() || state.BaseOp.IsTombstone() != isRemoved {
+				t.Errorf("%s after the merge: %+v, %v", key, state, err)
+			}
+		}
 
-	c.must(nil, errors.Join(c.Stop(0), c.Start(0), c.Stop(1)))
-	awaitQuorum(t, c.Nodes[0])
-	c.put(moving("later"), 100, client.PutOptions{})
-	c.verify()
+		c.must(nil, errors.Join(c.Stop(0), c.Start(0), c.Stop(1)))
+		awaitQuorum(t, c.Nodes[0])
+		c.put(moving("later"), 100, client.PutOptions{})
+		c.verify()
+	})
 }
 
 func TestBadSectorInACodedBucket(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := startCodedCluster(t, coded42())
-	c.put(moving("lost key"), mediumSize, client.PutOptions{})
-	c.put(moving("kept"), mediumSize, client.PutOptions{})
-	c.awaitForm(record.FormShard, sixGroups...)
-	c.must(nil, c.Stop(0))
-	for path, _ := c.findInLog(0, []byte("lost key")); path != ""; path, _ = c.findInLog(0, []byte("lost key")) {
-		c.loseHeads(0, "lost key")
-	}
-	c.must(nil, c.Start(0))
-	c.awaitMerge(0)
-	c.awaitForm(record.FormShard, sixGroups...)
-	c.without(c.verify, 2, 3)
+	bubble.Test(t, func(t *testing.T) {
+		c := startCodedCluster(t, coded42())
+		c.put(moving("lost key"), mediumSize, client.PutOptions{})
+		c.put(moving("kept"), mediumSize, client.PutOptions{})
+		c.awaitForm(record.FormShard, sixGroups...)
+		c.must(nil, c.Stop(0))
+		for path, _ := c.findInLog(0, []byte("lost key")); path != ""; path, _ = c.findInLog(0, []byte("lost key")) {
+			c.loseHeads(0, "lost key")
+		}
+		c.must(nil, c.Start(0))
+		c.awaitMerge(0)
+		c.awaitForm(record.FormShard, sixGroups...)
+		c.without(c.verify, 2, 3)
+	})
 }
 
 // TestBadSectorWithoutAnotherGroup checks that the operator has to accept the loss of one record.
 func TestBadSectorWithoutAnotherGroup(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := startMovingCluster(t, 3, 0, 1)
-	id := c.Layout.Backends[0].ID
-	delete(c.want, c.put(moving("lost key"), 100, client.PutOptions{}))
-	c.put(moving("kept"), 100, client.PutOptions{})
-	c.must(nil, c.Stop(0))
-	c.loseHeads(0, "lost key")
-	c.must(nil, c.Start(0))
-	if c.Nodes[0].InQuorum(id) {
-		t.Fatal("the backend is in quorum although a record is lost")
-	}
-	testwait.Until(t, regroupPatience, "the refill begins", func() error {
-		_, err := c.client.ChangeLayout(t.Context(), &client.LayoutChange{Refill: id, AcceptLoss: true})
-		return err
+	bubble.Test(t, func(t *testing.T) {
+		c := startMovingCluster(t, 3, 0, 1)
+		id := c.Layout.Backends[0].ID
+		delete(c.want, c.put(moving("lost key"), 100, client.PutOptions{}))
+		c.put(moving("kept"), 100, client.PutOptions{})
+		c.must(nil, c.Stop(0))
+		c.loseHeads(0, "lost key")
+		c.must(nil, c.Start(0))
+		if c.Nodes[0].InQuorum(id) {
+			t.Fatal("the backend is in quorum although a record is lost")
+		}
+		testwait.Until(t, regroupPatience, "the refill begins", func() error {
+			_, err := c.client.ChangeLayout(t.Context(), &client.LayoutChange{Refill: id, AcceptLoss: true})
+			return err
+		})
+		c.awaitMerge(0)
+		c.put(moving("later"), 100, client.PutOptions{})
+		c.verify()
 	})
-	c.awaitMerge(0)
-	c.put(moving("later"), 100, client.PutOptions{})
-	c.verify()
 }
 
 // TestBadSectorOnTheOnlyNode covers the case in which no other node remembers the backend's earlier generation.
 func TestBadSectorOnTheOnlyNode(t *testing.T) {
 	t.Parallel()
-	cfg := threeDisks(t)
-	n, id := start(t, cfg), cfg.Layout.Backends[0].ID
-	link := dial(t, n)
-	soon(t, "an object is stored", func() bool {
-		_, err := call(t, link, store(cfg.Layout, "lost key", "content"))
-		return err == nil
-	})
-	const path = "/one/segments/0000000000000002.seg"
-	closeErr := n.Close()
-	log, err := vfs.ReadFile(cfg.FS, path, 1<<30)
-	log = bytes.Replace(log, []byte("lost key"), []byte("LOST KEY"), 1)
-	if err := errors.Join(closeErr, err, vfs.WriteFile(cfg.FS, path, log), cfg.FS.RemoveAll("/one/index")); err != nil {
-		t.Fatal(err)
-	}
-	n = start(t, cfg)
-	soon(t, "the backend has been refilled", func() bool {
-		l, d := n.Layout(), n.OwnBackend(id).Directory()
-		return l.Backend(id).Birth == d.Birth() && l.MoveTo(id) == nil && n.InQuorum(id)
+	bubble.Test(t, func(t *testing.T) {
+		cfg := threeDisks(t)
+		n, id := start(t, cfg), cfg.Layout.Backends[0].ID
+		link := dial(t, n)
+		soon(t, "an object is stored", func() bool {
+			_, err := call(t, link, store(cfg.Layout, "lost key", "content"))
+			return err == nil
+		})
+		const path = "/one/segments/0000000000000002.seg"
+		closeErr := n.Close()
+		log, err := vfs.ReadFile(cfg.FS, path, 1<<30)
+		log = bytes.Replace(log, []byte("lost key"), []byte("LOST KEY"), 1)
+		if err := errors.Join(closeErr, err, vfs.WriteFile(cfg.FS, path, log), cfg.FS.RemoveAll("/one/index")); err != nil {
+			t.Fatal(err)
+		}
+		n = start(t, cfg)
+		soon(t, "the backend has been refilled", func() bool {
+			l, d := n.Layout(), n.OwnBackend(id).Directory()
+			return l.Backend(id).Birth == d.Birth() && l.MoveTo(id) == nil && n.InQuorum(id)
+		})
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -100,71 +101,77 @@ func (c *codedCluster) listVersions() (all []client.ObjectVersion) {
 func TestFeaturesSurviveConversions(t *testing.T) {
 	t.Parallel()
 	testmain.Slow(t)
-	c, ctx := startCodedCluster(t, client.BucketOptions{Groups: sixGroups[:3]}), t.Context()
-	c.must(nil, c.client.CreateBucket(ctx, "plain", client.BucketOptions{Groups: sixGroups[:3]}))
-	c.enableLock()
-	locked := []storedVersion{c.writeWithEveryFeature("old/")}
-	convert := func(form record.Form, code string, groups ...foci.Group) {
-		before := c.listVersions()
-		c.convert(code, groups...)
-		c.awaitForm(form, groups...)
-		if after := c.listVersions(); !reflect.DeepEqual(before, after) {
-			t.Errorf("the conversion to %s changed the versions from\n%+v to\n%+v", code, before, after)
-		}
-		for _, v := range locked {
-			if _, err := c.session.DeleteVersion(ctx, v.name, v.id); !errors.Is(err, foci.Denied) {
-				t.Errorf("deleting the locked version %v: %v, want denied", v, err)
+	bubble.Test(t, func(t *testing.T) {
+		c, ctx := startCodedCluster(t, client.BucketOptions{Groups: sixGroups[:3]}), t.Context()
+		c.must(nil, c.client.CreateBucket(ctx, "plain", client.BucketOptions{Groups: sixGroups[:3]}))
+		c.enableLock()
+		locked := []storedVersion{c.writeWithEveryFeature("old/")}
+		convert := func(form record.Form, code string, groups ...foci.Group) {
+			before := c.listVersions()
+			c.convert(code, groups...)
+			c.awaitForm(form, groups...)
+			if after := c.listVersions(); !reflect.DeepEqual(before, after) {
+				t.Errorf("the conversion to %s changed the versions from\n%+v to\n%+v", code, before, after)
 			}
+			for _, v := range locked {
+				if _, err := c.session.DeleteVersion(ctx, v.name, v.id); !errors.Is(err, foci.Denied) {
+					t.Errorf("deleting the locked version %v: %v, want denied", v, err)
+				}
+			}
+			c.verify()
 		}
-		c.verify()
-	}
-	convert(record.FormShard, "4+2", sixGroups...)
-	locked = append(locked, c.writeWithEveryFeature("new/"))
-	c.awaitForm(record.FormShard, sixGroups...)
-	c.verifyRanges()
-	c.changeCodedRecords("new/")
-	c.awaitForm(record.FormShard, sixGroups...)
-	c.without(func() {
-		c.verify()
+		convert(record.FormShard, "4+2", sixGroups...)
+		locked = append(locked, c.writeWithEveryFeature("new/"))
+		c.awaitForm(record.FormShard, sixGroups...)
 		c.verifyRanges()
-		c.changeCodedRecords("old/")
-	}, 0, 3)
-	c.must(c.client.Comparisons(ctx, true))
-	c.awaitForm(record.FormShard, sixGroups...)
-	convert(record.FormFull, client.ErasureOff, 2, 4, 6)
+		c.changeCodedRecords("new/")
+		c.awaitForm(record.FormShard, sixGroups...)
+		c.without(func() {
+			c.verify()
+			c.verifyRanges()
+			c.changeCodedRecords("old/")
+		}, 0, 3)
+		c.must(c.client.Comparisons(ctx, true))
+		c.awaitForm(record.FormShard, sixGroups...)
+		convert(record.FormFull, client.ErasureOff, 2, 4, 6)
+	})
 }
 
 func TestQuotaOfCodedBucketCountsContent(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c, ctx := startCodedCluster(t, coded42()), t.Context()
-	c.must(nil, c.client.SetBucket(ctx, "moving", client.BucketSettings{Quota: &client.Quota{Bytes: 5 << 20}}))
-	c.put(moving("first"), 4<<20, client.PutOptions{})
-	c.awaitForm(record.FormShard, sixGroups...)
-	testwait.Until(t, regroupPatience, "the quota refuses more content", func() error {
-		_, err := c.session.Put(ctx, moving("second"), bytes.NewReader(make([]byte, 2<<20)), 2<<20, client.PutOptions{})
-		if !errors.Is(err, foci.ErrQuotaExceeded) {
-			return errors.Join(errors.New("the put was not refused"), err)
-		}
-		return nil
+	bubble.Test(t, func(t *testing.T) {
+		c, ctx := startCodedCluster(t, coded42()), t.Context()
+		c.must(nil, c.client.SetBucket(ctx, "moving", client.BucketSettings{Quota: &client.Quota{Bytes: 5 << 20}}))
+		c.put(moving("first"), 4<<20, client.PutOptions{})
+		c.awaitForm(record.FormShard, sixGroups...)
+		testwait.Until(t, regroupPatience, "the quota refuses more content", func() error {
+			_, err := c.session.Put(ctx, moving("second"), bytes.NewReader(make([]byte, 2<<20)), 2<<20, client.PutOptions{})
+			if !errors.Is(err, foci.ErrQuotaExceeded) {
+				return errors.Join(errors.New("the put was not refused"), err)
+			}
+			return nil
+		})
+		c.verify()
 	})
-	c.verify()
 }
 
 // TestCodedWritesWithAFullDisk checks that a write keeps full copies until the group with the full disk has its shard.
 func TestCodedWritesWithAFullDisk(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := startCodedCluster(t, coded42())
-	c.full[1].Store(true)
-	c.put(moving("large"), foci.MaxPayload+mediumSize, client.PutOptions{})
-	if records := c.awaitForm(record.FormFull, 1, 3, 4, 5, 6); records != 2 {
-		t.Errorf("the groups hold %d chunks, want 2", records)
-	}
-	c.without(c.verify, 0)
-	c.full[1].Store(false)
-	c.without(func() {}, 1)
-	c.must(c.client.Comparisons(t.Context(), true))
-	c.awaitForm(record.FormShard, sixGroups...)
-	c.without(c.verify, 0, 2)
+	bubble.Test(t, func(t *testing.T) {
+		c := startCodedCluster(t, coded42())
+		c.full[1].Store(true)
+		c.put(moving("large"), foci.MaxPayload+mediumSize, client.PutOptions{})
+		if records := c.awaitForm(record.FormFull, 1, 3, 4, 5, 6); records != 2 {
+			t.Errorf("the groups hold %d chunks, want 2", records)
+		}
+		c.without(c.verify, 0)
+		c.full[1].Store(false)
+		c.without(func() {}, 1)
+		c.must(c.client.Comparisons(t.Context(), true))
+		c.awaitForm(record.FormShard, sixGroups...)
+		c.without(c.verify, 0, 2)
+	})
 }

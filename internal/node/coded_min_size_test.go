@@ -18,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 	backend "github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/storetest"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -65,45 +66,47 @@ func (c *codedCluster) shardedVersions(key string) int {
 // TestSmallObjectsConvert converts small objects that use every feature to shards, and then back to full copies.
 func TestSmallObjectsConvert(t *testing.T) {
 	t.Parallel()
-	c, ctx := startCodedCluster(t, client.BucketOptions{Groups: sixGroups[:3]}), t.Context()
-	c.enableLock()
-	encrypted := client.PutOptions{Encryption: client.Encryption{Key: testcluster.NamedKey}}
-	c.put(moving("at the limit"), record.MinCodable, client.PutOptions{})
-	c.put(moving("versions"), smallSize, client.PutOptions{})
-	c.put(moving("versions"), smallSize, encrypted)
-	c.put(moving(strings.Repeat("long/", 20)), smallSize, client.PutOptions{})
-	held := c.put(moving("held"), smallSize, client.PutOptions{Lock: client.ObjectLock{LegalHold: true}})
-	before := c.listVersions()
+	bubble.Test(t, func(t *testing.T) {
+		c, ctx := startCodedCluster(t, client.BucketOptions{Groups: sixGroups[:3]}), t.Context()
+		c.enableLock()
+		encrypted := client.PutOptions{Encryption: client.Encryption{Key: testcluster.NamedKey}}
+		c.put(moving("at the limit"), record.MinCodable, client.PutOptions{})
+		c.put(moving("versions"), smallSize, client.PutOptions{})
+		c.put(moving("versions"), smallSize, encrypted)
+		c.put(moving(strings.Repeat("long/", 20)), smallSize, client.PutOptions{})
+		held := c.put(moving("held"), smallSize, client.PutOptions{Lock: client.ObjectLock{LegalHold: true}})
+		before := c.listVersions()
 
-	c.resize(record.MinCodable)
-	c.awaitForm(record.FormShard, sixGroups...)
-	if after := c.listVersions(); !reflect.DeepEqual(before, after) {
-		t.Errorf("the versions have changed from %+v to %+v", before, after)
-	}
-	for key, want := range map[string]int{"at the limit": 0, "versions": 2, strings.Repeat("long/", 20): 1, "held": 1} {
-		if got := c.shardedVersions(key); got != want {
-			t.Errorf("%d versions of %q are shards, want %d", got, key, want)
+		c.resize(record.MinCodable)
+		c.awaitForm(record.FormShard, sixGroups...)
+		if after := c.listVersions(); !reflect.DeepEqual(before, after) {
+			t.Errorf("the versions have changed from %+v to %+v", before, after)
 		}
-	}
-	if _, err := c.session.DeleteVersion(ctx, held.name, held.id); !errors.Is(err, foci.Denied) {
-		t.Errorf("deleting the held version: %v, want denied", err)
-	}
-	c.without(func() {
-		c.verify()
-		c.verifyRanges()
-		want := append(bytes.Clone(c.want[held]), 1)
-		r, err := c.session.Update(ctx, held.name, client.UpdateOptions{}, func(old []byte, _ *client.Info) ([]byte, error) {
-			return append(bytes.Clone(old), 1), nil
-		})
-		c.must(nil, err)
-		c.want[storedVersion{held.name, r.VersionID}] = want
-	}, 0, 3)
-	c.must(c.client.Comparisons(ctx, true))
-	c.awaitForm(record.FormShard, sixGroups...)
+		for key, want := range map[string]int{"at the limit": 0, "versions": 2, strings.Repeat("long/", 20): 1, "held": 1} {
+			if got := c.shardedVersions(key); got != want {
+				t.Errorf("%d versions of %q are shards, want %d", got, key, want)
+			}
+		}
+		if _, err := c.session.DeleteVersion(ctx, held.name, held.id); !errors.Is(err, foci.Denied) {
+			t.Errorf("deleting the held version: %v, want denied", err)
+		}
+		c.without(func() {
+			c.verify()
+			c.verifyRanges()
+			want := append(bytes.Clone(c.want[held]), 1)
+			r, err := c.session.Update(ctx, held.name, client.UpdateOptions{}, func(old []byte, _ *client.Info) ([]byte, error) {
+				return append(bytes.Clone(old), 1), nil
+			})
+			c.must(nil, err)
+			c.want[storedVersion{held.name, r.VersionID}] = want
+		}, 0, 3)
+		c.must(c.client.Comparisons(ctx, true))
+		c.awaitForm(record.FormShard, sixGroups...)
 
-	c.resize(record.MinCoded)
-	c.awaitForm(record.FormFull, sixGroups...)
-	c.verify()
+		c.resize(record.MinCoded)
+		c.awaitForm(record.FormFull, sixGroups...)
+		c.verify()
+	})
 }
 
 // cachedDisk counts the work of a disk with read-ahead and a small cache. Concurrent requests arrive slightly out of
@@ -143,43 +146,45 @@ func (d *cachedDisk) take() (misses, writes int) {
 func TestRebuildDoesNotSeekForEachShard(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	objects := testmain.Size(240, 300)
-	c := &codedCluster{movingCluster: newMovingCluster(t, len(sixGroups))}
-	var disks [6]cachedDisk
-	for i := range disks {
-		c.disks[i] = vfs.WithErrors(testcluster.Unsynced(vfs.NewCrashable()), disks[i].count)
-	}
-	// The replaced full copies are garbage, so compaction would seal and copy even the open segment after ten seconds.
-	c.segmentBytes, c.hasQuietDisks = 64<<20, true
-	c.start(len(sixGroups), 0, client.BucketOptions{Groups: sixGroups, Erasure: "4+2", ErasureMinSize: record.MinCodable})
-	for i := range objects {
-		c.put(moving(fmt.Sprint(i)), smallSize, client.PutOptions{})
-	}
-	c.awaitForm(record.FormShard, sixGroups...)
-
-	b := c.Nodes[0].OwnBackend(c.Layout.Backends[0].ID)
-	b.Forms().Watch(func(backend.HeldRecord) {}) // The coder finds the stubs only after the restart.
-	held, err := codableRecords(b)
-	c.must(nil, err)
-	for _, h := range held {
-		shard, err := b.Forms().Read(h.ID, h.Entry.Version)
-		c.must(nil, err)
-		c.must(storetest.PutStore(b, &wire.Store{
-			Target: wire.Target{Epoch: c.Nodes[0].Layout().Epoch, Group: 1}, Record: shard.Stub(record.FormMissing), Repair: true, Reform: true, From: shard.Shard,
-		}))
-	}
-	c.without(func() {
+	bubble.Test(t, func(t *testing.T) {
+		objects := testmain.Size(240, 300)
+		c := &codedCluster{movingCluster: newMovingCluster(t, len(sixGroups))}
+		var disks [6]cachedDisk
 		for i := range disks {
-			disks[i].take()
+			c.disks[i] = vfs.WithErrors(testcluster.Unsynced(vfs.NewCrashable()), disks[i].count)
 		}
-	}, 0)
-	c.awaitForm(record.FormShard, sixGroups...)
-	for i := range disks {
-		misses, writes := disks[i].take()
-		t.Logf("disk %d: %d reads that miss the cache, %d writes", i, misses, writes)
-		if i > 0 && misses > objects/4 || writes > objects/4 || i == 0 && writes == 0 {
-			t.Errorf("rebuilding %d shards costs disk %d %d reads that miss the cache, and %d writes", objects, i, misses, writes)
+		// The replaced full copies are garbage, so compaction would seal and copy even the open segment after ten seconds.
+		c.segmentBytes, c.hasQuietDisks = 64<<20, true
+		c.start(len(sixGroups), 0, client.BucketOptions{Groups: sixGroups, Erasure: "4+2", ErasureMinSize: record.MinCodable})
+		for i := range objects {
+			c.put(moving(fmt.Sprint(i)), smallSize, client.PutOptions{})
 		}
-	}
-	c.without(c.verify, 1, 2)
+		c.awaitForm(record.FormShard, sixGroups...)
+
+		b := c.Nodes[0].OwnBackend(c.Layout.Backends[0].ID)
+		b.Forms().Watch(func(backend.HeldRecord) {}) // The coder finds the stubs only after the restart.
+		held, err := codableRecords(b)
+		c.must(nil, err)
+		for _, h := range held {
+			shard, err := b.Forms().Read(h.ID, h.Entry.Version)
+			c.must(nil, err)
+			c.must(storetest.PutStore(b, &wire.Store{
+				Target: wire.Target{Epoch: c.Nodes[0].Layout().Epoch, Group: 1}, Record: shard.Stub(record.FormMissing), Repair: true, Reform: true, From: shard.Shard,
+			}))
+		}
+		c.without(func() {
+			for i := range disks {
+				disks[i].take()
+			}
+		}, 0)
+		c.awaitForm(record.FormShard, sixGroups...)
+		for i := range disks {
+			misses, writes := disks[i].take()
+			t.Logf("disk %d: %d reads that miss the cache, %d writes", i, misses, writes)
+			if i > 0 && misses > objects/4 || writes > objects/4 || i == 0 && writes == 0 {
+				t.Errorf("rebuilding %d shards costs disk %d %d reads that miss the cache, and %d writes", objects, i, misses, writes)
+			}
+		}
+		c.without(c.verify, 1, 2)
+	})
 }

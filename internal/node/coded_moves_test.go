@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -58,68 +59,76 @@ func (c *codedCluster) putSeveral() {
 // TestShardsMove drains a backend, and then replaces a lost node. A chunk with too few shards blocks neither move.
 func TestShardsMove(t *testing.T) {
 	t.Parallel()
-	c := startCodedCluster(t, coded42())
-	c.putSeveral()
-	c.plant(shardsOfNewChunk()[:2])
-	c.change(&client.LayoutChange{AddBackends: []client.NewBackend{{Node: c.Layout.Nodes[0].ID, Group: 1}}})
-	c.change(&client.LayoutChange{Remove: []foci.BackendID{c.Layout.Backends[0].ID}})
-	c.without(c.verify, 1, 2)
+	bubble.Test(t, func(t *testing.T) {
+		c := startCodedCluster(t, coded42())
+		c.putSeveral()
+		c.plant(shardsOfNewChunk()[:2])
+		c.change(&client.LayoutChange{AddBackends: []client.NewBackend{{Node: c.Layout.Nodes[0].ID, Group: 1}}})
+		c.change(&client.LayoutChange{Remove: []foci.BackendID{c.Layout.Backends[0].ID}})
+		c.without(c.verify, 1, 2)
 
-	c.change(&client.LayoutChange{AddBackends: []client.NewBackend{{Node: c.Layout.Nodes[4].ID, Group: 4}}})
-	c.must(nil, c.Stop(3))
-	c.change(&client.LayoutChange{LostNodes: []foci.NodeID{c.Layout.Nodes[3].ID}})
-	testwait.Until(t, regroupPatience, "the lost shards are rebuilt", func() error {
-		if counts, err := c.forms(4); err != nil || counts[record.FormShard] != len(c.want) {
-			return fmt.Errorf("group 4 has the forms %v (%w)", counts, err)
-		}
-		return nil
+		c.change(&client.LayoutChange{AddBackends: []client.NewBackend{{Node: c.Layout.Nodes[4].ID, Group: 4}}})
+		c.must(nil, c.Stop(3))
+		c.change(&client.LayoutChange{LostNodes: []foci.NodeID{c.Layout.Nodes[3].ID}})
+		testwait.Until(t, regroupPatience, "the lost shards are rebuilt", func() error {
+			if counts, err := c.forms(4); err != nil || counts[record.FormShard] != len(c.want) {
+				return fmt.Errorf("group 4 has the forms %v (%w)", counts, err)
+			}
+			return nil
+		})
+		c.without(c.verify, 1, 5)
 	})
-	c.without(c.verify, 1, 5)
 }
 
 // TestUndecodableChunkDoesNotBlockAMove drains a group that a failed upload has not reached. The upload has left k shards, of which one is wrong.
 func TestUndecodableChunkDoesNotBlockAMove(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := startCodedCluster(t, coded42())
-	shards := shardsOfNewChunk()[:4]
-	shards[1] = shards[1].InForm(shards[1].Shard, make([]byte, shards[1].Length))
-	c.plant(shards)
-	c.change(&client.LayoutChange{AddBackends: []client.NewBackend{{Node: c.Layout.Nodes[4].ID, Group: 5}}})
-	c.change(&client.LayoutChange{Remove: []foci.BackendID{c.Layout.Backends[4].ID}})
-	if counts, err := c.forms(5); err != nil || counts[record.FormUnwritten] != 1 {
-		t.Errorf("group 5 has the forms %v (%v), want one unwritten stub", counts, err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		c := startCodedCluster(t, coded42())
+		shards := shardsOfNewChunk()[:4]
+		shards[1] = shards[1].InForm(shards[1].Shard, make([]byte, shards[1].Length))
+		c.plant(shards)
+		c.change(&client.LayoutChange{AddBackends: []client.NewBackend{{Node: c.Layout.Nodes[4].ID, Group: 5}}})
+		c.change(&client.LayoutChange{Remove: []foci.BackendID{c.Layout.Backends[4].ID}})
+		if counts, err := c.forms(5); err != nil || counts[record.FormUnwritten] != 1 {
+			t.Errorf("group 5 has the forms %v (%v), want one unwritten stub", counts, err)
+		}
+	})
 }
 
 func TestClientCannotStoreAShard(t *testing.T) {
 	t.Parallel()
-	c := startCodedCluster(t, coded42())
-	shard, link := shardsOfNewChunk()[0], dial(t, c.Nodes[0])
-	for _, r := range []record.Record{shard, shard.Stub(record.FormUnwritten)} {
-		for _, repair := range []bool{false, true} {
-			q := &wire.Store{Target: wire.Target{Epoch: c.Nodes[0].Layout().Epoch, Group: 1}, Record: r, Repair: repair}
-			if _, err := call(t, link, q); !errors.Is(err, foci.Denied) {
-				t.Errorf("storing the form %v, repair %v: %v, want denied", r.Shard, repair, err)
+	bubble.Test(t, func(t *testing.T) {
+		c := startCodedCluster(t, coded42())
+		shard, link := shardsOfNewChunk()[0], dial(t, c.Nodes[0])
+		for _, r := range []record.Record{shard, shard.Stub(record.FormUnwritten)} {
+			for _, repair := range []bool{false, true} {
+				q := &wire.Store{Target: wire.Target{Epoch: c.Nodes[0].Layout().Epoch, Group: 1}, Record: r, Repair: repair}
+				if _, err := call(t, link, q); !errors.Is(err, foci.Denied) {
+					t.Errorf("storing the form %v, repair %v: %v, want denied", r.Shard, repair, err)
+				}
 			}
 		}
-	}
+	})
 }
 
 // TestWrongShardIsReplacedBeforeShrinking gives one group a shard with wrong content and a valid checksum.
 func TestWrongShardIsReplacedBeforeShrinking(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := startCodedCluster(t, coded42())
-	full := newChunk()
-	right := shardsOf(&full)
-	planted := append([]record.Record{right[0].InForm(right[0].Shard, make([]byte, right[0].Length))}, right[1:5]...)
-	c.plant(append(planted, full))
-	c.awaitForm(record.FormShard, sixGroups...)
-	got, err := c.Nodes[0].OwnBackend(c.Layout.Backends[0].ID).Forms().Read(full.ID, full.Version)
-	if err != nil || !bytes.Equal(got.Payload, right[0].Payload) {
-		t.Errorf("the first group still has the wrong shard (%v)", err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		c := startCodedCluster(t, coded42())
+		full := newChunk()
+		right := shardsOf(&full)
+		planted := append([]record.Record{right[0].InForm(right[0].Shard, make([]byte, right[0].Length))}, right[1:5]...)
+		c.plant(append(planted, full))
+		c.awaitForm(record.FormShard, sixGroups...)
+		got, err := c.Nodes[0].OwnBackend(c.Layout.Backends[0].ID).Forms().Read(full.ID, full.Version)
+		if err != nil || !bytes.Equal(got.Payload, right[0].Payload) {
+			t.Errorf("the first group still has the wrong shard (%v)", err)
+		}
+	})
 }
 
 // TestSpreadInLockedBucket resends two chunks while one group is down. The first writes have stored some or all of the shards.
@@ -127,38 +136,42 @@ func TestWrongShardIsReplacedBeforeShrinking(t *testing.T) {
 func TestSpreadInLockedBucket(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := startCodedCluster(t, coded42())
-	c.enableLock()
-	c.put(moving("direct"), mediumSize, client.PutOptions{})
-	partial, complete := newChunk(), newChunk()
-	c.plant(shardsOf(&partial)[:2])
-	c.plant(shardsOf(&complete))
-	forged := complete
-	forged.Payload = randomBytes(mediumSize)
-	forged.Seal()
-	c.must(nil, c.Stop(5))
-	link := dial(t, c.Nodes[0])
-	spread := func(r record.Record) error {
-		_, err := call(t, link, &wire.Store{Target: wire.Target{Epoch: c.Nodes[0].Layout().Epoch, Group: 1}, Record: r, Spread: true})
-		return err
-	}
-	testwait.Until(t, regroupPatience, "both chunks are stored", func() error { return errors.Join(spread(partial), spread(complete)) })
-	if err := spread(forged); !errors.Is(err, foci.Denied) {
-		t.Errorf("other content for a stored chunk: %v, want denied", err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		c := startCodedCluster(t, coded42())
+		c.enableLock()
+		c.put(moving("direct"), mediumSize, client.PutOptions{})
+		partial, complete := newChunk(), newChunk()
+		c.plant(shardsOf(&partial)[:2])
+		c.plant(shardsOf(&complete))
+		forged := complete
+		forged.Payload = randomBytes(mediumSize)
+		forged.Seal()
+		c.must(nil, c.Stop(5))
+		link := dial(t, c.Nodes[0])
+		spread := func(r record.Record) error {
+			_, err := call(t, link, &wire.Store{Target: wire.Target{Epoch: c.Nodes[0].Layout().Epoch, Group: 1}, Record: r, Spread: true})
+			return err
+		}
+		testwait.Until(t, regroupPatience, "both chunks are stored", func() error { return errors.Join(spread(partial), spread(complete)) })
+		if err := spread(forged); !errors.Is(err, foci.Denied) {
+			t.Errorf("other content for a stored chunk: %v, want denied", err)
+		}
+	})
 }
 
 // TestBackupSkipsPartlyReclaimedHistory leaves three shards of replaced content, as if the other replicas had compacted their logs.
 func TestBackupSkipsPartlyReclaimedHistory(t *testing.T) {
-	c, old := startCodedCluster(t, coded42()), newChunk()
-	old.Op, old.ID, old.Meta = record.OpPut, foci.ObjectID(old.Name), nil
-	old.Seal()
-	c.plant(shardsOf(&old)[:3])
-	for range 12 {
-		c.put(old.Name, 10, client.PutOptions{})
-	}
-	m, err := backup.Save(t.Context(), c.client, t.TempDir(), backup.Options{Patience: 5 * time.Second})
-	if c.must(nil, err); m.Live != 1 {
-		t.Errorf("the backup has %d objects, want 1", m.Live)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		c, old := startCodedCluster(t, coded42()), newChunk()
+		old.Op, old.ID, old.Meta = record.OpPut, foci.ObjectID(old.Name), nil
+		old.Seal()
+		c.plant(shardsOf(&old)[:3])
+		for range 12 {
+			c.put(old.Name, 10, client.PutOptions{})
+		}
+		m, err := backup.Save(t.Context(), c.client, t.TempDir(), backup.Options{Patience: 5 * time.Second})
+		if c.must(nil, err); m.Live != 1 {
+			t.Errorf("the backup has %d objects, want 1", m.Live)
+		}
+	})
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -31,7 +32,6 @@ func startVacatedDisks(t *testing.T) vacatedDisks {
 	d := startManyDisks(t, 3, func(*node.Config) {})
 	id := d.backend("/disk3").ID
 	d.stop()
-	d.cfg.HungAfter = hungAfter // The node then checks its disks often.
 	return vacatedDisks{d, id}
 }
 
@@ -86,99 +86,109 @@ func (d vacatedDisks) awaitState(state string) {
 
 func TestRecoveredVacancyDoesNotEmptyARefilledDisk(t *testing.T) {
 	t.Parallel()
-	d := startVacatedDisks(t)
-	vacant := d.vacate(d.layout)
-	d.startWith(vacant, report.DiskEmptied)
-	birth := d.backend("/disk3").NextBirth
-	if err := d.Adopt(d.takeBack(vacant, birth)); err != nil {
-		t.Fatal(err)
-	}
-	d.awaitState("")
-	d.stop()
+	bubble.Test(t, func(t *testing.T) {
+		d := startVacatedDisks(t)
+		vacant := d.vacate(d.layout)
+		d.startWith(vacant, report.DiskEmptied)
+		birth := d.backend("/disk3").NextBirth
+		if err := d.Adopt(d.takeBack(vacant, birth)); err != nil {
+			t.Fatal(err)
+		}
+		d.awaitState("")
+		d.stop()
 
-	d.startWith(d.recoverFrom(vacant), report.DiskForeign)
-	if label, err := datadir.ReadLabel(d.disk, "/disk3"); err != nil || label.Birth != birth {
-		t.Errorf("the directory has the label %+v, %v", label, err)
-	}
+		d.startWith(d.recoverFrom(vacant), report.DiskForeign)
+		if label, err := datadir.ReadLabel(d.disk, "/disk3"); err != nil || label.Birth != birth {
+			t.Errorf("the directory has the label %+v, %v", label, err)
+		}
+	})
 }
 
 func TestRecoveryFromBeforeAVacancyRestoresTheDisk(t *testing.T) {
 	t.Parallel()
-	d := startVacatedDisks(t)
-	vacant := d.must(d.vacate(d.layout), d.disk.Rename("/disk3", "/away"))
-	d.startWith(vacant, report.DiskEmpty)
-	d.stop()
+	bubble.Test(t, func(t *testing.T) {
+		d := startVacatedDisks(t)
+		vacant := d.must(d.vacate(d.layout), d.disk.Rename("/disk3", "/away"))
+		d.startWith(vacant, report.DiskEmpty)
+		d.stop()
 
-	recovered := d.must(d.recoverFrom(d.layout), d.disk.Rename("/away", "/disk3"))
-	d.startWith(recovered, "")
-	d.stop()
+		recovered := d.must(d.recoverFrom(d.layout), d.disk.Rename("/away", "/disk3"))
+		d.startWith(recovered, "")
+		d.stop()
 
-	// A vacancy that begins after the recovery makes the data obsolete.
-	d.startWith(d.vacate(recovered), report.DiskEmptied)
+		// A vacancy that begins after the recovery makes the data obsolete.
+		d.startWith(d.vacate(recovered), report.DiskEmptied)
+	})
 }
 
 func TestInterruptedErasureIsFinished(t *testing.T) {
 	t.Parallel()
-	d := startVacatedDisks(t)
-	d.cfg.FS = vfs.WithErrors(d.disk, func(op vfs.Op) error {
-		if op.Kind == errorfs.OpRemoveAll && op.Path == "/disk3/segments" {
-			return syscall.EIO
+	bubble.Test(t, func(t *testing.T) {
+		d := startVacatedDisks(t)
+		d.cfg.FS = vfs.WithErrors(d.disk, func(op vfs.Op) error {
+			if op.Kind == errorfs.OpRemoveAll && op.Path == "/disk3/segments" {
+				return syscall.EIO
+			}
+			return nil
+		})
+		d.startWith(d.vacate(d.layout), report.DiskFailed)
+		if b := d.backend("/disk3"); !strings.Contains(b.NotReady, "cannot erase") || !b.NextBirth.IsZero() {
+			t.Errorf("the partly erased disk is %+v", b)
 		}
-		return nil
-	})
-	d.startWith(d.vacate(d.layout), report.DiskFailed)
-	if b := d.backend("/disk3"); !strings.Contains(b.NotReady, "cannot erase") || !b.NextBirth.IsZero() {
-		t.Errorf("the partly erased disk is %+v", b)
-	}
-	d.stop()
+		d.stop()
 
-	d.cfg.FS = d.disk
-	d.startWith(nil, report.DiskEmptied)
-	if _, err := d.disk.Stat("/disk3/segments"); err == nil {
-		t.Error("the emptied disk still has its log")
-	}
+		d.cfg.FS = d.disk
+		d.startWith(nil, report.DiskEmptied)
+		if _, err := d.disk.Stat("/disk3/segments"); err == nil {
+			t.Error("the emptied disk still has its log")
+		}
+	})
 }
 
 // TestMissedVacancyOutdatesAnUnfinishedDisk lets a vacancy begin and end without the node. The directory's own move has
 // never finished, so the directory resembles a new one.
 func TestMissedVacancyOutdatesAnUnfinishedDisk(t *testing.T) {
 	t.Parallel()
-	d := startVacatedDisks(t)
-	d.must(nil, datadir.Renew(d.disk, "/disk3", d.id, d.layout.Epoch))
-	vacant := d.vacate(d.layout)
-	d.startWith(d.takeBack(vacant, foci.Birth{1}), report.DiskForeign)
+	bubble.Test(t, func(t *testing.T) {
+		d := startVacatedDisks(t)
+		d.must(nil, datadir.Renew(d.disk, "/disk3", d.id, d.layout.Epoch))
+		vacant := d.vacate(d.layout)
+		d.startWith(d.takeBack(vacant, foci.Birth{1}), report.DiskForeign)
+	})
 }
 
 // TestReturnedDiskFailsOrHangs uses a disk whose directory stays readable, as the cached directory of a dead disk does.
 func TestReturnedDiskFailsOrHangs(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	d := startVacatedDisks(t)
-	var fails, hangs atomic.Bool
-	hang, endHang := context.WithCancel(t.Context())
-	defer endHang()
-	d.cfg.FS = vfs.WithErrors(d.disk, func(op vfs.Op) error {
-		switch {
-		case !under("/disk3")(op), op.Kind.ReadOrWrite() != errorfs.OpIsWrite:
-		case fails.Load():
-			return syscall.EIO
-		case hangs.Load():
-			<-hang.Done()
-		}
-		return nil
+	bubble.Test(t, func(t *testing.T) {
+		d := startVacatedDisks(t)
+		var fails, hangs atomic.Bool
+		hang, endHang := context.WithCancel(t.Context())
+		defer endHang()
+		d.cfg.FS = vfs.WithErrors(d.disk, func(op vfs.Op) error {
+			switch {
+			case !under("/disk3")(op), op.Kind.ReadOrWrite() != errorfs.OpIsWrite:
+			case fails.Load():
+				return syscall.EIO
+			case hangs.Load():
+				<-hang.Done()
+			}
+			return nil
+		})
+		vacant := d.vacate(d.layout)
+		policy := vacant.HealingPolicy()
+		policy.DiskDelay = time.Hour
+		d.startWith(d.must(vacant.EditHealing().SetPolicy(policy)), report.DiskReturned)
+
+		fails.Store(true)
+		d.awaitState(report.DiskFailed)
+		fails.Store(false)
+		d.awaitState(report.DiskReturned)
+
+		hangs.Store(true)
+		d.awaitState(report.DiskFailed)
+		endHang()
+		d.awaitState(report.DiskReturned)
 	})
-	vacant := d.vacate(d.layout)
-	policy := vacant.HealingPolicy()
-	policy.DiskDelay = time.Hour
-	d.startWith(d.must(vacant.EditHealing().SetPolicy(policy)), report.DiskReturned)
-
-	fails.Store(true)
-	d.awaitState(report.DiskFailed)
-	fails.Store(false)
-	d.awaitState(report.DiskReturned)
-
-	hangs.Store(true)
-	d.awaitState(report.DiskFailed)
-	endHang()
-	d.awaitState(report.DiskReturned)
 }

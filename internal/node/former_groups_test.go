@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
@@ -117,73 +118,81 @@ func (r *regrouping) quorumRequests(bucket string) []wire.Aimed {
 
 func TestFormerGroupIsOnlyASource(t *testing.T) {
 	t.Parallel()
-	r := newRegrouping(t, 1, 2, 3)
-	r.expect(r.link, nil, r.store("photos", "key"), r.store("music", "key"))
-	r.adopt(r.layout.EditGroups().ChangeGroups("", []foci.Group{2, 3}, nil))
-	r.expect(r.link, foci.NotReady, r.quorumRequests("photos")...)
-	r.expect(r.link, nil, r.quorumRequests("music")...)
-	r.awaitSweep()
-	versions := r.versions("photos", "key")
-	versions.Target = r.backend()
-	if reply := r.expect(r.link, nil, versions, r.objects(), r.pull()); len(reply.Body) == 0 {
-		t.Error("the pull returned no content")
-	}
+	bubble.Test(t, func(t *testing.T) {
+		r := newRegrouping(t, 1, 2, 3)
+		r.expect(r.link, nil, r.store("photos", "key"), r.store("music", "key"))
+		r.adopt(r.layout.EditGroups().ChangeGroups("", []foci.Group{2, 3}, nil))
+		r.expect(r.link, foci.NotReady, r.quorumRequests("photos")...)
+		r.expect(r.link, nil, r.quorumRequests("music")...)
+		r.awaitSweep()
+		versions := r.versions("photos", "key")
+		versions.Target = r.backend()
+		if reply := r.expect(r.link, nil, versions, r.objects(), r.pull()); len(reply.Body) == 0 {
+			t.Error("the pull returned no content")
+		}
 
-	r.advanceUntil(r.isFinished)
-	if reply := r.expect(r.link, nil, r.fetch("photos", "key")); len(reply.Body) > 0 {
-		t.Error("the group returned content after the change")
-	}
-	r.awaitSweep()
-	r.expect(r.link, foci.NotReady, r.query("photos", "key"))
+		r.advanceUntil(r.isFinished)
+		if reply := r.expect(r.link, nil, r.fetch("photos", "key")); len(reply.Body) > 0 {
+			t.Error("the group returned content after the change")
+		}
+		r.awaitSweep()
+		r.expect(r.link, foci.NotReady, r.query("photos", "key"))
+	})
 }
 
 func TestFormerGroupReleasesWaitersAndHints(t *testing.T) {
 	t.Parallel()
-	r := newRegrouping(t, 1, 2, 3)
-	r.expect(r.link, nil, r.store("photos", "key"), r.hint("photos", "key"))
-	q, ended := r.query("photos", "absent"), make(chan error, 1)
-	go func() {
-		_, err := ask(t, r.link, wire.MethodAwait, (&wire.Await{Target: q.Target, ID: q.ID, Scope: q.Scope, Wait: wire.MaxAwait}).Append(nil), nil)
-		ended <- err
-	}()
-	soon(t, "the request waits", func() bool { return r.node.Awaiting() == 1 })
-	r.adopt(r.layout.EditGroups().ChangeGroups("", []foci.Group{2, 3}, nil))
-	if waiting, err := r.node.Awaiting(), <-ended; waiting != 0 || !errors.Is(err, foci.StaleLayout) {
-		t.Errorf("%d requests kept waiting, and the response is %v", waiting, err)
-	}
-	r.expect(r.link, foci.NotReady, &wire.Buckets{Target: r.backend()})
-	soon(t, "the hint for the unreachable group is dropped", func() bool { return r.node.Status().Backends[0].Hints == 0 })
+	bubble.Test(t, func(t *testing.T) {
+		r := newRegrouping(t, 1, 2, 3)
+		r.expect(r.link, nil, r.store("photos", "key"), r.hint("photos", "key"))
+		q, ended := r.query("photos", "absent"), make(chan error, 1)
+		go func() {
+			_, err := ask(t, r.link, wire.MethodAwait, (&wire.Await{Target: q.Target, ID: q.ID, Scope: q.Scope, Wait: wire.MaxAwait}).Append(nil), nil)
+			ended <- err
+		}()
+		soon(t, "the request waits", func() bool { return r.node.Awaiting() == 1 })
+		r.adopt(r.layout.EditGroups().ChangeGroups("", []foci.Group{2, 3}, nil))
+		if waiting, err := r.node.Awaiting(), <-ended; waiting != 0 || !errors.Is(err, foci.StaleLayout) {
+			t.Errorf("%d requests kept waiting, and the response is %v", waiting, err)
+		}
+		r.expect(r.link, foci.NotReady, &wire.Buckets{Target: r.backend()})
+		soon(t, "the hint for the unreachable group is dropped", func() bool { return r.node.Status().Backends[0].Hints == 0 })
+	})
 }
 
 func TestComparisonsWaitForSweep(t *testing.T) {
 	t.Parallel()
-	r := newRegrouping(t, 1, 2, 3)
-	r.expect(r.link, nil, r.store("photos", "key"))
-	r.disk.hang(t, segmentReads) // The sweep must read the record that it drops.
-	r.adopt(r.layout.EditGroups().ChangeGroups("", []foci.Group{2, 3}, nil))
-	r.advanceUntil(r.isFinished)
-	objects := r.objects()
-	r.expect(r.link, foci.Busy, objects, &wire.Sums{Target: objects.Target, Compared: objects.Compared, To: 1, Cells: objects.Cells})
-	r.disk.thaw()
-	r.awaitSweep()
-	r.expect(r.link, nil, objects)
+	bubble.Test(t, func(t *testing.T) {
+		r := newRegrouping(t, 1, 2, 3)
+		r.expect(r.link, nil, r.store("photos", "key"))
+		r.disk.hang(t, segmentReads) // The sweep must read the record that it drops.
+		r.adopt(r.layout.EditGroups().ChangeGroups("", []foci.Group{2, 3}, nil))
+		r.advanceUntil(r.isFinished)
+		objects := r.objects()
+		r.expect(r.link, foci.Busy, objects, &wire.Sums{Target: objects.Target, Compared: objects.Compared, To: 1, Cells: objects.Cells})
+		r.disk.thaw()
+		r.awaitSweep()
+		r.expect(r.link, nil, objects)
+	})
 }
 
 func TestRepairsInUnsettledBucket(t *testing.T) {
 	t.Parallel()
-	r := newRegrouping(t, 1, 2, 3)
-	doubted := r.store("photos", "doubted")
-	r.expect(r.link, nil, doubted)
-	if err := r.node.OwnBackend(r.backend().Backend).Promises().Distrust(doubted.Record.ID, doubted.Record.Version, true); err != nil {
-		t.Fatal(err)
-	}
-	r.adopt(r.layout.EditGroups().ChangeGroups("", []foci.Group{1, 2}, nil))
-	r.expect(r.link, nil, r.repairPage(doubted))
-	r.expect(r.link, nil, r.heldBelowPromise("photos", "b"), r.query("photos", "doubted"))
+	bubble.Test(t, func(t *testing.T) {
+		r := newRegrouping(t, 1, 2, 3)
+		doubted := r.store("photos", "doubted")
+		r.expect(r.link, nil, doubted)
+		if err := r.node.OwnBackend(r.backend().Backend).Promises().Distrust(doubted.Record.ID, doubted.Record.Version, true); err != nil {
+			t.Fatal(err)
+		}
+		r.adopt(r.layout.EditGroups().ChangeGroups("", []foci.Group{1, 2}, nil))
+		r.expect(r.link, nil, r.repairPage(doubted))
+		r.expect(r.link, nil, r.heldBelowPromise("photos", "b"), r.query("photos", "doubted"))
 
-	r.advanceUntil(r.isFinished)
-	r.awaitSweep()
-	r.expect(r.link, nil, r.heldBelowPromise("photos", "c"), r.query("photos", "doubted"), r.repairPage(doubted), r.objects(), r.pull())
+		r.advanceUntil(r.isFinished)
+		r.awaitSweep()
+		r.expect(r.link, nil, r.heldBelowPromise("photos", "c"), r.query("photos", "doubted"), r.repairPage(doubted), r.objects(), r.pull())
+	})
 }
 
 // repairPage returns the request with which read repair lists a stored record.
@@ -203,19 +212,21 @@ func (r *regrouping) heldBelowPromise(bucket, key string) *wire.Store {
 
 func TestReplicaRefusesCollectionInChangingBucket(t *testing.T) {
 	t.Parallel()
-	r := newRegrouping(t, 1)
-	r.adopt(r.layout.EditGroups().ChangeGroups("", []foci.Group{1, 2}, nil))
-	for bucket, want := range map[string]error{"photos": foci.Conflict, "music": nil} {
-		s := r.store(bucket, "key")
-		s.Record.Op, s.Record.Payload, s.Record.Size = record.OpRemove, nil, 0
-		s.Record.Seal()
-		r.expect(r.link, nil, s)
-		r.expect(r.link, want, &wire.Referenced{Target: s.Target, Object: s.Record.ID, Upload: foci.UploadID{1}})
-		reply := r.expect(r.link, nil, &wire.Removed{Target: r.backend(), Destroy: true, Objects: []wire.Tombstone{{Object: s.Record.ID, Version: s.Record.Version}}})
-		var destroyed wire.Verdicts
-		if err := codec.Unmarshal(reply.Head, &destroyed); err != nil || destroyed.Yes[0] != (want == nil) {
-			t.Errorf("%s: the tombstone is destroyed: %v (%v)", bucket, destroyed.Yes, err)
+	bubble.Test(t, func(t *testing.T) {
+		r := newRegrouping(t, 1)
+		r.adopt(r.layout.EditGroups().ChangeGroups("", []foci.Group{1, 2}, nil))
+		for bucket, want := range map[string]error{"photos": foci.Conflict, "music": nil} {
+			s := r.store(bucket, "key")
+			s.Record.Op, s.Record.Payload, s.Record.Size = record.OpRemove, nil, 0
+			s.Record.Seal()
+			r.expect(r.link, nil, s)
+			r.expect(r.link, want, &wire.Referenced{Target: s.Target, Object: s.Record.ID, Upload: foci.UploadID{1}})
+			reply := r.expect(r.link, nil, &wire.Removed{Target: r.backend(), Destroy: true, Objects: []wire.Tombstone{{Object: s.Record.ID, Version: s.Record.Version}}})
+			var destroyed wire.Verdicts
+			if err := codec.Unmarshal(reply.Head, &destroyed); err != nil || destroyed.Yes[0] != (want == nil) {
+				t.Errorf("%s: the tombstone is destroyed: %v (%v)", bucket, destroyed.Yes, err)
+			}
 		}
-	}
-	r.expect(r.link, foci.Conflict, &wire.Referenced{Target: target(r.layout), Object: r.query("photos", "unknown").ID, Upload: foci.UploadID{1}})
+		r.expect(r.link, foci.Conflict, &wire.Referenced{Target: target(r.layout), Object: r.query("photos", "unknown").ID, Upload: foci.UploadID{1}})
+	})
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/authtest"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/mesh"
@@ -119,11 +120,12 @@ func wantFrom(t *testing.T, err error, kind foci.Kind, author *node.Node) {
 
 func TestForwarding(t *testing.T) {
 	t.Parallel()
-	p := newForwardingPair(t)
-	web := p.client(t, "web", "photos=rw,secret=rw,limited=rw")
-	replicas := []*mesh.Link{web, p.dial(t, p.target)}
+	bubble.Test(t, func(t *testing.T) {
+		p := newForwardingPair(t)
+		web := p.client(t, "web", "photos=rw,secret=rw,limited=rw")
+		replicas := []*mesh.Link{web, p.dial(t, p.target)}
 
-	t.Run("both replicas store the payload", func(t *testing.T) {
+		t.Log("both replicas store the payload")
 		for _, s := range []*wire.Store{p.store("photos", "small"), p.large("photos", "plain"), p.large("secret", "encrypted")} {
 			if own, copied := p.write(t, web, s, p.target.ID(), nil); own != nil || copied != nil {
 				t.Fatalf("%v: %v, %v", s.Record.Name, own, copied)
@@ -136,20 +138,16 @@ func TestForwarding(t *testing.T) {
 				}
 			}
 		}
-	})
-	t.Run("the target validates its own head", func(t *testing.T) {
+		t.Log("the target validates its own head")
 		_, copied := p.write(t, web, p.large("photos", "hash"), p.target.ID(), func(s *wire.Store) { s.Record.Hash = record.Hash{1} })
 		wantFrom(t, copied, foci.Invalid, p.target)
-	})
-	t.Run("the target applies its deny list", func(t *testing.T) {
-		_, copied := p.write(t, p.client(t, "lost", "photos=rw"), p.large("photos", "lost"), p.target.ID(), nil)
+		t.Log("the target applies its deny list")
+		_, copied = p.write(t, p.client(t, "lost", "photos=rw"), p.large("photos", "lost"), p.target.ID(), nil)
 		wantFrom(t, copied, foci.Denied, p.target)
-	})
-	t.Run("the target is unknown", func(t *testing.T) {
-		_, copied := p.write(t, web, p.large("photos", "unknown"), foci.NodeID{7}, nil)
+		t.Log("the target is unknown")
+		_, copied = p.write(t, web, p.large("photos", "unknown"), foci.NodeID{7}, nil)
 		wantFrom(t, copied, foci.NoRoute, p.node)
-	})
-	t.Run("a client without the right uses nothing", func(t *testing.T) {
+		t.Log("a client without the right uses nothing")
 		before := p.node.Mesh().Forwarder
 		own, copied := p.write(t, p.client(t, "reader", "photos=r"), p.large("photos", "read-only"), p.target.ID(), nil)
 		wantFrom(t, own, foci.Denied, p.node)
@@ -157,16 +155,18 @@ func TestForwarding(t *testing.T) {
 		if after := p.node.Mesh().Forwarder; after.Uploads != before.Uploads || after.Now != 0 || after.Bytes != before.Bytes {
 			t.Errorf("the forwarder's counters went from %+v to %+v", before, after)
 		}
+		t.Log("each replica applies the quota")
+		p.wantQuota(t, web)
+		t.Log("the forwarder traces the copy")
+		p.wantTrace(t, web)
+		testwait.Until(t, time.Minute, "the forwarder has freed everything", func() error {
+			if s := p.node.Mesh(); s.Forwarder.Now+s.Forwarder.Retained != 0 || s.Forwarder.Done != 5 {
+				return fmt.Errorf("%+v", s.Forwarder)
+			}
+			return nil
+		})
+		p.wantDenials(t)
 	})
-	t.Run("each replica applies the quota", func(t *testing.T) { p.wantQuota(t, web) })
-	t.Run("the forwarder traces the copy", func(t *testing.T) { p.wantTrace(t, web) })
-	testwait.Until(t, time.Minute, "the forwarder has freed everything", func() error {
-		if s := p.node.Mesh(); s.Forwarder.Now+s.Forwarder.Retained != 0 || s.Forwarder.Done != 5 {
-			return fmt.Errorf("%+v", s.Forwarder)
-		}
-		return nil
-	})
-	p.wantDenials(t)
 }
 
 // wantQuota fills a bucket through the forwarder. A copy is also refused if its upload names a bucket

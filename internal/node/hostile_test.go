@@ -21,6 +21,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
@@ -33,8 +34,7 @@ func dial(t testing.TB, n *node.Node) *mesh.Link {
 
 func dialWith(t testing.TB, n *node.Node, cfg mesh.Config) *mesh.Link {
 	t.Helper()
-	// A bare link does not resend requests, so a test process that is short of CPU time must not look like a dead node.
-	cfg.Timing.PingMisses = 1000
+	cfg.Network = bubble.Net(t)
 	m, err := mesh.New(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -192,59 +192,63 @@ func hostileQuestions(cfg *node.Config) []hostile {
 // stored of it, and the node goes on.
 func TestHostileRequests(t *testing.T) {
 	t.Parallel()
-	cfg := config(t)
-	n := start(t, cfg)
-	l := dial(t, n)
-	for _, c := range hostileQuestions(&cfg) {
-		if _, err := call(t, l, c.m); !errors.Is(err, c.want) {
-			t.Errorf("%s: %v, want %v", c.name, err, c.want)
+	bubble.Test(t, func(t *testing.T) {
+		cfg := config(t)
+		n := start(t, cfg)
+		l := dial(t, n)
+		for _, c := range hostileQuestions(&cfg) {
+			if _, err := call(t, l, c.m); !errors.Is(err, c.want) {
+				t.Errorf("%s: %v, want %v", c.name, err, c.want)
+			}
 		}
-	}
-	for _, method := range []wire.Method{0, 5, 99, 65535} {
-		if _, err := ask(t, l, method, []byte("x"), nil); !errors.Is(err, foci.Protocol) {
-			t.Errorf("method %d: %v", method, err)
+		for _, method := range []wire.Method{0, 5, 99, 65535} {
+			if _, err := ask(t, l, method, []byte("x"), nil); !errors.Is(err, foci.Protocol) {
+				t.Errorf("method %d: %v", method, err)
+			}
 		}
-	}
-	unknown := wire.Ask{What: "password"}
-	if _, err := ask(t, l, wire.MethodStatus, unknown.Append(nil), nil); !errors.Is(err, foci.Invalid) {
-		t.Errorf("unknown status: %v", err)
-	}
-	if s := n.Status().Backends[0]; s.Records != 0 || s.ReadOnly != "" || s.NotReady != "" {
-		t.Fatalf("after all that the backend is %+v", s)
-	}
-	serves(t, cfg.Layout, l)
+		unknown := wire.Ask{What: "password"}
+		if _, err := ask(t, l, wire.MethodStatus, unknown.Append(nil), nil); !errors.Is(err, foci.Invalid) {
+			t.Errorf("unknown status: %v", err)
+		}
+		if s := n.Status().Backends[0]; s.Records != 0 || s.ReadOnly != "" || s.NotReady != "" {
+			t.Fatalf("after all that the backend is %+v", s)
+		}
+		serves(t, cfg.Layout, l)
+	})
 }
 
 // TestForwardRefused: what may not be passed on is refused, each for its reason.
 func TestForwardRefused(t *testing.T) {
 	t.Parallel()
-	cfg := config(t)
-	n := start(t, cfg)
-	l := dial(t, n)
-	inner := query(cfg.Layout).Append(nil)
-	other := foci.NodeID{9}
-	nested := wire.Forward{Node: n.ID(), Method: wire.MethodQuery, Class: foci.Reg, Head: inner}
-	for name, c := range map[string]struct {
-		f    wire.Forward
-		want foci.Kind
-	}{
-		"to nobody":          {wire.Forward{Node: other, Method: wire.MethodQuery, Class: foci.Reg, Head: inner}, foci.NoRoute},
-		"to itself":          {wire.Forward{Node: n.ID(), Method: wire.MethodQuery, Class: foci.Reg, Head: inner}, foci.Invalid},
-		"a forward":          {wire.Forward{Node: other, Method: wire.MethodForward, Class: foci.Reg, Head: nested.Append(nil)}, foci.Denied},
-		"routes":             {wire.Forward{Node: other, Method: wire.MethodRoutes, Class: foci.State}, foci.Denied},
-		"an unknown method":  {wire.Forward{Node: other, Method: 999, Class: foci.Reg}, foci.Denied},
-		"bulk as ping":       {wire.Forward{Node: other, Method: wire.MethodStore, Class: foci.Ping}, foci.Denied},
-		"bulk as state":      {wire.Forward{Node: other, Method: wire.MethodStore, Class: foci.State}, foci.Denied},
-		"no class at all":    {wire.Forward{Node: other, Method: wire.MethodQuery, Class: 99}, foci.Protocol},
-		"to nobody's number": {wire.Forward{Method: wire.MethodQuery, Class: foci.Reg}, foci.NoRoute},
-	} {
-		for _, body := range []int{0, 1 << 20} {
-			if _, err := ask(t, l, wire.MethodForward, c.f.Append(nil), make([]byte, body)); !errors.Is(err, c.want) {
-				t.Errorf("%s, %d bytes: %v, want %v", name, body, err, c.want)
+	bubble.Test(t, func(t *testing.T) {
+		cfg := config(t)
+		n := start(t, cfg)
+		l := dial(t, n)
+		inner := query(cfg.Layout).Append(nil)
+		other := foci.NodeID{9}
+		nested := wire.Forward{Node: n.ID(), Method: wire.MethodQuery, Class: foci.Reg, Head: inner}
+		for name, c := range map[string]struct {
+			f    wire.Forward
+			want foci.Kind
+		}{
+			"to nobody":          {wire.Forward{Node: other, Method: wire.MethodQuery, Class: foci.Reg, Head: inner}, foci.NoRoute},
+			"to itself":          {wire.Forward{Node: n.ID(), Method: wire.MethodQuery, Class: foci.Reg, Head: inner}, foci.Invalid},
+			"a forward":          {wire.Forward{Node: other, Method: wire.MethodForward, Class: foci.Reg, Head: nested.Append(nil)}, foci.Denied},
+			"routes":             {wire.Forward{Node: other, Method: wire.MethodRoutes, Class: foci.State}, foci.Denied},
+			"an unknown method":  {wire.Forward{Node: other, Method: 999, Class: foci.Reg}, foci.Denied},
+			"bulk as ping":       {wire.Forward{Node: other, Method: wire.MethodStore, Class: foci.Ping}, foci.Denied},
+			"bulk as state":      {wire.Forward{Node: other, Method: wire.MethodStore, Class: foci.State}, foci.Denied},
+			"no class at all":    {wire.Forward{Node: other, Method: wire.MethodQuery, Class: 99}, foci.Protocol},
+			"to nobody's number": {wire.Forward{Method: wire.MethodQuery, Class: foci.Reg}, foci.NoRoute},
+		} {
+			for _, body := range []int{0, 1 << 20} {
+				if _, err := ask(t, l, wire.MethodForward, c.f.Append(nil), make([]byte, body)); !errors.Is(err, c.want) {
+					t.Errorf("%s, %d bytes: %v, want %v", name, body, err, c.want)
+				}
 			}
 		}
-	}
-	serves(t, cfg.Layout, l)
+		serves(t, cfg.Layout, l)
+	})
 }
 
 // serves checks that a good put is taken, and found again.
@@ -264,46 +268,48 @@ func serves(t testing.TB, l *layout.Layout, k *mesh.Link) {
 // TestEdgeRequests is what is odd and allowed.
 func TestEdgeRequests(t *testing.T) {
 	t.Parallel()
-	cfg := config(t)
-	n := start(t, cfg)
-	l := dial(t, n)
-	serves(t, cfg.Layout, l)
-	fetch := &wire.Fetch{Target: target(cfg.Layout), ID: query(cfg.Layout).ID, Offset: 100, MaxBytes: 100}
-	r, err := call(t, l, fetch)
-	var log wire.FetchReply
-	if err != nil || codec.Unmarshal(r.Head, &log) != nil || len(log.Entries) != 1 || log.Entries[0].Bytes != 0 || len(r.Body) != 0 {
-		t.Errorf("fetch behind the end: %+v, %v", log, err)
-	}
-	list := &wire.List{Target: target(cfg.Layout), Bucket: "bucket", Limit: 1<<32 - 1}
-	list.Backend = cfg.Layout.Backends[0].ID
-	r, err = call(t, l, list)
-	var page wire.ListReply
-	if err != nil || codec.Unmarshal(r.Head, &page) != nil || len(page.Keys) != 1 || page.More {
-		t.Errorf("list without a limit: %+v, %v", page, err)
-	}
-	for _, what := range []string{status.AskNode, status.AskMesh, status.AskTxns} {
-		a := wire.Ask{What: what}
-		if r, err := ask(t, l, wire.MethodStatus, a.Append(nil), nil); err != nil || !bytes.HasPrefix(r.Body, []byte("{")) {
-			t.Errorf("status %s: %v", what, err)
+	bubble.Test(t, func(t *testing.T) {
+		cfg := config(t)
+		n := start(t, cfg)
+		l := dial(t, n)
+		serves(t, cfg.Layout, l)
+		fetch := &wire.Fetch{Target: target(cfg.Layout), ID: query(cfg.Layout).ID, Offset: 100, MaxBytes: 100}
+		r, err := call(t, l, fetch)
+		var log wire.FetchReply
+		if err != nil || codec.Unmarshal(r.Head, &log) != nil || len(log.Entries) != 1 || log.Entries[0].Bytes != 0 || len(r.Body) != 0 {
+			t.Errorf("fetch behind the end: %+v, %v", log, err)
 		}
-	}
-	if r, err := ask(t, l, wire.MethodLayout, nil, nil); err != nil || !bytes.Contains(r.Body, []byte(`"test"`)) {
-		t.Errorf("layout: %v", err)
-	}
-	// A transport client is in no node's state, whatever it tells.
-	tell := wire.Routes{All: true, Routes: []wire.Route{{Node: foci.NodeID{1}, Incarnation: 1, Role: foci.RoleData, Addrs: []string{"10.0.0.1:1:2-0"}}}}
-	for range 2 {
-		var told wire.Routes
-		r, err := ask(t, l, wire.MethodRoutes, tell.Append(nil), nil)
-		if err != nil || codec.Unmarshal(r.Head, &told) != nil || len(told.Routes) == 0 {
-			t.Fatalf("routes: %+v, %v", told, err)
+		list := &wire.List{Target: target(cfg.Layout), Bucket: "bucket", Limit: 1<<32 - 1}
+		list.Backend = cfg.Layout.Backends[0].ID
+		r, err = call(t, l, list)
+		var page wire.ListReply
+		if err != nil || codec.Unmarshal(r.Head, &page) != nil || len(page.Keys) != 1 || page.More {
+			t.Errorf("list without a limit: %+v, %v", page, err)
 		}
-		for _, e := range told.Routes {
-			if e.Node == (foci.NodeID{1}) {
-				t.Error("a transport client has told routes")
+		for _, what := range []string{status.AskNode, status.AskMesh, status.AskTxns} {
+			a := wire.Ask{What: what}
+			if r, err := ask(t, l, wire.MethodStatus, a.Append(nil), nil); err != nil || !bytes.HasPrefix(r.Body, []byte("{")) {
+				t.Errorf("status %s: %v", what, err)
 			}
 		}
-	}
+		if r, err := ask(t, l, wire.MethodLayout, nil, nil); err != nil || !bytes.Contains(r.Body, []byte(`"test"`)) {
+			t.Errorf("layout: %v", err)
+		}
+		// A transport client is in no node's state, whatever it tells.
+		tell := wire.Routes{All: true, Routes: []wire.Route{{Node: foci.NodeID{1}, Incarnation: 1, Role: foci.RoleData, Addrs: []string{"10.0.0.1:1:2-0"}}}}
+		for range 2 {
+			var told wire.Routes
+			r, err := ask(t, l, wire.MethodRoutes, tell.Append(nil), nil)
+			if err != nil || codec.Unmarshal(r.Head, &told) != nil || len(told.Routes) == 0 {
+				t.Fatalf("routes: %+v, %v", told, err)
+			}
+			for _, e := range told.Routes {
+				if e.Node == (foci.NodeID{1}) {
+					t.Error("a transport client has told routes")
+				}
+			}
+		}
+	})
 }
 
 // earlierEnds are the numbers of bytes that earlier builds did not have at the end of a
@@ -324,84 +330,88 @@ func earlierEnds(m codec.Message) []int {
 func TestMalformedHeads(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	cfg := config(t)
-	n := start(t, cfg)
-	l := dial(t, n)
-	serves(t, cfg.Layout, l)
-	rng := rand.New(rand.NewPCG(1, 2))
-	list := &wire.List{Target: target(cfg.Layout), Bucket: "bucket"}
-	list.Backend = cfg.Layout.Backends[0].ID
-	have := &wire.Have{Target: target(cfg.Layout), ID: query(cfg.Layout).ID, Version: foci.Version{Time: 1, Nonce: 1}}
-	for _, m := range []codec.Message{
-		query(cfg.Layout), store(cfg.Layout, "key", "x"), have, list,
-		&wire.Fetch{Target: target(cfg.Layout), ID: query(cfg.Layout).ID, MaxBytes: 10},
-	} {
-		head := m.Append(nil)
-		for at := range head {
-			if slices.Contains(earlierEnds(m), len(head)-at) {
-				continue // it ends as an earlier build ends it
+	bubble.Test(t, func(t *testing.T) {
+		cfg := config(t)
+		n := start(t, cfg)
+		l := dial(t, n)
+		serves(t, cfg.Layout, l)
+		rng := rand.New(rand.NewPCG(1, 2))
+		list := &wire.List{Target: target(cfg.Layout), Bucket: "bucket"}
+		list.Backend = cfg.Layout.Backends[0].ID
+		have := &wire.Have{Target: target(cfg.Layout), ID: query(cfg.Layout).ID, Version: foci.Version{Time: 1, Nonce: 1}}
+		for _, m := range []codec.Message{
+			query(cfg.Layout), store(cfg.Layout, "key", "x"), have, list,
+			&wire.Fetch{Target: target(cfg.Layout), ID: query(cfg.Layout).ID, MaxBytes: 10},
+		} {
+			head := m.Append(nil)
+			for at := range head {
+				if slices.Contains(earlierEnds(m), len(head)-at) {
+					continue // it ends as an earlier build ends it
+				}
+				if _, err := ask(t, l, methodOf(m), head[:at], nil); !errors.Is(err, foci.Protocol) {
+					t.Fatalf("%T cut at %d: %v", m, at, err)
+				}
+				b := bytes.Clone(head)
+				b[at] ^= byte(1 + rng.IntN(255))
+				_, _ = ask(t, l, methodOf(m), b, nil) // it is answered; some bytes do not matter
 			}
-			if _, err := ask(t, l, methodOf(m), head[:at], nil); !errors.Is(err, foci.Protocol) {
-				t.Fatalf("%T cut at %d: %v", m, at, err)
+			for at := 0; at+4 <= len(head); at++ {
+				b := bytes.Clone(head)
+				binary.LittleEndian.PutUint32(b[at:], 1<<32-1)
+				_, _ = ask(t, l, methodOf(m), b, nil)
 			}
-			b := bytes.Clone(head)
-			b[at] ^= byte(1 + rng.IntN(255))
-			_, _ = ask(t, l, methodOf(m), b, nil) // it is answered; some bytes do not matter
 		}
-		for at := 0; at+4 <= len(head); at++ {
-			b := bytes.Clone(head)
-			binary.LittleEndian.PutUint32(b[at:], 1<<32-1)
-			_, _ = ask(t, l, methodOf(m), b, nil)
-		}
-	}
-	serves(t, cfg.Layout, l)
+		serves(t, cfg.Layout, l)
+	})
 }
 
 // TestManyReads: more reads at a time than a node serves are told to come back,
 // and all that are served end before the node does.
 func TestManyReads(t *testing.T) {
-	cfg := config(t)
-	n := start(t, cfg)
-	l := dial(t, n)
-	size := testmain.Size(512<<10, foci.MaxPayload) // Either size exceeds a stream's credit.
-	big := store(cfg.Layout, "key", strings.Repeat("x", size))
-	if _, err := call(t, l, big); err != nil {
-		t.Fatal(err)
-	}
-	f := &wire.Fetch{Target: target(cfg.Layout), ID: query(cfg.Layout).ID, MaxBytes: foci.MaxPayload}
-	const reads = 300
-	ends := make(chan error, reads)
-	for range reads {
-		q := &mesh.Request{Class: foci.Bulk, Method: wire.MethodFetch, Head: f.Append(nil)}
-		q.Done = func(r *mesh.Reply, err error) {
-			if err == nil && len(r.Body) != size {
-				err = fmt.Errorf("%d bytes", len(r.Body))
+	bubble.Test(t, func(t *testing.T) {
+		cfg := config(t)
+		n := start(t, cfg)
+		l := dial(t, n)
+		size := testmain.Size(512<<10, foci.MaxPayload) // Either size exceeds a stream's credit.
+		big := store(cfg.Layout, "key", strings.Repeat("x", size))
+		if _, err := call(t, l, big); err != nil {
+			t.Fatal(err)
+		}
+		f := &wire.Fetch{Target: target(cfg.Layout), ID: query(cfg.Layout).ID, MaxBytes: foci.MaxPayload}
+		const reads = 300
+		ends := make(chan error, reads)
+		for range reads {
+			q := &mesh.Request{Class: foci.Bulk, Method: wire.MethodFetch, Head: f.Append(nil)}
+			q.Done = func(r *mesh.Reply, err error) {
+				if err == nil && len(r.Body) != size {
+					err = fmt.Errorf("%d bytes", len(r.Body))
+				}
+				ends <- err
 			}
-			ends <- err
+			if err := l.Send(q); err != nil {
+				ends <- err
+			}
 		}
+		served := 0
+		for range reads {
+			switch err := <-ends; {
+			case err == nil:
+				served++
+			case !errors.Is(err, foci.Busy):
+				t.Error(err)
+			}
+		}
+		if served == 0 {
+			t.Error("nothing was served")
+		}
+		last := make(chan error, 1)
+		q := &mesh.Request{Class: foci.Bulk, Method: wire.MethodFetch, Head: f.Append(nil), Done: func(_ *mesh.Reply, err error) { last <- err }}
 		if err := l.Send(q); err != nil {
-			ends <- err
+			t.Fatal(err)
 		}
-	}
-	served := 0
-	for range reads {
-		switch err := <-ends; {
-		case err == nil:
-			served++
-		case !errors.Is(err, foci.Busy):
-			t.Error(err)
+		if err := n.Close(); err != nil { // while a read is under way
+			t.Fatal(err)
 		}
-	}
-	if served == 0 {
-		t.Error("nothing was served")
-	}
-	last := make(chan error, 1)
-	q := &mesh.Request{Class: foci.Bulk, Method: wire.MethodFetch, Head: f.Append(nil), Done: func(_ *mesh.Reply, err error) { last <- err }}
-	if err := l.Send(q); err != nil {
-		t.Fatal(err)
-	}
-	if err := n.Close(); err != nil { // while a read is under way
-		t.Fatal(err)
-	}
-	<-last
+		<-last
+	})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -27,16 +28,15 @@ type hangingCluster struct {
 	client *client.Client
 }
 
-func startHangingCluster(t *testing.T, hungAfter time.Duration) *hangingCluster {
+// startHangingCluster starts three nodes that report a disk as hung after the given time.
+func startHangingCluster(t *testing.T, after time.Duration) *hangingCluster {
 	c := &hangingCluster{t: t}
 	var err error
-	c.Cluster, err = testcluster.New(testcluster.Config{Dir: "/cluster", Tables: testcluster.Nodes(3), Groups: 3, Change: func(i int, cfg *node.Config) {
+	c.Cluster = testcluster.Start(t, testcluster.Config{Dir: "/cluster", Tables: testcluster.Nodes(3), Groups: 3, Change: func(i int, cfg *node.Config) {
 		c.disks[i] = newBlockingDisk()
-		cfg.FS, cfg.HungAfter, cfg.KeepersNow = c.disks[i], hungAfter, true
+		cfg.FS, cfg.HungAfter = c.disks[i], after
 	}})
-	c.must(err)
-	t.Cleanup(func() { c.must(c.Close()) })
-	c.client, err = client.Dial(t.Context(), client.Config{Remotes: c.Addrs})
+	c.client, err = client.Dial(t.Context(), client.Config{Network: bubble.Net(t), Remotes: c.Addrs})
 	c.must(err)
 	t.Cleanup(func() { c.must(c.client.Close()) })
 	c.must(c.put(foci.All, "before"))
@@ -96,89 +96,97 @@ func (c *hangingCluster) awaitEvent(what string) {
 
 func TestHungDiskLeavesTheQuorumAndRejoins(t *testing.T) {
 	t.Parallel()
-	c := startHangingCluster(t, hungAfter)
-	n2 := c.Nodes[1]
-	c.disks[1].hang(t, under(n2.Status().Backends[0].Dir))
-	testwait.True(t, hungPatience, "the idle node notices", func() bool { return anyHung(n2) })
-	c.awaitEvent("disk is hung")
+	bubble.Test(t, func(t *testing.T) {
+		c := startHangingCluster(t, hungAfter)
+		n2 := c.Nodes[1]
+		c.disks[1].hang(t, under(n2.Status().Backends[0].Dir))
+		testwait.True(t, hungPatience, "the idle node notices", func() bool { return anyHung(n2) })
+		c.awaitEvent("disk is hung")
 
-	// A request that needs every group fails, which shows that the backend does not make it wait.
-	if c.put(foci.All, "all") == nil || c.get(c.session(foci.All), "before") == nil || c.list(foci.All) == nil {
-		t.Error("a request that needs the hung disk succeeded")
-	}
-	const missed = 20
-	for i := range missed {
-		key := fmt.Sprint("key", i)
-		c.must(c.put(foci.Quorum, key))
-		c.must(c.get(c.session(foci.Quorum), key))
-		c.must(c.list(foci.Quorum))
-	}
-	c.must(c.client.CreateBucket(t.Context(), "created", client.BucketOptions{}))
-	testwait.True(t, hungPatience, "the node adopts the new layout", func() bool { return n2.Layout().Epoch > c.Layout.Epoch })
+		// A request that needs every group fails, which shows that the backend does not make it wait.
+		if c.put(foci.All, "all") == nil || c.get(c.session(foci.All), "before") == nil || c.list(foci.All) == nil {
+			t.Error("a request that needs the hung disk succeeded")
+		}
+		const missed = 20
+		for i := range missed {
+			key := fmt.Sprint("key", i)
+			c.must(c.put(foci.Quorum, key))
+			c.must(c.get(c.session(foci.Quorum), key))
+			c.must(c.list(foci.Quorum))
+		}
+		c.must(c.client.CreateBucket(t.Context(), "created", client.BucketOptions{}))
+		testwait.True(t, hungPatience, "the node adopts the new layout", func() bool { return n2.Layout().Epoch > c.Layout.Epoch })
 
-	c.disks[1].thaw()
-	c.awaitEvent("disk has recovered")
-	testwait.True(t, hungPatience, "the backend catches up", func() bool {
-		b := n2.Status().Backends[0]
-		return !b.Hung && b.Objects > missed && n2.OwnBackend(b.ID).Epoch() == n2.Layout().Epoch
+		c.disks[1].thaw()
+		c.awaitEvent("disk has recovered")
+		testwait.True(t, hungPatience, "the backend catches up", func() bool {
+			b := n2.Status().Backends[0]
+			return !b.Hung && b.Objects > missed && n2.OwnBackend(b.ID).Epoch() == n2.Layout().Epoch
+		})
+		c.must(c.put(foci.All, "after"))
 	})
-	c.must(c.put(foci.All, "after"))
 }
 
 func TestHungDiskCanBeReplaced(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := startHangingCluster(t, hungAfter)
-	n2 := c.Nodes[1]
-	old := n2.Status().Backends[0]
-	c.disks[1].hang(t, under(old.Dir))
-	testwait.True(t, hungPatience, "the node notices", func() bool { return anyHung(n2) })
-	for _, change := range []*layout.Change{
-		{AddBackends: []layout.Backend{{Node: n2.ID(), Group: old.Group, Dir: "/spare"}}},
-		{Remove: []foci.BackendID{old.ID}},
-	} {
-		_, err := n2.ChangeLayout(t.Context(), change, true)
-		c.must(err)
-		testwait.True(t, hungPatience, "the move ends", func() bool { return len(n2.Layout().Moves) == 0 })
-	}
-	c.must(c.get(c.session(foci.All), "before"))
-	c.must(c.put(foci.All, "after"))
+	bubble.Test(t, func(t *testing.T) {
+		c := startHangingCluster(t, hungAfter)
+		n2 := c.Nodes[1]
+		old := n2.Status().Backends[0]
+		c.disks[1].hang(t, under(old.Dir))
+		testwait.True(t, hungPatience, "the node notices", func() bool { return anyHung(n2) })
+		for _, change := range []*layout.Change{
+			{AddBackends: []layout.Backend{{Node: n2.ID(), Group: old.Group, Dir: "/spare"}}},
+			{Remove: []foci.BackendID{old.ID}},
+		} {
+			_, err := n2.ChangeLayout(t.Context(), change, true)
+			c.must(err)
+			testwait.True(t, hungPatience, "the move ends", func() bool { return len(n2.Layout().Moves) == 0 })
+		}
+		c.must(c.get(c.session(foci.All), "before"))
+		c.must(c.put(foci.All, "after"))
+	})
 }
 
 // TestHungKeeperLeaderIsReplaced hangs the whole disk of the node that leads the keepers.
 func TestHungKeeperLeaderIsReplaced(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := startHangingCluster(t, hungAfter)
-	leader := -1
-	testwait.True(t, hungPatience, "the keepers have a leader", func() bool {
-		l, err := c.client.Layout(t.Context())
-		for i := 0; err == nil && i < len(l.Keepers); i++ {
-			if k := &l.Keepers[i]; k.Leader {
-				leader = slices.IndexFunc(c.Nodes, func(n *node.Node) bool { return n.Status().Name == k.Name })
+	bubble.Test(t, func(t *testing.T) {
+		c := startHangingCluster(t, hungAfter)
+		leader := -1
+		testwait.True(t, hungPatience, "the keepers have a leader", func() bool {
+			l, err := c.client.Layout(t.Context())
+			for i := 0; err == nil && i < len(l.Keepers); i++ {
+				if k := &l.Keepers[i]; k.Leader {
+					leader = slices.IndexFunc(c.Nodes, func(n *node.Node) bool { return n.Status().Name == k.Name })
+				}
 			}
-		}
-		return leader >= 0
+			return leader >= 0
+		})
+		c.disks[leader].hang(t, func(vfs.Op) bool { return true })
+		testwait.True(t, hungPatience, "the node notices", func() bool { return c.Nodes[leader].Status().DirHung != "" })
+		other := c.Nodes[(leader+1)%3]
+		testwait.Until(t, hungPatience, "the layout changes", func() error {
+			_, err := other.ChangeLayout(t.Context(), &layout.Change{AddNodes: []layout.Node{{Name: "n4", Addrs: []route.Address{address(t)}}}}, true)
+			return err
+		})
+		c.must(c.put(foci.Quorum, "key"))
 	})
-	c.disks[leader].hang(t, func(vfs.Op) bool { return true })
-	testwait.True(t, hungPatience, "the node notices", func() bool { return c.Nodes[leader].Status().DirHung != "" })
-	other := c.Nodes[(leader+1)%3]
-	testwait.Until(t, hungPatience, "the layout changes", func() error {
-		_, err := other.ChangeLayout(t.Context(), &layout.Change{AddNodes: []layout.Node{{Name: "n4", Addrs: []route.Address{address(t)}}}}, true)
-		return err
-	})
-	c.must(c.put(foci.Quorum, "key"))
 }
 
 // TestHungDiskDoesNotBlockTheNodesOwnClient covers the S3 gateway, before the disk is reported.
 func TestHungDiskDoesNotBlockTheNodesOwnClient(t *testing.T) {
 	t.Parallel()
-	c := startHangingCluster(t, time.Hour)
-	own := client.Hosted(c.Nodes[1].Peer())
-	t.Cleanup(func() { c.must(own.Close()) })
-	c.disks[1].hang(t, segmentReads)
-	testwait.True(t, hungPatience, "a get asks the node's own disk first", func() bool {
-		c.must(c.get(own.Session(client.SessionOptions{}), "before"))
-		return c.disks[1].blocked.Load() > 0
+	bubble.Test(t, func(t *testing.T) {
+		c := startHangingCluster(t, time.Hour)
+		own := client.Hosted(c.Nodes[1].Peer())
+		t.Cleanup(func() { c.must(own.Close()) })
+		c.disks[1].hang(t, segmentReads)
+		testwait.True(t, hungPatience, "a get asks the node's own disk first", func() bool {
+			c.must(c.get(own.Session(client.SessionOptions{}), "before"))
+			return c.disks[1].blocked.Load() > 0
+		})
 	})
 }

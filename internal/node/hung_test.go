@@ -20,14 +20,15 @@ import (
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
 const (
-	hungAfter    = time.Second
-	hungPatience = time.Minute
+	hungAfter    = 10 * time.Second // hungAfter is the default of Config.HungAfter.
+	hungPatience = 2 * time.Minute
 )
 
 // blockingDisk is a file system in memory whose calls can be made to block.
@@ -103,7 +104,7 @@ func startTwoDisks(t *testing.T) *twoDisks {
 	}
 	d := &twoDisks{t: t, disk: newBlockingDisk(), layout: l, first: "/disk1"}
 	d.Node = start(t, node.Config{
-		Cluster: "test", Dir: "/data", Name: "a", Layout: l, Role: foci.RoleData, FS: d.disk, Grace: 50 * time.Millisecond, HungAfter: hungAfter,
+		Network: bubble.Net(t), Cluster: "test", Dir: "/data", Name: "a", Layout: l, Role: foci.RoleData, FS: d.disk,
 		Backends: []node.Backend{{Dir: d.first, Group: 1}, {Dir: "/disk2", Group: 2}},
 	})
 	return d
@@ -144,64 +145,68 @@ func (d *twoDisks) hangReads() {
 // has an unknown outcome, and a write that is refused as not applied stays so after the recovery.
 func TestHungWriteIsNeverReportedAsNotApplied(t *testing.T) {
 	t.Parallel()
-	d := startTwoDisks(t)
-	l := dial(t, d.Node)
-	d.put(l, 1, "before")
-	var writing atomic.Bool
-	d.disk.hang(t, func(op vfs.Op) bool {
-		log := op.Kind == errorfs.OpFileWrite && strings.Contains(op.Path, ".seg")
-		if log {
-			writing.Store(true)
-		}
-		return log || writing.Load() && under(d.first)(op)
-	})
-	inFlight := d.send(l, store(d.layout, "in flight", "content"))
-	testwait.True(t, hungPatience, "the write reaches the disk", writing.Load)
-	queued := d.send(l, store(d.layout, "queued", "content"))
+	bubble.Test(t, func(t *testing.T) {
+		d := startTwoDisks(t)
+		l := dial(t, d.Node)
+		d.put(l, 1, "before")
+		var writing atomic.Bool
+		d.disk.hang(t, func(op vfs.Op) bool {
+			log := op.Kind == errorfs.OpFileWrite && strings.Contains(op.Path, ".seg")
+			if log {
+				writing.Store(true)
+			}
+			return log || writing.Load() && under(d.first)(op)
+		})
+		inFlight := d.send(l, store(d.layout, "in flight", "content"))
+		testwait.True(t, hungPatience, "the write reaches the disk", writing.Load)
+		queued := d.send(l, store(d.layout, "queued", "content"))
 
-	if err := testwait.Receive(t, hungPatience, "the queued write is shed", queued); foci.KindOf(err) != foci.NotReady {
-		t.Errorf("the queued write: %v, want NotReady", err)
-	}
-	if _, err := call(t, l, store(d.layout, "later", "content")); foci.KindOf(err) != foci.NotReady {
-		t.Errorf("a later write: %v, want NotReady", err)
-	}
-	d.disk.thaw()
-	if err := testwait.Receive(t, hungPatience, "the write in flight ends", inFlight); err == nil || foci.KindOf(err).NotApplied() {
-		t.Errorf("the write in flight: %v, want an error that leaves its outcome open", err)
-	}
-	testwait.True(t, hungPatience, "the backend is back", func() bool { return !anyHung(d.Node) })
-	if _, err := call(t, l, store(d.layout, "after", "content")); err != nil {
-		t.Fatal(err)
-	}
-	for _, b := range d.Status().Backends {
-		if b.Group == 1 && b.Objects != 3 {
-			t.Errorf("the backend has %d objects, want 3: before, in flight and after", b.Objects)
+		if err := testwait.Receive(t, hungPatience, "the queued write is shed", queued); foci.KindOf(err) != foci.NotReady {
+			t.Errorf("the queued write: %v, want NotReady", err)
 		}
-	}
+		if _, err := call(t, l, store(d.layout, "later", "content")); foci.KindOf(err) != foci.NotReady {
+			t.Errorf("a later write: %v, want NotReady", err)
+		}
+		d.disk.thaw()
+		if err := testwait.Receive(t, hungPatience, "the write in flight ends", inFlight); err == nil || foci.KindOf(err).NotApplied() {
+			t.Errorf("the write in flight: %v, want an error that leaves its outcome open", err)
+		}
+		testwait.True(t, hungPatience, "the backend is back", func() bool { return !anyHung(d.Node) })
+		if _, err := call(t, l, store(d.layout, "after", "content")); err != nil {
+			t.Fatal(err)
+		}
+		for _, b := range d.Status().Backends {
+			if b.Group == 1 && b.Objects != 3 {
+				t.Errorf("the backend has %d objects, want 3: before, in flight and after", b.Objects)
+			}
+		}
+	})
 }
 
 func TestHungReadsDoNotStarveOtherBackends(t *testing.T) {
 	t.Parallel()
-	d := startTwoDisks(t)
-	l := dial(t, d.Node)
-	d.put(l, 1, "content")
-	d.put(l, 2, "content")
-	d.hangReads()
-	for range 256 { // twice the number of slots
-		d.send(l, d.fetch(1))
-	}
-	testwait.True(t, hungPatience, "reads block", func() bool { return d.disk.blocked.Load() > 0 })
-	if _, err := l.Call(t.Context(), foci.State, wire.MethodStatus, (&wire.Ask{What: status.AskNode}).Append(nil), nil); err != nil {
-		t.Errorf("status while reads are blocked: %v", err)
-	}
-	testwait.True(t, hungPatience, "the disk is reported", func() bool { return anyHung(d.Node) })
-	testwait.Until(t, hungPatience, "the other backend serves", func() error {
-		_, err := call(t, l, d.fetch(2))
-		return err
+	bubble.Test(t, func(t *testing.T) {
+		d := startTwoDisks(t)
+		l := dial(t, d.Node)
+		d.put(l, 1, "content")
+		d.put(l, 2, "content")
+		d.hangReads()
+		for range 256 { // twice the number of slots
+			d.send(l, d.fetch(1))
+		}
+		testwait.True(t, hungPatience, "reads block", func() bool { return d.disk.blocked.Load() > 0 })
+		if _, err := l.Call(t.Context(), foci.State, wire.MethodStatus, (&wire.Ask{What: status.AskNode}).Append(nil), nil); err != nil {
+			t.Errorf("status while reads are blocked: %v", err)
+		}
+		testwait.True(t, hungPatience, "the disk is reported", func() bool { return anyHung(d.Node) })
+		testwait.Until(t, hungPatience, "the other backend serves", func() error {
+			_, err := call(t, l, d.fetch(2))
+			return err
+		})
+		if _, err := call(t, l, d.fetch(1)); foci.KindOf(err) != foci.NotReady {
+			t.Errorf("a read of the hung disk: %v, want NotReady", err)
+		}
 	})
-	if _, err := call(t, l, d.fetch(1)); foci.KindOf(err) != foci.NotReady {
-		t.Errorf("a read of the hung disk: %v, want NotReady", err)
-	}
 }
 
 // TestHungReadDoesNotBlockItsChannel blocks the goroutine that reads the channel with a query, and
@@ -209,10 +214,10 @@ func TestHungReadsDoNotStarveOtherBackends(t *testing.T) {
 func TestHungReadDoesNotBlockItsChannel(t *testing.T) {
 	t.Parallel()
 	for _, side := range []string{"reader", "writer"} {
-		t.Run(side, func(t *testing.T) {
+		bubble.Run(t, side, func(t *testing.T) {
 			d := startTwoDisks(t)
 			// The link ignores missed pings, so only the node can close the channel.
-			l := dialWith(t, d.Node, mesh.Config{Cluster: "test", Role: foci.RoleTransport})
+			l := dialWith(t, d.Node, mesh.Config{Cluster: "test", Role: foci.RoleTransport, Timing: mesh.Timing{PingMisses: 1000}})
 			var blocked <-chan error
 			if side == "reader" {
 				d.put(l, 1, "content")

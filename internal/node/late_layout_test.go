@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/node/identity"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
@@ -25,27 +26,24 @@ func (d slowLayoutDisk) Rename(from, to string) error {
 // A script may send two dependent changes to different nodes, as with foci node add and foci backend add.
 func TestChangeWaitsForTheRequestersLayout(t *testing.T) {
 	t.Parallel()
-	const slow = 2
-	c, err := testcluster.New(testcluster.Config{
-		Dir: t.TempDir(), Tables: testcluster.Nodes(3), Groups: 3,
-		Change: func(i int, cfg *node.Config) {
-			cfg.KeepersNow = true
-			if i == slow {
-				cfg.FS = slowLayoutDisk{cfg.FS}
-			}
-		},
+	bubble.Test(t, func(t *testing.T) {
+		const slow = 2
+		c := testcluster.Start(t, testcluster.Config{
+			Tables: testcluster.Nodes(3), Groups: 3,
+			Change: func(i int, cfg *node.Config) {
+				if i == slow {
+					cfg.FS = slowLayoutDisk{cfg.FS}
+				}
+			},
+		})
+		p, nodes := c.Nodes[0].Peer(), c.Layout.Nodes
+		create := &status.ChangeRequest{Bucket: &status.BucketRequest{Name: "fresh", Groups: c.Layout.DefaultGroups}}
+		if _, err := p.ChangeLayout(t.Context(), nodes[0].ID, create, false); err != nil {
+			t.Fatal(err)
+		}
+		remove := &status.ChangeRequest{Bucket: &status.BucketRequest{Name: "fresh", Remove: true}}
+		if _, err := p.ChangeLayout(t.Context(), nodes[slow].ID, remove, true); err != nil {
+			t.Errorf("the slow node refuses a change that the requester's layout allows: %v", err)
+		}
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
-	p, nodes := c.Nodes[0].Peer(), c.Layout.Nodes
-	create := &status.ChangeRequest{Bucket: &status.BucketRequest{Name: "fresh", Groups: c.Layout.DefaultGroups}}
-	if _, err := p.ChangeLayout(t.Context(), nodes[0].ID, create, false); err != nil {
-		t.Fatal(err)
-	}
-	remove := &status.ChangeRequest{Bucket: &status.BucketRequest{Name: "fresh", Remove: true}}
-	if _, err := p.ChangeLayout(t.Context(), nodes[slow].ID, remove, true); err != nil {
-		t.Errorf("the slow node refuses a change that the requester's layout allows: %v", err)
-	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/damage"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -65,12 +66,14 @@ func TestLostSegmentIsRepaired(t *testing.T) {
 		{"deleted", 3, three, 20, 1000, deleteSegment},
 		{"shards", len(sixGroups), coded42(), 8, mediumSize, cutToNothing},
 	} {
-		t.Run(test.name, test.run)
+		t.Run(test.name, func(t *testing.T) {
+			t.Parallel()
+			bubble.Test(t, test.run)
+		})
 	}
 }
 
 func (test lostSegmentTest) run(t *testing.T) {
-	t.Parallel()
 	c := &codedCluster{movingCluster: newMovingCluster(t, test.nodes)}
 	disk := &staleListingFS{FS: testcluster.Unsynced(vfs.NewCrashable())}
 	c.disks[0] = disk

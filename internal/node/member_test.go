@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"net/netip"
 	"testing"
 	"time"
@@ -13,15 +12,17 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // member is a node that no layout knows: what it finds it finds by itself.
 func member(t testing.TB, change func(*node.Config), seeds ...route.Address) *node.Node {
 	t.Helper()
 	cfg := node.Config{
-		Cluster: "test", Dir: "/data", Role: foci.RoleData, FS: vfs.NewCrashable(), Grace: 50 * time.Millisecond,
+		Network: bubble.Net(t), Cluster: "test", Dir: "/data", Role: foci.RoleData, FS: vfs.NewCrashable(),
 		Addresses: []route.Bind{{Addr: address(t)}},
 	}
 	for _, s := range seeds {
@@ -84,7 +85,7 @@ func awaitQuorum(t testing.TB, n *node.Node) {
 
 func silent(t testing.TB) route.Address {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0") // accepts, and says nothing
+	ln, err := network.Listen(bubble.Net(t), "127.0.0.1:0") // accepts, and says nothing
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,41 +102,48 @@ func silent(t testing.TB) route.Address {
 // then attempts to connect to them all and officially join the cluster."
 func TestNewcomerLearnsTheClusterFromOneMember(t *testing.T) {
 	t.Parallel()
-	first := member(t, nil)
-	all := []*node.Node{first}
-	for range 4 {
-		all = append(all, member(t, nil, at(first)))
-	}
-	whole(t, all...)
-	newcomer := member(t, nil, at(all[3]))
-	whole(t, append(all, newcomer)...)
+	bubble.Test(t, func(t *testing.T) {
+		first := member(t, nil)
+		all := []*node.Node{first}
+		for range 4 {
+			all = append(all, member(t, nil, at(first)))
+		}
+		whole(t, all...)
+		newcomer := member(t, nil, at(all[3]))
+		whole(t, append(all, newcomer)...)
+	})
 }
 
 // TestOneLiveSeedIsEnough joins through the last of five seeds. TestDeadSeedsDelayNobody in package peer
 // checks the time that joining takes.
 func TestOneLiveSeedIsEnough(t *testing.T) {
 	t.Parallel()
-	first := member(t, nil)
-	second := member(t, nil, silent(t), address(t), silent(t), address(t), at(first))
-	whole(t, first, second)
+	bubble.Test(t, func(t *testing.T) {
+		first := member(t, nil)
+		second := member(t, nil, silent(t), address(t), silent(t), address(t), at(first))
+		whole(t, first, second)
+	})
 }
 
 // Two nodes that start at the same moment and name each other find each other;
 // so does one that names itself as well.
 func TestNodesThatNameEachOther(t *testing.T) {
 	t.Parallel()
-	a, b := address(t), address(t)
-	bind := func(x route.Address) func(*node.Config) {
-		return func(c *node.Config) { c.Addresses = []route.Bind{{Addr: x}} }
-	}
-	one := member(t, bind(a), a, b)
-	two := member(t, bind(b), a, b)
-	whole(t, one, two)
+	bubble.Test(t, func(t *testing.T) {
+		a, b := address(t), address(t)
+		bind := func(x route.Address) func(*node.Config) {
+			return func(c *node.Config) { c.Addresses = []route.Bind{{Addr: x}} }
+		}
+		one := member(t, bind(a), a, b)
+		two := member(t, bind(b), a, b)
+		whole(t, one, two)
+	})
 }
 
 // "… and sends multicast messages looking for other nodes in the same cluster."
 func TestNodesFindEachOtherByMulticast(t *testing.T) {
 	t.Parallel()
+	// The in-memory network has no multicast, so this test runs in real time.
 	group := netip.AddrPortFrom(netip.MustParseAddr("239.17.19.23"), uint16(20000+rand.IntN(10000)))
 	key, err := auth.NewKey(bytes.NewReader(bytes.Repeat([]byte{7}, 32)))
 	if err != nil {
@@ -167,28 +175,32 @@ func TestNodesFindEachOtherByMulticast(t *testing.T) {
 
 func TestMulticastWithoutAKeyIsRefused(t *testing.T) {
 	t.Parallel()
-	cfg := node.Config{
-		Cluster: "test", Dir: "/data", Role: foci.RoleData, FS: vfs.NewCrashable(), Addresses: []route.Bind{{Addr: address(t)}},
-		Multicast: netip.MustParseAddrPort("239.17.19.23:20001"),
-	}
-	if _, err := node.New(cfg); foci.KindOf(err) != foci.Invalid {
-		t.Errorf("%v", err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		cfg := node.Config{
+			Network: bubble.Net(t), Cluster: "test", Dir: "/data", Role: foci.RoleData, FS: vfs.NewCrashable(), Addresses: []route.Bind{{Addr: address(t)}},
+			Multicast: netip.MustParseAddrPort("239.17.19.23:20001"),
+		}
+		if _, err := node.New(cfg); foci.KindOf(err) != foci.Invalid {
+			t.Errorf("%v", err)
+		}
+	})
 }
 
 // Peers that a node knew last are its seeds when it starts again.
 func TestPeersAreRemembered(t *testing.T) {
 	t.Parallel()
-	fs := vfs.NewCrashable()
-	home := address(t)
-	keep := func(c *node.Config) { c.FS, c.Addresses = fs, []route.Bind{{Addr: home}} }
-	first := member(t, nil)
-	again := member(t, keep, at(first))
-	whole(t, first, again)
-	if err := again.Close(); err != nil {
-		t.Fatal(err)
-	}
-	whole(t, first, member(t, keep))
+	bubble.Test(t, func(t *testing.T) {
+		fs := vfs.NewCrashable()
+		home := address(t)
+		keep := func(c *node.Config) { c.FS, c.Addresses = fs, []route.Bind{{Addr: home}} }
+		first := member(t, nil)
+		again := member(t, keep, at(first))
+		whole(t, first, again)
+		if err := again.Close(); err != nil {
+			t.Fatal(err)
+		}
+		whole(t, first, member(t, keep))
+	})
 }
 
 // "The client node becomes a full participant in the full mesh … all the existing
@@ -196,20 +208,22 @@ func TestPeersAreRemembered(t *testing.T) {
 // joins or leaves it causes … updating the cluster state."
 func TestNodeClientIsAMember(t *testing.T) {
 	t.Parallel()
-	a := member(t, nil)
-	b := member(t, nil, at(a))
-	whole(t, a, b)
-	c := member(t, func(c *node.Config) { c.Role = foci.RoleClient }, at(a))
-	whole(t, a, b, c)
-	for _, m := range b.Members() {
-		if m.Node == c.ID() && (m.Role != foci.RoleClient || m.From.IsZero()) {
-			t.Errorf("it is known as %+v", m)
+	bubble.Test(t, func(t *testing.T) {
+		a := member(t, nil)
+		b := member(t, nil, at(a))
+		whole(t, a, b)
+		c := member(t, func(c *node.Config) { c.Role = foci.RoleClient }, at(a))
+		whole(t, a, b, c)
+		for _, m := range b.Members() {
+			if m.Node == c.ID() && (m.Role != foci.RoleClient || m.From.IsZero()) {
+				t.Errorf("it is known as %+v", m)
+			}
 		}
-	}
-	if err := c.Close(); err != nil {
-		t.Fatal(err)
-	}
-	for _, n := range []*node.Node{a, b} {
-		soon(t, "the client is forgotten", func() bool { return len(n.Members()) == 2 && !linked(n, c.ID()) })
-	}
+		if err := c.Close(); err != nil {
+			t.Fatal(err)
+		}
+		for _, n := range []*node.Node{a, b} {
+			soon(t, "the client is forgotten", func() bool { return len(n.Members()) == 2 && !linked(n, c.ID()) })
+		}
+	})
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"testing"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
@@ -15,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
@@ -44,65 +44,75 @@ func merges(t *testing.T, added foci.BackendID) (*node.Node, *layout.Snapshot) {
 // to bring.
 func TestMergingDoesNotVote(t *testing.T) {
 	t.Parallel()
-	n, s := merges(t, foci.BackendID{7})
-	link := dial(t, n)
-	asked := map[bool]bool{}
-	for i := 0; len(asked) < 2; i++ {
-		q := query(s.Layout)
-		q.ID = foci.ObjectID(foci.Name{Bucket: "bucket", Key: fmt.Sprint(i)})
-		merges := s.Merging(1, q.ID.Prefix())
-		if _, err := call(t, link, q); merges != errors.Is(err, foci.Busy) {
-			t.Fatalf("merging: %v, answer: %v", merges, err)
+	bubble.Test(t, func(t *testing.T) {
+		n, s := merges(t, foci.BackendID{7})
+		link := dial(t, n)
+		asked := map[bool]bool{}
+		for i := 0; len(asked) < 2; i++ {
+			q := query(s.Layout)
+			q.ID = foci.ObjectID(foci.Name{Bucket: "bucket", Key: fmt.Sprint(i)})
+			merges := s.Merging(1, q.ID.Prefix())
+			if _, err := call(t, link, q); merges != errors.Is(err, foci.Busy) {
+				t.Fatalf("merging: %v, answer: %v", merges, err)
+			}
+			asked[merges] = true
 		}
-		asked[merges] = true
-	}
+	})
 }
 
 // TestMergingDoesNotList: nor must it list them without those.
 func TestMergingDoesNotList(t *testing.T) {
 	t.Parallel()
-	n, s := merges(t, foci.BackendID{7})
-	_, err := call(t, dial(t, n), &wire.List{Target: wire.Target{Epoch: s.Epoch, Group: 1, Backend: foci.BackendID{7}}, Bucket: "bucket"})
-	if !errors.Is(err, foci.Busy) {
-		t.Errorf("%v, want %v", err, foci.Busy)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		n, s := merges(t, foci.BackendID{7})
+		_, err := call(t, dial(t, n), &wire.List{Target: wire.Target{Epoch: s.Epoch, Group: 1, Backend: foci.BackendID{7}}, Bucket: "bucket"})
+		if !errors.Is(err, foci.Busy) {
+			t.Errorf("%v, want %v", err, foci.Busy)
+		}
+	})
 }
 
 // TestMergingListsPartially checks that a merging backend lists its keys only for a requester whose layout has the merge.
 func TestMergingListsPartially(t *testing.T) {
 	t.Parallel()
-	n, s := merges(t, foci.BackendID{7})
-	link := dial(t, n)
-	q := &wire.List{Target: wire.Target{Epoch: s.Epoch, Group: 1, Backend: foci.BackendID{7}}, Bucket: "bucket", Mode: wire.ListPartial}
-	if _, err := call(t, link, q); err != nil {
-		t.Error(err)
-	}
-	q.Epoch--
-	if _, err := call(t, link, q); !errors.Is(err, foci.StaleLayout) {
-		t.Errorf("before the switch: %v, want %v", err, foci.StaleLayout)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		n, s := merges(t, foci.BackendID{7})
+		link := dial(t, n)
+		q := &wire.List{Target: wire.Target{Epoch: s.Epoch, Group: 1, Backend: foci.BackendID{7}}, Bucket: "bucket", Mode: wire.ListPartial}
+		if _, err := call(t, link, q); err != nil {
+			t.Error(err)
+		}
+		q.Epoch--
+		if _, err := call(t, link, q); !errors.Is(err, foci.StaleLayout) {
+			t.Errorf("before the switch: %v, want %v", err, foci.StaleLayout)
+		}
+	})
 }
 
 // TestMergingGivesNothing: no other backend may fill itself from it.
 func TestMergingGivesNothing(t *testing.T) {
 	t.Parallel()
-	n, s := merges(t, foci.BackendID{7})
-	var id foci.ID
-	for i := 0; !s.Merging(1, id.Prefix()); i++ {
-		id = foci.ObjectID(foci.Name{Bucket: "bucket", Key: fmt.Sprint(i)})
-	}
-	givesNothing(t, n, wire.Target{Epoch: s.Epoch, Group: 1, Backend: foci.BackendID{7}}, id)
+	bubble.Test(t, func(t *testing.T) {
+		n, s := merges(t, foci.BackendID{7})
+		var id foci.ID
+		for i := 0; !s.Merging(1, id.Prefix()); i++ {
+			id = foci.ObjectID(foci.Name{Bucket: "bucket", Key: fmt.Sprint(i)})
+		}
+		givesNothing(t, n, wire.Target{Epoch: s.Epoch, Group: 1, Backend: foci.BackendID{7}}, id)
+	})
 }
 
 // TestWaitingGivesNothing: a directory is new, and the only other node, which would know
 // whether the backend had another one before, is down. No backend may fill itself from it.
 func TestWaitingGivesNothing(t *testing.T) {
 	t.Parallel()
-	l := twoNodes(t, "test")
-	n := start(t, node.Config{
-		Cluster: "test", Dir: "/data", Name: "a", Layout: l, Role: foci.RoleData, FS: vfs.NewCrashable(), Grace: 50 * time.Millisecond,
+	bubble.Test(t, func(t *testing.T) {
+		l := twoNodes(t, "test")
+		n := start(t, node.Config{
+			Network: bubble.Net(t), Cluster: "test", Dir: "/data", Name: "a", Layout: l, Role: foci.RoleData, FS: vfs.NewCrashable(),
+		})
+		givesNothing(t, n, wire.Target{Epoch: l.Epoch, Group: 1, Backend: l.Backends[0].ID}, foci.ID{1})
 	})
-	givesNothing(t, n, wire.Target{Epoch: l.Epoch, Group: 1, Backend: l.Backends[0].ID}, foci.ID{1})
 }
 
 // givesNothing fails unless a backend answers Busy to one that takes over from it.
@@ -125,13 +135,15 @@ func givesNothing(t *testing.T, n *node.Node, from wire.Target, id foci.ID) {
 // A merging backend reports its buckets only to a requester that discounts the merging ranges.
 func TestMergingReportsBucketsOnRequest(t *testing.T) {
 	t.Parallel()
-	n, s := merges(t, foci.BackendID{7})
-	link, q := dial(t, n), &wire.Buckets{Target: wire.Target{Epoch: s.Epoch, Group: 1, Backend: foci.BackendID{7}}}
-	if _, err := ask(t, link, wire.MethodBuckets, q.Append(nil), nil); !errors.Is(err, foci.Busy) {
-		t.Errorf("%v, want %v", err, foci.Busy)
-	}
-	q.Partial = true
-	if _, err := ask(t, link, wire.MethodBuckets, q.Append(nil), nil); err != nil {
-		t.Error(err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		n, s := merges(t, foci.BackendID{7})
+		link, q := dial(t, n), &wire.Buckets{Target: wire.Target{Epoch: s.Epoch, Group: 1, Backend: foci.BackendID{7}}}
+		if _, err := ask(t, link, wire.MethodBuckets, q.Append(nil), nil); !errors.Is(err, foci.Busy) {
+			t.Errorf("%v, want %v", err, foci.Busy)
+		}
+		q.Partial = true
+		if _, err := ask(t, link, wire.MethodBuckets, q.Append(nil), nil); err != nil {
+			t.Error(err)
+		}
+	})
 }

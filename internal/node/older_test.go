@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
 // TestNothingIsForgottenByAnOlderLayout: a backend has taken over the other half of the ring.
@@ -20,57 +21,59 @@ import (
 // Neither may it by one that has been recovered from that.
 func TestNothingIsForgottenByAnOlderLayout(t *testing.T) {
 	t.Parallel()
-	cfg := config(t)
-	first, now := takenOver(t)
-	one := first.Backends[0].ID
-	cfg.Dir, cfg.Layout = "/older", now
-	n := start(t, cfg)
-	link := dial(t, n)
-	for i := range 50 {
-		soon(t, "an object is stored", func() bool {
-			_, err := call(t, link, store(now, fmt.Sprint("key", i), "content"))
-			return err == nil
-		})
-	}
-	again := func(l *layout.Layout) *node.Node {
-		t.Helper()
-		if err := n.Close(); err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		cfg := config(t)
+		first, now := takenOver(t)
+		one := first.Backends[0].ID
+		cfg.Dir, cfg.Layout = "/older", now
+		n := start(t, cfg)
+		link := dial(t, n)
+		for i := range 50 {
+			soon(t, "an object is stored", func() bool {
+				_, err := call(t, link, store(now, fmt.Sprint("key", i), "content"))
+				return err == nil
+			})
 		}
-		if err := cfg.FS.Remove("/older/layout.json"); err != nil {
-			t.Fatal(err)
+		again := func(l *layout.Layout) *node.Node {
+			t.Helper()
+			if err := n.Close(); err != nil {
+				t.Fatal(err)
+			}
+			if err := cfg.FS.Remove("/older/layout.json"); err != nil {
+				t.Fatal(err)
+			}
+			cfg.Layout = l
+			n = start(t, cfg)
+			<-time.After(200 * time.Millisecond)
+			if left := n.OwnBackend(one).Stats().Objects; left != 50 {
+				t.Errorf("%d of 50 objects are left", left)
+			}
+			return n
 		}
-		cfg.Layout = l
-		n = start(t, cfg)
-		<-time.After(200 * time.Millisecond)
-		if left := n.OwnBackend(one).Stats().Objects; left != 50 {
-			t.Errorf("%d of 50 objects are left", left)
-		}
-		return n
-	}
-	again(first)
+		again(first)
 
-	// The keepers are recovered from that layout, too.
-	up := func(foci.NodeID) bool { return true }
-	recovered, err := first.EditKeepers().Recover(up, nil, rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for range 2 {
-		if why := again(recovered).Status().NotVoting; !strings.Contains(why, "recovered from the layout of epoch 1, but a backend on this node has used the layout of epoch 4") {
-			t.Errorf("the node votes, or says: %q", why)
+		// The keepers are recovered from that layout, too.
+		up := func(foci.NodeID) bool { return true }
+		recovered, err := first.EditKeepers().Recover(up, nil, rand.Reader)
+		if err != nil {
+			t.Fatal(err)
 		}
-		if n.Collects() {
-			t.Error("the node frees what has no place in the layout")
+		for range 2 {
+			if why := again(recovered).Status().NotVoting; !strings.Contains(why, "recovered from the layout of epoch 1, but a backend on this node has used the layout of epoch 4") {
+				t.Errorf("the node votes, or says: %q", why)
+			}
+			if n.Collects() {
+				t.Error("the node frees what has no place in the layout")
+			}
 		}
-	}
-	chosen, err := recovered.EditKeepers().Recover(up, []layout.Ended{{Lineage: first.Lineage, Epoch: now.Epoch}}, rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := n.Adopt(chosen); err != nil || n.Status().NotVoting != "" {
-		t.Errorf("an administrator has chosen: %v, %q", err, n.Status().NotVoting)
-	}
+		chosen, err := recovered.EditKeepers().Recover(up, []layout.Ended{{Lineage: first.Lineage, Epoch: now.Epoch}}, rand.Reader)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := n.Adopt(chosen); err != nil || n.Status().NotVoting != "" {
+			t.Errorf("an administrator has chosen: %v, %q", err, n.Status().NotVoting)
+		}
+	})
 }
 
 // takenOver is the first layout of two backends in one group, and the one by which the first has

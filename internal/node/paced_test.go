@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -15,30 +16,32 @@ import (
 func TestHintsArePaced(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	// The history is compared twice: before and after its base is copied. 32 transactions are
-	// free, and a second's 2,000.
-	const versions, debt = 4016, 3 * time.Second
-	g := guard(t)
-	var puts errgroup.Group
-	puts.SetLimit(32)
-	for range versions {
-		puts.Go(func() error {
-			s := g.store("photos", "long")
-			_, err := g.link.Call(t.Context(), foci.Reg, methodOf(s), s.Append(nil), s.Record.Payload)
-			return err
-		})
-	}
-	if err := puts.Wait(); err != nil {
-		t.Fatal(err)
-	}
-	g.second(t)
-	delivered := func() bool { return g.node.Status().Backends[0].Hints == 0 }
-	began := time.Now()
-	g.allowed(t, g.hint("photos", "long"))
-	soon(t, "the first hint is delivered", delivered)
-	g.allowed(t, g.hint("photos", "long"))
-	soon(t, "the second hint is delivered", delivered)
-	if took := time.Since(began); took < debt {
-		t.Errorf("both hints were delivered after %v, want at least %v", took, debt)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		// The history is compared twice: before and after its base is copied. 32 transactions are
+		// free, and a second's 2,000.
+		const versions, debt = 4016, 3 * time.Second
+		g := guard(t)
+		var puts errgroup.Group
+		puts.SetLimit(32)
+		for range versions {
+			puts.Go(func() error {
+				s := g.store("photos", "long")
+				_, err := g.link.Call(t.Context(), foci.Reg, methodOf(s), s.Append(nil), s.Record.Payload)
+				return err
+			})
+		}
+		if err := puts.Wait(); err != nil {
+			t.Fatal(err)
+		}
+		g.second(t)
+		delivered := func() bool { return g.node.Status().Backends[0].Hints == 0 }
+		began := time.Now()
+		g.allowed(t, g.hint("photos", "long"))
+		soon(t, "the first hint is delivered", delivered)
+		g.allowed(t, g.hint("photos", "long"))
+		soon(t, "the second hint is delivered", delivered)
+		if took := time.Since(began); took < debt {
+			t.Errorf("both hints were delivered after %v, want at least %v", took, debt)
+		}
+	})
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -62,20 +63,18 @@ func (c *movingCluster) start(groups int, uploadAge time.Duration, bucket client
 	t := c.t
 	var err error
 	var thinOnce sync.Once
-	c.Cluster, err = testcluster.New(testcluster.Config{Dir: "/cluster", Tables: testcluster.Nodes(len(c.disks)), Groups: groups, Change: func(i int, cfg *node.Config) {
+	c.Cluster = testcluster.Start(t, testcluster.Config{Dir: "/cluster", Tables: testcluster.Nodes(len(c.disks)), Groups: groups, Change: func(i int, cfg *node.Config) {
 		thinOnce.Do(func() { thinPoints(cfg.Layout, groups) }) // The nodes share the layout.
 		if c.disks[i] == nil {
 			c.disks[i] = newBlockingDisk()
 		}
-		cfg.FS, cfg.KeepersNow, cfg.FillRate, cfg.HistoryAge = c.disks[i], true, 1<<30, time.Millisecond
+		cfg.FS, cfg.FillRate, cfg.HistoryAge = c.disks[i], 1<<30, time.Millisecond
 		cfg.SegmentBytes, cfg.UploadAge = c.segmentBytes, uploadAge
 		if c.hasQuietDisks {
 			cfg.NoCompaction, cfg.ScrubEvery = true, -1
 		}
 	}})
-	c.must(nil, err)
-	t.Cleanup(func() { c.must(nil, c.Close()) })
-	c.client, err = client.Dial(t.Context(), client.Config{Remotes: c.Addrs})
+	c.client, err = client.Dial(t.Context(), client.Config{Network: bubble.Net(t), Remotes: c.Addrs})
 	c.must(nil, err)
 	t.Cleanup(func() { c.must(nil, c.client.Close()) })
 	c.session = c.client.Session(client.SessionOptions{Timeout: regroupPatience})
@@ -159,75 +158,79 @@ func (c *movingCluster) verify() {
 func TestBucketMovesBesideAppendsAndCAS(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c, ctx := startMovingCluster(t, 6, 0, 1), t.Context()
-	for _, name := range []string{"staying", "empty"} {
-		c.must(nil, c.client.CreateBucket(ctx, name, client.BucketOptions{Groups: []foci.Group{1}}))
-	}
-	large, shared := c.put(moving("large"), foci.MaxPayload+1, client.PutOptions{}), foci.Name{Bucket: "staying", Key: "copy"}
-	c.must(c.session.Copy(ctx, shared, large.name, client.CopyOptions{}))
-	c.want[storedVersion{name: shared}] = c.want[large]
-	log, counter := storedVersion{name: moving("log")}, storedVersion{name: moving("counter")}
-	write := func(size int) error {
-		data := randomBytes(size)
-		c.want[log], c.want[counter] = append(c.want[log], data...), append(c.want[counter], 1)
-		if _, err := c.session.Append(ctx, log.name, bytes.NewReader(data), int64(size)); err != nil {
+	bubble.Test(t, func(t *testing.T) {
+		c, ctx := startMovingCluster(t, 6, 0, 1), t.Context()
+		for _, name := range []string{"staying", "empty"} {
+			c.must(nil, c.client.CreateBucket(ctx, name, client.BucketOptions{Groups: []foci.Group{1}}))
+		}
+		large, shared := c.put(moving("large"), foci.MaxPayload+1, client.PutOptions{}), foci.Name{Bucket: "staying", Key: "copy"}
+		c.must(c.session.Copy(ctx, shared, large.name, client.CopyOptions{}))
+		c.want[storedVersion{name: shared}] = c.want[large]
+		log, counter := storedVersion{name: moving("log")}, storedVersion{name: moving("counter")}
+		write := func(size int) error {
+			data := randomBytes(size)
+			c.want[log], c.want[counter] = append(c.want[log], data...), append(c.want[counter], 1)
+			if _, err := c.session.Append(ctx, log.name, bytes.NewReader(data), int64(size)); err != nil {
+				return err
+			}
+			_, err := c.session.Update(ctx, counter.name, client.UpdateOptions{}, func(old []byte, _ *client.Info) ([]byte, error) {
+				return append(slices.Clone(old), 1), nil
+			})
 			return err
 		}
-		_, err := c.session.Update(ctx, counter.name, client.UpdateOptions{}, func(old []byte, _ *client.Info) ([]byte, error) {
-			return append(slices.Clone(old), 1), nil
-		})
-		return err
-	}
-	for range 70 {
-		c.must(nil, write(70<<10))
-	}
-	var writer sync.WaitGroup
-	writing, stop := context.WithCancel(ctx)
-	defer writer.Wait()
-	defer stop()
-	writer.Go(func() {
-		for i := 0; i < testmain.Size(50, 300) && writing.Err() == nil; i++ {
-			if err := write(10); err != nil {
-				t.Error(err)
-				return
-			}
+		for range 70 {
+			c.must(nil, write(70<<10))
 		}
-	})
-	c.finish(c.begin(2, 3))
-	stop()
-	writer.Wait()
-	c.verify()
+		var writer sync.WaitGroup
+		writing, stop := context.WithCancel(ctx)
+		defer writer.Wait()
+		defer stop()
+		writer.Go(func() {
+			for i := 0; i < testmain.Size(50, 300) && writing.Err() == nil; i++ {
+				if err := write(10); err != nil {
+					t.Error(err)
+					return
+				}
+			}
+		})
+		c.finish(c.begin(2, 3))
+		stop()
+		writer.Wait()
+		c.verify()
 
-	// The creation of a bucket on other groups asks those groups whether they have swept.
-	creating, cancel := context.WithTimeout(ctx, regroupPatience)
-	defer cancel()
-	c.must(nil, c.client.RemoveBucket(creating, "empty", client.BucketOptions{}))
-	c.must(nil, c.client.CreateBucket(creating, "empty", client.BucketOptions{Groups: []foci.Group{2}}))
+		// The creation of a bucket on other groups asks those groups whether they have swept.
+		creating, cancel := context.WithTimeout(ctx, regroupPatience)
+		defer cancel()
+		c.must(nil, c.client.RemoveBucket(creating, "empty", client.BucketOptions{}))
+		c.must(nil, c.client.CreateBucket(creating, "empty", client.BucketOptions{Groups: []foci.Group{2}}))
+	})
 }
 
 func TestVersionsMoveBesideANewBackend(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c, ctx := startMovingCluster(t, 3, 0, 1), t.Context()
-	c.put(moving("plain"), 10, client.PutOptions{})
-	c.must(nil, c.client.SetBucket(ctx, "moving", client.BucketSettings{Versioning: client.VersioningEnabled}))
-	encrypted := client.PutOptions{Encryption: client.Encryption{Key: testcluster.NamedKey}}
-	c.put(moving("large"), foci.MaxPayload+1, encrypted)
-	for range 70 {
-		c.put(moving("long"), 64<<10, encrypted)
-	}
-	c.must(c.session.Delete(ctx, moving("large"), client.Condition{}))
-	for _, key := range []string{"plain", "long", "erased"} {
-		v := c.put(moving(key), 10, encrypted)
-		c.must(c.session.DeleteVersion(ctx, v.name, v.id))
-		delete(c.want, v)
-	}
-	p := c.begin(2)
-	c.must(c.client.ChangeLayout(ctx, &client.LayoutChange{AddBackends: []client.NewBackend{
-		{Node: c.Layout.Nodes[0].ID, Group: 1}, {Node: c.Layout.Nodes[1].ID, Group: 2},
-	}}))
-	c.finish(p)
-	c.verify()
+	bubble.Test(t, func(t *testing.T) {
+		c, ctx := startMovingCluster(t, 3, 0, 1), t.Context()
+		c.put(moving("plain"), 10, client.PutOptions{})
+		c.must(nil, c.client.SetBucket(ctx, "moving", client.BucketSettings{Versioning: client.VersioningEnabled}))
+		encrypted := client.PutOptions{Encryption: client.Encryption{Key: testcluster.NamedKey}}
+		c.put(moving("large"), foci.MaxPayload+1, encrypted)
+		for range 70 {
+			c.put(moving("long"), 64<<10, encrypted)
+		}
+		c.must(c.session.Delete(ctx, moving("large"), client.Condition{}))
+		for _, key := range []string{"plain", "long", "erased"} {
+			v := c.put(moving(key), 10, encrypted)
+			c.must(c.session.DeleteVersion(ctx, v.name, v.id))
+			delete(c.want, v)
+		}
+		p := c.begin(2)
+		c.must(c.client.ChangeLayout(ctx, &client.LayoutChange{AddBackends: []client.NewBackend{
+			{Node: c.Layout.Nodes[0].ID, Group: 1}, {Node: c.Layout.Nodes[1].ID, Group: 2},
+		}}))
+		c.finish(p)
+		c.verify()
+	})
 }
 
 // TestRemovedObjectStaysRemovedWhenAGroupReturns drops group 3 while it is down. The group returns after the
@@ -235,24 +238,26 @@ func TestVersionsMoveBesideANewBackend(t *testing.T) {
 func TestRemovedObjectStaysRemovedWhenAGroupReturns(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c, ctx := startMovingCluster(t, 3, 7*time.Second, 1, 2, 3), t.Context() // A short upload age makes collections frequent.
-	n, old := moving("removed"), foci.Version{Time: time.Now().Add(-72 * time.Hour).UnixNano(), Nonce: 1}
-	c.must(nil, c.StoreAt(ctx, n, record.OpPut, old, strings.Repeat("x", 2<<20))) // The content fills a segment.
-	c.must(nil, c.Stop(2))
-	c.finish(c.begin(1, 2))
-	testwait.True(t, regroupPatience, "the first node knows the new groups", func() bool { return !c.Nodes[0].Layout().Retains(3, "moving") })
-	c.must(nil, c.StoreAt(ctx, n, record.OpRemove, old.Next(), ""))
-	testwait.Until(t, regroupPatience, "the tombstone is destroyed", func() error {
-		_, _ = c.client.Compactions(ctx, true) // The request fails on the stopped node.
-		state, err := c.Nodes[0].OwnBackend(c.Layout.Backends[0].ID).ReplicaState(foci.ObjectID(n))
-		if err == nil && !state.Newest.IsZero() {
-			err = fmt.Errorf("the backend has %d records", c.Nodes[0].Status().Backends[0].Records)
+	bubble.Test(t, func(t *testing.T) {
+		c, ctx := startMovingCluster(t, 3, 7*time.Second, 1, 2, 3), t.Context() // A short upload age makes collections frequent.
+		n, old := moving("removed"), foci.Version{Time: time.Now().Add(-72 * time.Hour).UnixNano(), Nonce: 1}
+		c.must(nil, c.StoreAt(ctx, n, record.OpPut, old, strings.Repeat("x", 2<<20))) // The content fills a segment.
+		c.must(nil, c.Stop(2))
+		c.finish(c.begin(1, 2))
+		testwait.True(t, regroupPatience, "the first node knows the new groups", func() bool { return !c.Nodes[0].Layout().Retains(3, "moving") })
+		c.must(nil, c.StoreAt(ctx, n, record.OpRemove, old.Next(), ""))
+		testwait.Until(t, regroupPatience, "the tombstone is destroyed", func() error {
+			_, _ = c.client.Compactions(ctx, true) // The request fails on the stopped node.
+			state, err := c.Nodes[0].OwnBackend(c.Layout.Backends[0].ID).ReplicaState(foci.ObjectID(n))
+			if err == nil && !state.Newest.IsZero() {
+				err = fmt.Errorf("the backend has %d records", c.Nodes[0].Status().Backends[0].Records)
+			}
+			return err
+		})
+		c.must(nil, c.Start(2))
+		c.finish(c.begin(1, 2, 3))
+		if _, err := c.client.Session(client.SessionOptions{Read: foci.All, Timeout: regroupPatience}).Stat(ctx, n); !errors.Is(err, foci.NotFound) {
+			t.Errorf("stat of the removed object: %v, want not found", err)
 		}
-		return err
 	})
-	c.must(nil, c.Start(2))
-	c.finish(c.begin(1, 2, 3))
-	if _, err := c.client.Session(client.SessionOptions{Read: foci.All, Timeout: regroupPatience}).Stat(ctx, n); !errors.Is(err, foci.NotFound) {
-		t.Errorf("stat of the removed object: %v, want not found", err)
-	}
 }

@@ -3,7 +3,6 @@ package node_test
 import (
 	"crypto/rand"
 	"errors"
-	"net"
 	"path/filepath"
 	"runtime/debug"
 	"slices"
@@ -11,7 +10,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"go.uber.org/goleak"
@@ -22,9 +20,11 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/node/diskwatch"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testports"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // TestMain finds goroutines that are left, but for those of an index whose disk failed an
@@ -69,8 +69,8 @@ func twoNodes(t testing.TB, cluster string) *layout.Layout {
 func config(t testing.TB) node.Config {
 	t.Helper()
 	cfg := node.Config{
-		Cluster: "test", Dir: "/data", Name: "a", Layout: twoNodes(t, "test"), Role: foci.RoleData,
-		FS: testcluster.Unsynced(vfs.NewCrashable()), Grace: 50 * time.Millisecond,
+		Network: bubble.Net(t), Cluster: "test", Dir: "/data", Name: "a", Layout: twoNodes(t, "test"), Role: foci.RoleData,
+		FS: testcluster.Unsynced(vfs.NewCrashable()),
 	}
 	if err := node.MakeSettled(&cfg, cfg.Layout.Backends[0].ID); err != nil {
 		t.Fatal(err)
@@ -191,7 +191,7 @@ var damagedStarts = []refusal{
 	}, foci.ReadOnly, []string{"/data/node.json", "no space left"}},
 	{"port in use", func(t *testing.T, cfg *node.Config) {
 		cfg.Layout = cfg.Layout.Clone()
-		ln, err := net.Listen("tcp", cfg.Layout.Nodes[0].Addrs[0].HostPort())
+		ln, err := network.Listen(bubble.Net(t), cfg.Layout.Nodes[0].Addrs[0].HostPort())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -204,7 +204,7 @@ var damagedStarts = []refusal{
 func TestRefusedStarts(t *testing.T) {
 	t.Parallel()
 	for _, c := range slices.Concat(wrongStarts, damagedStarts) {
-		t.Run(c.name, func(t *testing.T) {
+		bubble.Run(t, c.name, func(t *testing.T) {
 			cfg := config(t)
 			restart(t, cfg) // so that /data is this node's
 			c.spoil(t, &cfg)
@@ -228,119 +228,129 @@ func TestRefusedStarts(t *testing.T) {
 // TestEmptiedBackend: a node whose disk is not mounted, or was replaced, starts and says so.
 func TestEmptiedBackend(t *testing.T) {
 	t.Parallel()
-	for _, gone := range []bool{false, true} {
-		cfg := config(t)
-		restart(t, cfg)
-		dir := backendDir(t, cfg.FS, cfg.Dir)
-		if err := cfg.FS.RemoveAll(dir); err != nil {
-			t.Fatal(err)
-		}
-		want := "does not exist now"
-		if !gone {
-			want = "is empty now"
-			if err := vfs.MkdirAll(cfg.FS, filepath.Join(dir, "lost+found")); err != nil {
+	bubble.Test(t, func(t *testing.T) {
+		for _, gone := range []bool{false, true} {
+			cfg := config(t)
+			restart(t, cfg)
+			dir := backendDir(t, cfg.FS, cfg.Dir)
+			if err := cfg.FS.RemoveAll(dir); err != nil {
 				t.Fatal(err)
 			}
-			// A running node may have probed the directory after it was emptied.
-			write(t, cfg.FS, filepath.Join(dir, diskwatch.ProbeFile), "12345678")
+			want := "does not exist now"
+			if !gone {
+				want = "is empty now"
+				if err := vfs.MkdirAll(cfg.FS, filepath.Join(dir, "lost+found")); err != nil {
+					t.Fatal(err)
+				}
+				// A running node may have probed the directory after it was emptied.
+				write(t, cfg.FS, filepath.Join(dir, diskwatch.ProbeFile), "12345678")
+			}
+			n := start(t, cfg)
+			all := n.Status().Backends
+			if len(all) != 1 || all[0].Dir != dir || !strings.Contains(all[0].NotReady, want) || !strings.Contains(all[0].NotReady, "foci backend refill") {
+				t.Fatalf("backends are %+v, want one that says %q", all, want)
+			}
+			if err := n.Close(); err != nil {
+				t.Fatal(err)
+			}
 		}
-		n := start(t, cfg)
-		all := n.Status().Backends
-		if len(all) != 1 || all[0].Dir != dir || !strings.Contains(all[0].NotReady, want) || !strings.Contains(all[0].NotReady, "foci backend refill") {
-			t.Fatalf("backends are %+v, want one that says %q", all, want)
-		}
-		if err := n.Close(); err != nil {
-			t.Fatal(err)
-		}
-	}
+	})
 }
 
 // TestStartsWithoutFailedDisk: of two disks one gives errors. The node serves the other one, and
 // says why not this.
 func TestStartsWithoutFailedDisk(t *testing.T) {
 	t.Parallel()
-	l, err := layout.Init(&layout.Plan{Cluster: "test", Nodes: []layout.PlanNode{{
-		Name: "a", Addrs: []route.Address{address(t)}, Backends: []layout.PlanBackend{{Group: 1}, {Group: 2}},
-	}}}, rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	disks := vfs.NewCrashable()
-	cfg := node.Config{
-		Cluster: "test", Dir: "/data", Name: "a", Layout: l, Role: foci.RoleData, FS: disks, Grace: 50 * time.Millisecond,
-		Backends: []node.Backend{{Dir: "/disk1", Group: 1}, {Dir: "/disk2", Group: 2}},
-	}
-	restart(t, cfg)
-	cfg.FS = vfs.WithErrors(disks, func(op vfs.Op) error {
-		if strings.HasPrefix(op.Path, "/disk2") {
-			return syscall.EIO
+	bubble.Test(t, func(t *testing.T) {
+		l, err := layout.Init(&layout.Plan{Cluster: "test", Nodes: []layout.PlanNode{{
+			Name: "a", Addrs: []route.Address{address(t)}, Backends: []layout.PlanBackend{{Group: 1}, {Group: 2}},
+		}}}, rand.Reader)
+		if err != nil {
+			t.Fatal(err)
 		}
-		return nil
+		disks := vfs.NewCrashable()
+		cfg := node.Config{
+			Network: bubble.Net(t), Cluster: "test", Dir: "/data", Name: "a", Layout: l, Role: foci.RoleData, FS: disks,
+			Backends: []node.Backend{{Dir: "/disk1", Group: 1}, {Dir: "/disk2", Group: 2}},
+		}
+		restart(t, cfg)
+		cfg.FS = vfs.WithErrors(disks, func(op vfs.Op) error {
+			if strings.HasPrefix(op.Path, "/disk2") {
+				return syscall.EIO
+			}
+			return nil
+		})
+		all := start(t, cfg).Status().Backends
+		if len(all) != 2 || all[0].Dir != "/disk1" || strings.Contains(all[0].NotReady, "input/output error") || all[1].Dir != "/disk2" || !strings.Contains(all[1].NotReady, "input/output error") {
+			t.Errorf("backends are %+v, want the second one to be missing because of its disk", all)
+		}
 	})
-	all := start(t, cfg).Status().Backends
-	if len(all) != 2 || all[0].Dir != "/disk1" || strings.Contains(all[0].NotReady, "input/output error") || all[1].Dir != "/disk2" || !strings.Contains(all[1].NotReady, "input/output error") {
-		t.Errorf("backends are %+v, want the second one to be missing because of its disk", all)
-	}
 }
 
 // TestLockedDirectory is on a real disk, whose locks it is about.
 func TestLockedDirectory(t *testing.T) {
 	t.Parallel()
-	cfg := config(t)
-	cfg.FS, cfg.Dir = nil, t.TempDir()
-	start(t, cfg)
-	if _, err := node.New(cfg); !errors.Is(err, foci.Busy) || !strings.Contains(err.Error(), cfg.Dir) {
-		t.Fatal(err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		cfg := config(t)
+		cfg.FS, cfg.Dir = nil, t.TempDir()
+		start(t, cfg)
+		if _, err := node.New(cfg); !errors.Is(err, foci.Busy) || !strings.Contains(err.Error(), cfg.Dir) {
+			t.Fatal(err)
+		}
+	})
 }
 
 // TestRestart: identity stays, the incarnation grows even when the clock does
 // not, name and layout are needed once, and the directory may be moved.
 func TestRestart(t *testing.T) {
 	t.Parallel()
-	cfg := config(t)
-	cfg.Now = func() int64 { return 1e18 }
-	cfg.FS, cfg.Dir = nil, filepath.Join(t.TempDir(), "one")
-	first := start(t, cfg)
-	was := first.Status()
-	if was.Name != "a" || was.ID != cfg.Layout.Nodes[0].ID || len(was.Backends) != 1 {
-		t.Fatalf("%+v", was)
-	}
-	if err := first.Close(); err != nil {
-		t.Fatal(err)
-	}
-	moved := filepath.Join(t.TempDir(), "two")
-	if err := vfs.OS().Rename(cfg.Dir, moved); err != nil {
-		t.Fatal(err)
-	}
-	cfg.Dir, cfg.Name, cfg.Layout = moved, "", nil
-	is := start(t, cfg).Status()
-	if is.ID != was.ID || is.Name != "a" || is.Incarnation != was.Incarnation+1 || is.Epoch != 1 {
-		t.Fatalf("was %+v\n is %+v", was, is)
-	}
-	if len(is.Backends) != 1 || is.Backends[0].ID != was.Backends[0].ID || !strings.HasPrefix(is.Backends[0].Dir, moved) {
-		t.Fatalf("backends: %+v", is.Backends)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		cfg := config(t)
+		cfg.Now = func() int64 { return 1e18 }
+		cfg.FS, cfg.Dir = nil, filepath.Join(t.TempDir(), "one")
+		first := start(t, cfg)
+		was := first.Status()
+		if was.Name != "a" || was.ID != cfg.Layout.Nodes[0].ID || len(was.Backends) != 1 {
+			t.Fatalf("%+v", was)
+		}
+		if err := first.Close(); err != nil {
+			t.Fatal(err)
+		}
+		moved := filepath.Join(t.TempDir(), "two")
+		if err := vfs.OS().Rename(cfg.Dir, moved); err != nil {
+			t.Fatal(err)
+		}
+		cfg.Dir, cfg.Name, cfg.Layout = moved, "", nil
+		is := start(t, cfg).Status()
+		if is.ID != was.ID || is.Name != "a" || is.Incarnation != was.Incarnation+1 || is.Epoch != 1 {
+			t.Fatalf("was %+v\n is %+v", was, is)
+		}
+		if len(is.Backends) != 1 || is.Backends[0].ID != was.Backends[0].ID || !strings.HasPrefix(is.Backends[0].Dir, moved) {
+			t.Fatalf("backends: %+v", is.Backends)
+		}
+	})
 }
 
 // TestOlderLayout: a node whose layout is older than what its backend has voted
 // by does not vote.
 func TestOlderLayout(t *testing.T) {
 	t.Parallel()
-	cfg := config(t)
-	old := cfg.Layout
-	cfg.Layout = old.Clone()
-	cfg.Layout.Epoch = 7
-	restart(t, cfg)
-	if err := cfg.FS.Remove("/data/layout.json"); err != nil {
-		t.Fatal(err)
-	}
-	cfg.Layout = old
-	l := dial(t, start(t, cfg))
-	q := query(old)
-	if _, err := call(t, l, q); !errors.Is(err, foci.Busy) || !strings.Contains(err.Error(), "epoch 7") {
-		t.Fatal(err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		cfg := config(t)
+		old := cfg.Layout
+		cfg.Layout = old.Clone()
+		cfg.Layout.Epoch = 7
+		restart(t, cfg)
+		if err := cfg.FS.Remove("/data/layout.json"); err != nil {
+			t.Fatal(err)
+		}
+		cfg.Layout = old
+		l := dial(t, start(t, cfg))
+		q := query(old)
+		if _, err := call(t, l, q); !errors.Is(err, foci.Busy) || !strings.Contains(err.Error(), "epoch 7") {
+			t.Fatal(err)
+		}
+	})
 }
 
 // TestFailingStarts lets one file operation after the other fail at a first
@@ -349,13 +359,14 @@ func TestOlderLayout(t *testing.T) {
 func TestFailingStarts(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
+	// This test runs in real time, because a failed fsync leaves a goroutine of Pebble behind; see TestMain.
 	for n := int64(1); ; n++ {
 		cfg := config(t)
 		disk := vfs.NewCrashable()
 		var at atomic.Int64
 		cfg.FS = vfs.WithErrors(disk, func(op vfs.Op) error {
-			inIndex := strings.Contains(op.Path, "/index") // Pebble may not stop once its disk has failed
-			if op.Kind.ReadOrWrite() == errorfs.OpIsWrite && !inIndex && at.Add(1) == n {
+			inPebble := strings.Contains(op.Path, "/index") || ofKeeper(op) // Pebble may not stop once its disk has failed
+			if op.Kind.ReadOrWrite() == errorfs.OpIsWrite && !inPebble && at.Add(1) == n {
 				return syscall.EIO
 			}
 			return nil

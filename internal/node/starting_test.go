@@ -6,6 +6,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
@@ -13,18 +14,20 @@ import (
 // that comes while that is being made is told to come again.
 func TestWriteBackWhileStarting(t *testing.T) {
 	t.Parallel()
-	rs := &replicaService{env: new(env)}
-	m, err := mesh.New(mesh.Config{Cluster: "test", Role: foci.RoleTransport, Handler: mesh.HandlerFunc(func(in *mesh.Incoming) { rs.readRepair(in, nil, &wire.Hint{}) })})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer m.Close()
-	done := make(chan error, 1)
-	if err := m.Local(&mesh.Request{Class: foci.Reg, Done: func(_ *mesh.Reply, err error) { done <- err }}); err != nil {
-		t.Fatal(err)
-	}
-	var e *foci.Error
-	if err := <-done; !errors.As(err, &e) || e.Kind != foci.Busy || e.RetryAfter <= 0 {
-		t.Error(err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		rs := &replicaService{env: new(env)}
+		m, err := mesh.New(mesh.Config{Network: bubble.Net(t), Cluster: "test", Role: foci.RoleTransport, Handler: mesh.HandlerFunc(func(in *mesh.Incoming) { rs.readRepair(in, nil, &wire.Hint{}) })})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer m.Close()
+		done := make(chan error, 1)
+		if err := m.Local(&mesh.Request{Class: foci.Reg, Done: func(_ *mesh.Reply, err error) { done <- err }}); err != nil {
+			t.Fatal(err)
+		}
+		var e *foci.Error
+		if err := <-done; !errors.As(err, &e) || e.Kind != foci.Busy || e.RetryAfter <= 0 {
+			t.Error(err)
+		}
+	})
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
@@ -50,26 +51,30 @@ func dialUploader(t *testing.T, n *node.Node) *mesh.Link {
 // An upload that was freed by age has no reference record. Neither its own key nor a copy may reference it later.
 func TestFreedUploadIsNotNamed(t *testing.T) {
 	t.Parallel()
-	cfg, m := onlyNode(t), began(8*24*time.Hour)
-	n := start(t, cfg)
-	link := dialUploader(t, n)
-	freeByAge(t, n, &cfg, m)
-	head := headOf(&cfg, m, 8*24*time.Hour)
-	for _, head.Shared = range []bool{false, true} {
-		if _, err := call(t, link, head); !errors.Is(err, foci.Gone) {
-			t.Errorf("shared %v: %v, want %v", head.Shared, err, foci.Gone)
+	bubble.Test(t, func(t *testing.T) {
+		cfg, m := onlyNode(t), began(8*24*time.Hour)
+		n := start(t, cfg)
+		link := dialUploader(t, n)
+		freeByAge(t, n, &cfg, m)
+		head := headOf(&cfg, m, 8*24*time.Hour)
+		for _, head.Shared = range []bool{false, true} {
+			if _, err := call(t, link, head); !errors.Is(err, foci.Gone) {
+				t.Errorf("shared %v: %v, want %v", head.Shared, err, foci.Gone)
+			}
 		}
-	}
+	})
 }
 
 // Stray chunks are freed without a reference record, and their bucket may then leave the layout. Only the age of the
 // upload shows that a head which has waited for days may have lost its chunks.
 func TestDelayedHeadIsRefused(t *testing.T) {
 	t.Parallel()
-	cfg, m := onlyNode(t), began(8*24*time.Hour)
-	if _, err := call(t, dialUploader(t, start(t, cfg)), headOf(&cfg, m, time.Hour)); !errors.Is(err, foci.Gone) {
-		t.Errorf("a head of the day when the upload began: %v, want %v", err, foci.Gone)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		cfg, m := onlyNode(t), began(8*24*time.Hour)
+		if _, err := call(t, dialUploader(t, start(t, cfg)), headOf(&cfg, m, time.Hour)); !errors.Is(err, foci.Gone) {
+			t.Errorf("a head of the day when the upload began: %v, want %v", err, foci.Gone)
+		}
+	})
 }
 
 // TestFreedUploadStaysSo: chunks were freed because an upload took too long by the settings.
@@ -77,46 +82,50 @@ func TestDelayedHeadIsRefused(t *testing.T) {
 // node: an object that named the upload now would have no content.
 func TestFreedUploadStaysSo(t *testing.T) {
 	t.Parallel()
-	for _, later := range []time.Duration{30 * 24 * time.Hour, -1} {
-		cfg, m := onlyNode(t), began(8*24*time.Hour)
-		cfg.UploadAge = 24 * time.Hour
-		n := start(t, cfg)
-		freeByAge(t, n, &cfg, m)
-		for range 2 {
-			if err := n.Close(); err != nil {
-				t.Fatal(err)
-			}
-			cfg.UploadAge = later
-			n = start(t, cfg)
-			if _, err := call(t, dialUploader(t, n), headOf(&cfg, m, 8*24*time.Hour)); !errors.Is(err, foci.Gone) {
-				t.Errorf("with %v for uploads now: %v, want %v", later, err, foci.Gone)
+	bubble.Test(t, func(t *testing.T) {
+		for _, later := range []time.Duration{30 * 24 * time.Hour, -1} {
+			cfg, m := onlyNode(t), began(8*24*time.Hour)
+			cfg.UploadAge = 24 * time.Hour
+			n := start(t, cfg)
+			freeByAge(t, n, &cfg, m)
+			for range 2 {
+				if err := n.Close(); err != nil {
+					t.Fatal(err)
+				}
+				cfg.UploadAge = later
+				n = start(t, cfg)
+				if _, err := call(t, dialUploader(t, n), headOf(&cfg, m, 8*24*time.Hour)); !errors.Is(err, foci.Gone) {
+					t.Errorf("with %v for uploads now: %v, want %v", later, err, foci.Gone)
+				}
 			}
 		}
-	}
+	})
 }
 
 // TestLargeContentAheadOfTheClocks: a key was written while the clocks were far ahead. Large
 // content replaces it all the same.
 func TestLargeContentAheadOfTheClocks(t *testing.T) {
 	t.Parallel()
-	cfg := onlyNode(t)
-	var ahead atomic.Int64
-	cfg.Now = func() int64 { return time.Now().UnixNano() + ahead.Load() }
-	n := start(t, cfg)
-	old := store(cfg.Layout, "key", "small")
-	ahead.Store(int64(30 * 24 * time.Hour))
-	old.Record.Version.Time = cfg.Now()
-	old.Record.Seal()
-	stored := make(chan error, 1)
-	n.OwnBackend(cfg.Layout.Backends[0].ID).Put(old, func(_ bool, err error) { stored <- err })
-	if err := <-stored; err != nil {
-		t.Fatal(err)
-	}
-	ahead.Store(0)
-	m := began(time.Minute)
-	if _, err := call(t, dialUploader(t, n), headOf(&cfg, m, time.Duration(old.Record.Version.Time+1-m.Version.Time))); err != nil {
-		t.Error(err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		cfg := onlyNode(t)
+		var ahead atomic.Int64
+		cfg.Now = func() int64 { return time.Now().UnixNano() + ahead.Load() }
+		n := start(t, cfg)
+		old := store(cfg.Layout, "key", "small")
+		ahead.Store(int64(30 * 24 * time.Hour))
+		old.Record.Version.Time = cfg.Now()
+		old.Record.Seal()
+		stored := make(chan error, 1)
+		n.OwnBackend(cfg.Layout.Backends[0].ID).Put(old, func(_ bool, err error) { stored <- err })
+		if err := <-stored; err != nil {
+			t.Fatal(err)
+		}
+		ahead.Store(0)
+		m := began(time.Minute)
+		if _, err := call(t, dialUploader(t, n), headOf(&cfg, m, time.Duration(old.Record.Version.Time+1-m.Version.Time))); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // onlyNode returns the configuration of a cluster's only node.
@@ -126,7 +135,7 @@ func onlyNode(t *testing.T) node.Config {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg := node.Config{Cluster: "test", Dir: "/data", Name: "a", Layout: l, Role: foci.RoleData, FS: vfs.NewCrashable()}
+	cfg := node.Config{Network: bubble.Net(t), Cluster: "test", Dir: "/data", Name: "a", Layout: l, Role: foci.RoleData, FS: vfs.NewCrashable()}
 	if err := node.MakeSettled(&cfg, l.Backends[0].ID); err != nil {
 		t.Fatal(err)
 	}

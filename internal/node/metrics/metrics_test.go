@@ -25,9 +25,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testports"
-	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 var update = flag.Bool("update", false, "write docs/reference/metrics.md")
@@ -37,28 +38,26 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // TestScrape serves the metrics of a real node that has a link to another, and
 // finds every documented family in them.
 func TestScrape(t *testing.T) {
-	a := pair(t)
-	s, err := Serve(nil, "127.0.0.1:0", nil, withS3{a}, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.Close()
-	var text string
-	testwait.True(t, time.Minute, "a ping and its answer, which make the last ones appear", func() bool {
-		text = scrape(t, s)
-		return strings.Contains(text, "foci_mesh_channel_rtt_p99_seconds{") && strings.Contains(text, "foci_mesh_path_rtt_seconds{") && strings.Contains(text, "foci_mesh_incoming_channels{") &&
-			strings.Contains(text, "\nfoci_job_lag_seconds{name=\"photos\"} 90\n") && strings.Contains(text, `foci_findings{kind="disk"} 2`)
+	bubble.Test(t, func(t *testing.T) {
+		a := pair(t)
+		s, err := Serve(bubble.Net(t), "127.0.0.1:0", nil, withS3{a}, slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.Close()
+		bubble.Sleep(5 * time.Second) // Some metrics appear only after a ping.
+		text := scrape(t, s)
+		for _, m := range all {
+			if !strings.Contains(text, "\n"+m.name+" ") && !strings.Contains(text, "\n"+m.name+"{") && !strings.Contains(text, "\n"+m.name+"_bucket{") {
+				t.Errorf("%s is missing", m.name)
+			}
+		}
+		for _, want := range []string{"go_goroutines ", "process_resident_memory_bytes ", `foci_mesh_link_up{peer="b"} 1`, `foci_node_info{id="`, `foci_job_stuck{name="photos"} 1`, `foci_job_lag_seconds{name="photos"} 90`, `foci_findings{kind="disk"} 2`} {
+			if !strings.Contains(text, "\n"+want) {
+				t.Errorf("no line begins with %s", want)
+			}
+		}
 	})
-	for _, m := range all {
-		if !strings.Contains(text, "\n"+m.name+" ") && !strings.Contains(text, "\n"+m.name+"{") && !strings.Contains(text, "\n"+m.name+"_bucket{") {
-			t.Errorf("%s is missing", m.name)
-		}
-	}
-	for _, want := range []string{"go_goroutines ", "process_resident_memory_bytes ", `foci_mesh_link_up{peer="b"} 1`, `foci_node_info{id="`, `foci_job_stuck{name="photos"} 1`, `foci_job_lag_seconds{name="photos"} 90`} {
-		if !strings.Contains(text, "\n"+want) {
-			t.Errorf("no line begins with %s", want)
-		}
-	}
 }
 
 // changingGroups is a node whose first backend is stuck in a change of groups.
@@ -71,17 +70,19 @@ func (c changingGroups) Status() report.NodeReport {
 }
 
 func TestGroupChange(t *testing.T) {
-	s, err := Serve(nil, "127.0.0.1:0", nil, changingGroups{pair(t)}, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.Close()
-	text := scrape(t, s)
-	for name, want := range map[string]string{"active": "1", "progress": "0.25", "objects": "7", "bytes": "900", "stuck": "1"} {
-		if !regexp.MustCompile("foci_backend_group_change_" + name + "{.*} " + want + "\n").MatchString(text) {
-			t.Errorf("the metric for %s is not %s", name, want)
+	bubble.Test(t, func(t *testing.T) {
+		s, err := Serve(bubble.Net(t), "127.0.0.1:0", nil, changingGroups{pair(t)}, slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
+		defer s.Close()
+		text := scrape(t, s)
+		for name, want := range map[string]string{"active": "1", "progress": "0.25", "objects": "7", "bytes": "900", "stuck": "1"} {
+			if !regexp.MustCompile("foci_backend_group_change_" + name + "{.*} " + want + "\n").MatchString(text) {
+				t.Errorf("the metric for %s is not %s", name, want)
+			}
+		}
+	})
 }
 
 // coding is a node that stores shards.
@@ -96,18 +97,20 @@ func (c coding) Status() report.NodeReport {
 }
 
 func TestErasureCoding(t *testing.T) {
-	s, err := Serve(nil, "127.0.0.1:0", nil, coding{pair(t)}, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.Close()
-	text := scrape(t, s)
-	for i, name := range strings.Fields(`backend_shards backend_shard_bytes backend_missing_shards backend_lost_records backend_conversion_waiting_bytes
-		erasure_shrunk_total erasure_expanded_total erasure_rebuilt_total erasure_decoded_total erasure_coded_writes_total erasure_fallback_writes_total`) {
-		if !regexp.MustCompile(fmt.Sprintf("\nfoci_%s({.*})? %d\n", name, i+1)).MatchString(text) {
-			t.Errorf("the metric %s is not %d", name, i+1)
+	bubble.Test(t, func(t *testing.T) {
+		s, err := Serve(bubble.Net(t), "127.0.0.1:0", nil, coding{pair(t)}, slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
+		defer s.Close()
+		text := scrape(t, s)
+		for i, name := range strings.Fields(`backend_shards backend_shard_bytes backend_missing_shards backend_lost_records backend_conversion_waiting_bytes
+		erasure_shrunk_total erasure_expanded_total erasure_rebuilt_total erasure_decoded_total erasure_coded_writes_total erasure_fallback_writes_total`) {
+			if !regexp.MustCompile(fmt.Sprintf("\nfoci_%s({.*})? %d\n", name, i+1)).MatchString(text) {
+				t.Errorf("the metric %s is not %d", name, i+1)
+			}
+		}
+	})
 }
 
 // withS3 is a node that has answered an S3 client, in a cluster with a job.
@@ -140,7 +143,7 @@ func (withS3) S3Calls() map[S3Call]latency.Counts {
 
 func scrape(t *testing.T, s *Server) string {
 	t.Helper()
-	r, err := http.Get("http://" + s.Addr().String() + "/metrics")
+	r, err := bubble.Client(t).Get("http://" + s.Addr().String() + "/metrics")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -149,51 +152,54 @@ func scrape(t *testing.T, s *Server) string {
 	if err != nil || r.StatusCode != http.StatusOK {
 		t.Fatalf("status %d, %v", r.StatusCode, err)
 	}
-	http.DefaultClient.CloseIdleConnections()
 	return string(text)
 }
 
 // Connections that send nothing must not make a scrape or a liveness probe fail.
 func TestScrapeBesideIdleConnections(t *testing.T) {
-	s, err := Serve(nil, "127.0.0.1:0", nil, pair(t), slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.Close()
-	dial := func() net.Conn {
-		c, err := net.Dial("tcp", s.Addr().String())
+	bubble.Test(t, func(t *testing.T) {
+		s, err := Serve(bubble.Net(t), "127.0.0.1:0", nil, pair(t), slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
 		}
-		return c
-	}
-	for range maxConns {
-		defer dial().Close()
-	}
-	c := dial()
-	defer c.Close()
-	fmt.Fprint(c, "GET /metrics HTTP/1.0\r\n\r\n")
-	if text, err := io.ReadAll(c); !strings.Contains(string(text), "foci_layout_epoch") {
-		t.Errorf("the scrape returned %.100q, %v", text, err)
-	}
+		defer s.Close()
+		dial := func() net.Conn {
+			c, err := bubble.Net(t).Dial(t.Context(), "tcp", s.Addr().String())
+			if err != nil {
+				t.Fatal(err)
+			}
+			return c
+		}
+		for range maxConns {
+			defer dial().Close()
+		}
+		c := dial()
+		defer c.Close()
+		fmt.Fprint(c, "GET /metrics HTTP/1.0\r\n\r\n")
+		if text, err := io.ReadAll(c); !strings.Contains(string(text), "foci_layout_epoch") {
+			t.Errorf("the scrape returned %.100q, %v", text, err)
+		}
+	})
 }
 
 func TestAddresses(t *testing.T) {
-	taken, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer taken.Close()
-	for addr, want := range map[string]foci.Kind{"9100": foci.Invalid, "localhost:9100": foci.Invalid, "": foci.Invalid, taken.Addr().String(): foci.Busy, "0.0.0.0:0": foci.Denied, "[::]:0": foci.Denied} {
-		if _, err := Serve(nil, addr, nil, nil, slog.Default()); foci.KindOf(err) != want {
-			t.Errorf("%q: %v, want %v", addr, err, want)
+	bubble.Test(t, func(t *testing.T) {
+		taken, err := network.Listen(bubble.Net(t), "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	for addr, want := range map[string]bool{"127.0.0.1:1": true, "[::1]:1": true, "0.0.0.0:1": false, "10.0.0.1:1": false, "x": false} {
-		if Loopback(addr) != want {
-			t.Errorf("loopback %q: %v", addr, !want)
+		defer taken.Close()
+		for addr, want := range map[string]foci.Kind{"9100": foci.Invalid, "localhost:9100": foci.Invalid, "": foci.Invalid, taken.Addr().String(): foci.Busy, "0.0.0.0:0": foci.Denied, "[::]:0": foci.Denied} {
+			if _, err := Serve(bubble.Net(t), addr, nil, nil, slog.Default()); foci.KindOf(err) != want {
+				t.Errorf("%q: %v, want %v", addr, err, want)
+			}
 		}
-	}
+		for addr, want := range map[string]bool{"127.0.0.1:1": true, "[::1]:1": true, "0.0.0.0:1": false, "10.0.0.1:1": false, "x": false} {
+			if Loopback(addr) != want {
+				t.Errorf("loopback %q: %v", addr, !want)
+			}
+		}
+	})
 }
 
 // TestDocument compares docs/reference/metrics.md with what there is.
@@ -279,7 +285,7 @@ func pair(t *testing.T) *node.Node {
 	var first *node.Node
 	for _, name := range []string{"a", "b"} {
 		n, err := node.New(node.Config{
-			Cluster: "metrics", Name: name, Dir: "/" + name, Layout: l, Role: foci.RoleData, FS: vfs.NewCrashable(), Grace: time.Millisecond, Auth: auth.WithKey(auth.Key{1}),
+			Network: bubble.Net(t), Cluster: "metrics", Name: name, Dir: "/" + name, Layout: l, Role: foci.RoleData, FS: vfs.NewCrashable(), Auth: auth.WithKey(auth.Key{1}),
 		})
 		if err != nil {
 			t.Fatal(err)

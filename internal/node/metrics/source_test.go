@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/report"
+	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
 // sharedDisk is a node with three backends on one disk, and a manually placed backend.
@@ -32,27 +33,29 @@ func (sharedDisk) Comparisons() []report.ComparisonReport {
 }
 
 func TestSeriesOfBackendsNameTheirDisk(t *testing.T) {
-	s, err := Serve(nil, "127.0.0.1:0", nil, sharedDisk{pair(t)}, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.Close()
-	text := scrape(t, s)
-	disks := map[string]string{"01000000": "02000000", "02000000": "02000000", "03000000": "02000000", "04000000": "04000000"}
-	for _, match := range regexp.MustCompile(`(?m)^foci_\w+\{backend="(\w+)-.*$`).FindAllStringSubmatch(text, -1) {
-		line, disk := match[0], disks[match[1]]
-		if !strings.Contains(line, `,disk="`+disk+`"`) {
-			t.Fatalf("the series does not name disk %s: %s", disk, line)
+	bubble.Test(t, func(t *testing.T) {
+		s, err := Serve(bubble.Net(t), "127.0.0.1:0", nil, sharedDisk{pair(t)}, slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	extra, manual := foci.BackendID{1}.String(), foci.BackendID{4}.String()
-	for _, want := range []string{
-		`foci_backend_disk_free_bytes{backend="` + extra + `",disk="02000000",group="1"} `,
-		`foci_backend_missing_shards{backend="` + manual + `",disk="04000000",group="4"} `,
-		`foci_replicas_differ{backend="` + extra + `",disk="02000000",with="` + manual + `"} `,
-	} {
-		if !strings.Contains(text, "\n"+want) {
-			t.Errorf("no line begins with %s", want)
+		defer s.Close()
+		text := scrape(t, s)
+		disks := map[string]string{"01000000": "02000000", "02000000": "02000000", "03000000": "02000000", "04000000": "04000000"}
+		for _, match := range regexp.MustCompile(`(?m)^foci_\w+\{backend="(\w+)-.*$`).FindAllStringSubmatch(text, -1) {
+			line, disk := match[0], disks[match[1]]
+			if !strings.Contains(line, `,disk="`+disk+`"`) {
+				t.Fatalf("the series does not name disk %s: %s", disk, line)
+			}
 		}
-	}
+		extra, manual := foci.BackendID{1}.String(), foci.BackendID{4}.String()
+		for _, want := range []string{
+			`foci_backend_disk_free_bytes{backend="` + extra + `",disk="02000000",group="1"} `,
+			`foci_backend_missing_shards{backend="` + manual + `",disk="04000000",group="4"} `,
+			`foci_replicas_differ{backend="` + extra + `",disk="02000000",with="` + manual + `"} `,
+		} {
+			if !strings.Contains(text, "\n"+want) {
+				t.Errorf("no line begins with %s", want)
+			}
+		}
+	})
 }

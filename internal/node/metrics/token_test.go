@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
 const secret = "0123456789abcdef0123456789abcdef"
@@ -29,39 +30,41 @@ func tokenFile(t *testing.T, text string, mode os.FileMode) string {
 
 // TestTokenIsAskedFor: a scrape without the token, or with another, gets nothing.
 func TestTokenIsAskedFor(t *testing.T) {
-	token, err := LoadToken(files.OS(), tokenFile(t, secret+"\n", 0o600))
-	if err != nil {
-		t.Fatal(err)
-	}
-	s, err := Serve(nil, "127.0.0.1:0", token, pair(t), slog.New(slog.DiscardHandler), Profiles)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.Close()
-	defer http.DefaultClient.CloseIdleConnections()
-	for header, want := range map[string]int{
-		"Bearer " + secret: 200, "bearer " + secret: 200,
-		"": 401, "Bearer": 401, "Bearer ": 401, secret: 401, "Basic " + secret: 401, "Bearer " + secret + "0": 401,
-		"Bearer " + secret[1:]: 401, "Bearer  " + secret: 401, "Bearer " + strings.ToUpper(secret): 401,
-	} {
-		for _, path := range []string{"/metrics", "/debug/pprof/", "/debug/pprof/heap"} {
-			r, err := http.NewRequest(http.MethodGet, "http://"+s.Addr().String()+path, nil)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if header != "" {
-				r.Header.Set("Authorization", header)
-			}
-			got, err := http.DefaultClient.Do(r)
-			if err != nil {
-				t.Fatal(err)
-			}
-			got.Body.Close()
-			if got.StatusCode != want {
-				t.Errorf("%s %q: status %d, want %d", path, header, got.StatusCode, want)
+	bubble.Test(t, func(t *testing.T) {
+		token, err := LoadToken(files.OS(), tokenFile(t, secret+"\n", 0o600))
+		if err != nil {
+			t.Fatal(err)
+		}
+		s, err := Serve(bubble.Net(t), "127.0.0.1:0", token, pair(t), slog.New(slog.DiscardHandler), Profiles)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.Close()
+		defer http.DefaultClient.CloseIdleConnections()
+		for header, want := range map[string]int{
+			"Bearer " + secret: 200, "bearer " + secret: 200,
+			"": 401, "Bearer": 401, "Bearer ": 401, secret: 401, "Basic " + secret: 401, "Bearer " + secret + "0": 401,
+			"Bearer " + secret[1:]: 401, "Bearer  " + secret: 401, "Bearer " + strings.ToUpper(secret): 401,
+		} {
+			for _, path := range []string{"/metrics", "/debug/pprof/", "/debug/pprof/heap"} {
+				r, err := http.NewRequest(http.MethodGet, "http://"+s.Addr().String()+path, nil)
+				if err != nil {
+					t.Fatal(err)
+				}
+				if header != "" {
+					r.Header.Set("Authorization", header)
+				}
+				got, err := http.DefaultClient.Do(r)
+				if err != nil {
+					t.Fatal(err)
+				}
+				got.Body.Close()
+				if got.StatusCode != want {
+					t.Errorf("%s %q: status %d, want %d", path, header, got.StatusCode, want)
+				}
 			}
 		}
-	}
+	})
 }
 
 // TestExposedMetricsNeedAToken: an address that other machines reach is not

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
@@ -32,7 +33,7 @@ type Files struct {
 type Reading struct {
 	*File
 	files *Files
-	once  sync.Once
+	once  wait.Once
 	err   error
 	end   atomic.Uint32 // end is the segment's entry in Files.shortened, or zero.
 
