@@ -125,11 +125,32 @@ func (e *examination) growth(nodes []client.NodeStatus) {
 			risks = append(risks, thing+" is full within a week")
 		}
 		e.found = append(e.found, Finding{
-			Kind: Growth, Thing: thing, Risks: risks,
-			Why:    fmt.Sprintf("the disk of %s on %s will be full %s, if it keeps growing by %v a day", f.Dir, f.Node, f.When(), display.Size(f.PerDay)),
-			Remedy: fmt.Sprintf("give the %s one more disk with foci backend add %s %s; or %s", owner, f.Node, addFlags(f.Group), freeSpace),
+			Kind: Growth, Thing: thing, Risks: risks, Remedy: growthRemedy(nodes, &f, owner) + "; or " + freeSpace,
+			Why: fmt.Sprintf("the disk of %s on %s will be full %s, if it keeps growing by %v a day", f.Dir, f.Node, f.When(), display.Size(f.PerDay)),
 		})
 	}
+}
+
+// growthRemedy returns the step that gives a growing disk's data more room. The nodes report one backend for each disk.
+func growthRemedy(nodes []client.NodeStatus, f *Forecast, owner string) string {
+	disks, replace := 0, ""
+	for i := range nodes {
+		n := &nodes[i]
+		if n.Node == nil {
+			continue
+		}
+		disks += len(n.Node.Backends)
+		for j := range n.Node.Backends {
+			if b := &n.Node.Backends[j]; n.Name == f.Node && b.Dir == f.Dir {
+				replace = replaceDisk(n, b)
+			}
+		}
+	}
+	// Automatic placement uses the second and the third disk for further replicas, so these disks add no room.
+	if f.Group == 0 && disks < safeGroups {
+		return "move the data to a larger disk: " + replace
+	}
+	return fmt.Sprintf("give the %s one more disk with foci backend add %s %s", owner, f.Node, addFlags(f.Group))
 }
 
 // ownerOf returns the Thing of a finding about a group's space, and the noun for it. Group 0 stands for automatic placement.
