@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/server/hostenv"
 	"github.com/foci-store/foci/internal/server/settings"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -20,41 +21,39 @@ import (
 // TestMetricsAndConsoleOpenFirst checks the endpoints of a container that is still waiting to create its users.
 func TestMetricsAndConsoleOpenFirst(t *testing.T) {
 	t.Parallel()
-	key, err := auth.NewKey(rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	creds := auth.WithKey(key)
-	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1, Change: func(_ int, cfg *node.Config) { cfg.Auth = creds }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	testwait.True(t, 2*time.Minute, "the node is ready", func() bool { return c.Nodes[0].Unready() == "" })
-	config := &settings.Node{Metrics: testports.Addr(t)}
-	config.Console.Listen = testports.Addr(t)
-	web := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	want := func(addr, path string, status int) {
-		r, err := web.Get(fmt.Sprint("http://", addr, path))
+	bubble.Test(t, func(t *testing.T) {
+		key, err := auth.NewKey(rand.Reader)
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer r.Body.Close()
-		if text, _ := io.ReadAll(r.Body); r.StatusCode != status {
-			t.Errorf("%s: status %d, want %d: %.80s", path, r.StatusCode, status, text)
+		creds := auth.WithKey(key)
+		c := testcluster.Start(t, testcluster.Config{Tables: testcluster.Nodes(1), Change: func(_ int, cfg *node.Config) { cfg.Auth = creds }})
+		testwait.True(t, 2*time.Minute, "the node is ready", func() bool { return c.Nodes[0].Unready() == "" })
+		config := &settings.Node{Metrics: testports.Addr(t)}
+		config.Console.Listen = testports.Addr(t)
+		web := bubble.Client(t)
+		want := func(addr, path string, status int) {
+			r, err := web.Get(fmt.Sprint("http://", addr, path))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer r.Body.Close()
+			if text, _ := io.ReadAll(r.Body); r.StatusCode != status {
+				t.Errorf("%s: status %d, want %d: %.80s", path, r.StatusCode, status, text)
+			}
 		}
-	}
-	f, err := openListeners(hostenv.Host{}, config, "", c.Nodes[0], creds, nil, testcluster.Logger(), func() error {
-		want(config.Metrics, "/metrics", http.StatusOK)
-		want(config.Console.Listen, "/login", http.StatusOK)
-		want(config.Metrics, "/readyz", http.StatusServiceUnavailable)
-		return nil
+		f, err := openListeners(hostenv.Host{Network: c.Network}, config, "", c.Nodes[0], creds, nil, testcluster.Logger(), func() error {
+			want(config.Metrics, "/metrics", http.StatusOK)
+			want(config.Console.Listen, "/login", http.StatusOK)
+			want(config.Metrics, "/readyz", http.StatusServiceUnavailable)
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer f.Close()
+		want(config.Metrics, "/readyz", http.StatusOK)
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	want(config.Metrics, "/readyz", http.StatusOK)
 }
 
 func TestPlannedS3Addr(t *testing.T) {

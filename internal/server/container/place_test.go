@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
 // A volume can move to another machine, so its configuration file names neither the machine nor the zone.
@@ -62,51 +63,53 @@ func TestGroupDoesNotStopAPlannedDisk(t *testing.T) {
 
 // TestPlacementOfFounders creates clusters of twelve pods. Each machine or zone must hold one replica from the start.
 func TestPlacementOfFounders(t *testing.T) {
-	const pods = 12
-	p := restartPod(t, "", func(w http.ResponseWriter, r *http.Request) {
-		fmt.Fprintf(w, `{"spec": {"replicas": %d}}`, pods)
-	})
-	for _, c := range []struct {
-		values      string
-		isAutomatic bool
-		copies      int
-	}{
-		{`"groups": 0`, true, 3},
-		{`"groups": 3`, false, 3},
-		{`"placement": "manual"`, false, 3},
-		{`"placement": "automatic", "groups": 2`, true, 2},
-		{`"zones": ["a", "b"]`, true, 2},
-		{`"zones": ["a", "b", "c"]`, true, 3},
-		{`"zones": ["a", "b", "c", "d"]`, true, 4},
-	} {
-		spec, err := parsePodSpec(`{"release": "foci", "protocol": 11, "secret": "s", "config": "c", "disks": 1, ` + c.values + "}")
-		must(t, err)
-		p.spec, p.groups = spec, spec.copies()
-		founders := map[string]founder{}
-		for i := range pods {
-			name, domain := fmt.Sprint("foci-", i), fmt.Sprint(i/2%c.copies)
-			address, err := parseAddress(name)
+	bubble.Test(t, func(t *testing.T) {
+		const pods = 12
+		p := restartPod(t, "", func(w http.ResponseWriter, r *http.Request) {
+			fmt.Fprintf(w, `{"spec": {"replicas": %d}}`, pods)
+		})
+		for _, c := range []struct {
+			values      string
+			isAutomatic bool
+			copies      int
+		}{
+			{`"groups": 0`, true, 3},
+			{`"groups": 3`, false, 3},
+			{`"placement": "manual"`, false, 3},
+			{`"placement": "automatic", "groups": 2`, true, 2},
+			{`"zones": ["a", "b"]`, true, 2},
+			{`"zones": ["a", "b", "c"]`, true, 3},
+			{`"zones": ["a", "b", "c", "d"]`, true, 4},
+		} {
+			spec, err := parsePodSpec(`{"release": "foci", "protocol": 11, "secret": "s", "config": "c", "disks": 1, ` + c.values + "}")
 			must(t, err)
-			f := founder{Node: layout.PlanNode{Name: name, Addrs: []route.Address{address}}, Place: layout.Place{Machine: domain, Zone: domain}}
-			f.Node.Backends = []layout.PlanBackend{{Group: foci.Group(i%c.copies + 1)}}
-			if len(spec.Zones) > 0 {
-				f.Place.Machine = name
+			p.spec, p.groups = spec, spec.copies()
+			founders := map[string]founder{}
+			for i := range pods {
+				name, domain := fmt.Sprint("foci-", i), fmt.Sprint(i/2%c.copies)
+				address, err := parseAddress(name)
+				must(t, err)
+				f := founder{Node: layout.PlanNode{Name: name, Addrs: []route.Address{address}}, Place: layout.Place{Machine: domain, Zone: domain}}
+				f.Node.Backends = []layout.PlanBackend{{Group: foci.Group(i%c.copies + 1)}}
+				if len(spec.Zones) > 0 {
+					f.Place.Machine = name
+				}
+				founders[name] = f
 			}
-			founders[name] = f
+			plan, err := p.plan(t.Context(), founders)
+			must(t, err)
+			l, err := layout.Init(plan, rand.Reader)
+			must(t, err)
+			if got := fewestZones(t, l, placesOf(l, founders)); l.IsAutomatic() != c.isAutomatic || len(l.DefaultGroups) != c.copies || got != c.copies {
+				t.Errorf("%s: automatic is %v, with %d replicas in %d zones", c.values, l.IsAutomatic(), len(l.DefaultGroups), got)
+			}
+			must(t, spec.checkValues(l))
+			if c.isAutomatic {
+				wantError(t, "another placement", (&podSpec{Placement: "manual"}).checkValues(l), "foci layout placement manual")
+				wantError(t, "more groups", (&podSpec{Groups: 5}).checkValues(l), "foci layout replicas 5")
+			}
 		}
-		plan, err := p.plan(t.Context(), founders)
-		must(t, err)
-		l, err := layout.Init(plan, rand.Reader)
-		must(t, err)
-		if got := fewestZones(t, l, placesOf(l, founders)); l.IsAutomatic() != c.isAutomatic || len(l.DefaultGroups) != c.copies || got != c.copies {
-			t.Errorf("%s: automatic is %v, with %d replicas in %d zones", c.values, l.IsAutomatic(), len(l.DefaultGroups), got)
-		}
-		must(t, spec.checkValues(l))
-		if c.isAutomatic {
-			wantError(t, "another placement", (&podSpec{Placement: "manual"}).checkValues(l), "foci layout placement manual")
-			wantError(t, "more groups", (&podSpec{Groups: 5}).checkValues(l), "foci layout replicas 5")
-		}
-	}
+	})
 }
 
 // fewestZones returns the smallest number of zones that hold the replicas of a token range.
@@ -128,14 +131,16 @@ func fewestZones(t *testing.T, l *layout.Layout, places layout.Places) int {
 }
 
 func TestPodKeepsItsZoneWithoutAPI(t *testing.T) {
-	p := restartPod(t, "", unavailable)
-	l, err := p.vol.layout()
-	must(t, err)
-	l.Nodes[0].Place = layout.Place{Machine: "m", Zone: "b"}
-	must(t, p.vol.saveLayout(l))
-	p.spec.Zones = []string{"a", "b", "c"}
-	must(t, p.findPlace(t.Context(), ""))
-	if p.Placing.Zone != "b" {
-		t.Errorf("the pod reports the zone %q", p.Placing.Zone)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		p := restartPod(t, "", unavailable)
+		l, err := p.vol.layout()
+		must(t, err)
+		l.Nodes[0].Place = layout.Place{Machine: "m", Zone: "b"}
+		must(t, p.vol.saveLayout(l))
+		p.spec.Zones = []string{"a", "b", "c"}
+		must(t, p.findPlace(t.Context(), ""))
+		if p.Placing.Zone != "b" {
+			t.Errorf("the pod reports the zone %q", p.Placing.Zone)
+		}
+	})
 }

@@ -70,7 +70,7 @@ func PreparePod(ctx context.Context, h hostenv.Host, dir string, log *slog.Logge
 	if p.ordinal < 0 {
 		return nil, foci.Errorf(foci.Invalid, "%s: %q is not a pod of the StatefulSet %s", envPodName, foci.Clip(getenv(envPodName)), spec.Release)
 	}
-	if p.api, err = kubeapi.New(spec.ServiceAccount, getenv); err != nil {
+	if p.api, err = kubeapi.New(spec.ServiceAccount, getenv, h.Network); err != nil {
 		return nil, err
 	}
 	vol, lock, err := openVolume(h.Files(), dir)

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/foci-store/foci/internal/operate/topology"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -44,36 +44,36 @@ func (c *release) serve(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// TestHold stops the pod foci-0. The test's clock is simulated.
+// TestHold stops the pod foci-0.
 func TestHold(t *testing.T) {
-	const limit, refill = outageWait + 10*time.Second, 3 * time.Second
-	var current atomic.Pointer[release]
-	p := restartPod(t, "", func(w http.ResponseWriter, r *http.Request) { current.Load().serve(w, r) })
-	spared, needed, useless := &topology.StopVerdict{CanStop: true}, &topology.StopVerdict{Needed: true, Reasons: []string{"no quorum"}}, &topology.StopVerdict{}
-	outage := &topology.StopVerdict{NeededLater: true, Reasons: []string{"no quorum"}}
-	rollout := release{http.StatusOK, 3, running, running}
-	for name, c := range map[string]struct {
-		release
-		during, after *topology.StopVerdict // These are the verdicts during and after a refill.
-		want          time.Duration
-	}{
-		"healthy cluster":       {rollout, spared, spared, 0},
-		"refill":                {rollout, needed, spared, refill},
-		"stuck refill":          {rollout, needed, needed, limit},
-		"missed request":        {rollout, outage, needed, limit},
-		"lost quorum":           {rollout, outage, outage, outageWait},
-		"outage during refill":  {rollout, needed, outage, refill + outageWait},
-		"waiting cannot help":   {rollout, useless, useless, 0},
-		"no replicas":           {release{http.StatusOK, 0, running, running}, needed, needed, 0},
-		"deleted StatefulSet":   {release{status: http.StatusNotFound}, needed, needed, 0},
-		"uninstall":             {release{status: http.StatusForbidden}, needed, needed, apiWait},
-		"API outage":            {release{status: http.StatusServiceUnavailable}, needed, spared, refill},
-		"all pods deleted":      {release{http.StatusOK, 3, replaced, terminating}, needed, needed, 0},
-		"higher pod goes first": {release{http.StatusOK, 3, running, terminating}, needed, spared, limit},
-		"surplus pod drains":    {release{http.StatusOK, 2, running, terminating}, spared, spared, 0},
-	} {
-		current.Store(&c.release)
-		synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const limit, refill = outageWait + 10*time.Second, 3 * time.Second
+		var current atomic.Pointer[release]
+		p := restartPod(t, "", func(w http.ResponseWriter, r *http.Request) { current.Load().serve(w, r) })
+		spared, needed, useless := &topology.StopVerdict{CanStop: true}, &topology.StopVerdict{Needed: true, Reasons: []string{"no quorum"}}, &topology.StopVerdict{}
+		outage := &topology.StopVerdict{NeededLater: true, Reasons: []string{"no quorum"}}
+		rollout := release{http.StatusOK, 3, running, running}
+		for name, c := range map[string]struct {
+			release
+			during, after *topology.StopVerdict // These are the verdicts during and after a refill.
+			want          time.Duration
+		}{
+			"healthy cluster":       {rollout, spared, spared, 0},
+			"refill":                {rollout, needed, spared, refill},
+			"stuck refill":          {rollout, needed, needed, limit},
+			"missed request":        {rollout, outage, needed, limit},
+			"lost quorum":           {rollout, outage, outage, outageWait},
+			"outage during refill":  {rollout, needed, outage, refill + outageWait},
+			"waiting cannot help":   {rollout, useless, useless, 0},
+			"no replicas":           {release{http.StatusOK, 0, running, running}, needed, needed, 0},
+			"deleted StatefulSet":   {release{status: http.StatusNotFound}, needed, needed, 0},
+			"uninstall":             {release{status: http.StatusForbidden}, needed, needed, apiWait},
+			"API outage":            {release{status: http.StatusServiceUnavailable}, needed, spared, refill},
+			"all pods deleted":      {release{http.StatusOK, 3, replaced, terminating}, needed, needed, 0},
+			"higher pod goes first": {release{http.StatusOK, 3, running, terminating}, needed, spared, limit},
+			"surplus pod drains":    {release{http.StatusOK, 2, running, terminating}, spared, spared, 0},
+		} {
+			current.Store(&c.release)
 			var log bytes.Buffer
 			began := time.Now()
 			p.log = slog.New(slog.NewTextHandler(&log, nil))
@@ -95,8 +95,8 @@ func TestHold(t *testing.T) {
 			if logged := strings.Contains(log.String(), "the pod keeps running, because the cluster cannot spare it"); logged != (c.want > 0) {
 				t.Errorf("%s: the log is %q", name, &log)
 			}
-		})
-	}
+		}
+	})
 }
 
 // logLines sends each line of a log to a channel, unless the channel is full.
@@ -111,23 +111,23 @@ func (c logLines) Write(line []byte) (int, error) {
 }
 
 func TestDrainWaitsForAMissingNode(t *testing.T) {
-	p := restartPod(t, "", unavailable)
-	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(3), Groups: 3})
-	must(t, err)
-	defer c.Close()
-	for _, n := range c.Nodes {
-		testwait.True(t, 2*time.Minute, "the node is ready", func() bool { return n.Unready() == "" })
-	}
-	must(t, c.Stop(2))
-	lines, drained := make(logLines, 1), make(chan struct{})
-	p.served, p.spec.HoldSeconds, p.log = c.Nodes[0], 3600, slog.New(slog.NewTextHandler(lines, nil))
-	go func() {
-		defer close(drained)
-		p.Drain(t.Context())
-	}()
-	if line := testwait.Receive(t, 2*time.Minute, "the pod logs its reason", lines); !strings.Contains(line, "cannot spare it") || !strings.Contains(line, "node n3 is down") {
-		t.Errorf("the pod logs %s", line)
-	}
-	must(t, c.Start(2))
-	testwait.Receive(t, 2*time.Minute, "the pod stops", drained)
+	bubble.Test(t, func(t *testing.T) {
+		p := restartPod(t, "", unavailable)
+		c := testcluster.Start(t, testcluster.Config{})
+		for _, n := range c.Nodes {
+			testwait.True(t, 2*time.Minute, "the node is ready", func() bool { return n.Unready() == "" })
+		}
+		must(t, c.Stop(2))
+		lines, drained := make(logLines, 1), make(chan struct{})
+		p.served, p.spec.HoldSeconds, p.log = c.Nodes[0], 3600, slog.New(slog.NewTextHandler(lines, nil))
+		go func() {
+			defer close(drained)
+			p.Drain(t.Context())
+		}()
+		if line := testwait.Receive(t, 2*time.Minute, "the pod logs its reason", lines); !strings.Contains(line, "cannot spare it") || !strings.Contains(line, "node n3 is down") {
+			t.Errorf("the pod logs %s", line)
+		}
+		must(t, c.Start(2))
+		testwait.Receive(t, 2*time.Minute, "the pod stops", drained)
+	})
 }

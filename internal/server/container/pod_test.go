@@ -5,13 +5,11 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -20,7 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/server/hostenv"
 	"github.com/foci-store/foci/internal/server/settings"
 	"github.com/foci-store/foci/internal/storage/vfs"
-	"github.com/foci-store/foci/internal/testing/testmain"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -96,11 +94,7 @@ func TestPodConfig(t *testing.T) {
 // podEnvironment returns the environment of the pod foci-0. The handler takes the place of the Kubernetes API, and extra
 // holds further settings.
 func podEnvironment(t *testing.T, extra string, handler http.HandlerFunc) hostenv.Host {
-	api := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Connection", "close")
-		handler(w, r)
-	}))
-	t.Cleanup(api.Close)
+	api := bubble.TLSServer(t, handler)
 	host, port, _ := net.SplitHostPort(api.Listener.Addr().String())
 	mounts := t.TempDir()
 	writeFile(t, mounts, "ca.crt", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: api.Certificate().Raw})))
@@ -109,7 +103,9 @@ func podEnvironment(t *testing.T, extra string, handler http.HandlerFunc) hosten
 	config := writeFile(t, mounts, "foci.toml", "name = 'POD'\nkey = 'cluster.key'\n"+extra)
 	spec := fmt.Sprintf(`{"release": "foci", "secret": "foci-keys", "config": %q, "serviceAccount": %q, "disks": 1, "groups": 3,
 		"protocol": %d, "autoSettings": {"s3": {"listen": ":9000"}}}`, config, mounts, wire.Protocol)
-	return hostWith("FOCI_POD="+spec, "FOCI_POD_NAME=foci-0", "KUBERNETES_SERVICE_HOST="+host, "KUBERNETES_SERVICE_PORT="+port)
+	h := hostWith("FOCI_POD="+spec, "FOCI_POD_NAME=foci-0", "KUBERNETES_SERVICE_HOST="+host, "KUBERNETES_SERVICE_PORT="+port)
+	h.Network = bubble.Net(t)
+	return h
 }
 
 // restartPod prepares a pod that has data and belongs to a generated cluster, with the arguments of [podEnvironment].
@@ -121,9 +117,7 @@ func restartPod(t *testing.T, extra string, handler http.HandlerFunc) (p *Pod) {
 	writeFile(t, dir, stateFile, `{"generated": true}`)
 	before, err := readKeys(dir)
 	must(t, err)
-	synctest.Test(t, func(t *testing.T) {
-		p, err = PreparePod(t.Context(), env, dir, quiet)
-	})
+	p, err = PreparePod(t.Context(), env, dir, quiet)
 	must(t, err)
 	if after, err := readKeys(dir); err != nil || after[0] != before[0] {
 		t.Errorf("the key has changed: %v", err)
@@ -136,38 +130,41 @@ func unavailable(w http.ResponseWriter, _ *http.Request) {
 }
 
 // A pod with data starts while the Kubernetes API refuses its requests.
-func TestPodStartsWithoutAPI(t *testing.T) { restartPod(t, "", unavailable) }
+func TestPodStartsWithoutAPI(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		restartPod(t, "", unavailable)
+	})
+}
 
 func TestStoppingPodWaitsForAPI(t *testing.T) {
-	testmain.Slow(t)
-	const short, long = 3, 100 // A short series of failures ends within apiWait, and a long series does not.
-	var failures, status atomic.Int32
-	p := restartPod(t, "", func(w http.ResponseWriter, r *http.Request) {
-		switch {
-		case !strings.Contains(r.URL.Path, "/statefulsets/"):
-			fmt.Fprint(w, `{"metadata": {"name": "foci-keys", "resourceVersion": "1"}}`)
-		case failures.Add(-1) >= 0:
-			w.WriteHeader(int(status.Load()))
-		default:
-			fmt.Fprint(w, `{"spec": {"replicas": 3}}`)
-		}
-	})
-	p.ordinal = 3
-	for name, c := range map[string]struct {
-		status, failures int32
-		sinceSync        time.Duration
-		firstPodIsUp     bool
-		want             int
-	}{
-		"new outage":           {http.StatusServiceUnavailable, long, time.Minute, true, 3},
-		"old outage":           {http.StatusServiceUnavailable, long, time.Hour, true, 0},
-		"starting API server":  {http.StatusForbidden, short, time.Minute, true, 3},
-		"removed role binding": {http.StatusForbidden, long, time.Minute, true, 0},
-		"uninstall":            {http.StatusUnauthorized, short, time.Minute, false, 0},
-	} {
-		status.Store(c.status)
-		failures.Store(c.failures)
-		synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const short, long = 3, 100 // A short series of failures ends within apiWait, and a long series does not.
+		var failures, status atomic.Int32
+		p := restartPod(t, "", func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case !strings.Contains(r.URL.Path, "/statefulsets/"):
+				fmt.Fprint(w, `{"metadata": {"name": "foci-keys", "resourceVersion": "1"}}`)
+			case failures.Add(-1) >= 0:
+				w.WriteHeader(int(status.Load()))
+			default:
+				fmt.Fprint(w, `{"spec": {"replicas": 3}}`)
+			}
+		})
+		p.ordinal = 3
+		for name, c := range map[string]struct {
+			status, failures int32
+			sinceSync        time.Duration
+			firstPodIsUp     bool
+			want             int
+		}{
+			"new outage":           {http.StatusServiceUnavailable, long, time.Minute, true, 3},
+			"old outage":           {http.StatusServiceUnavailable, long, time.Hour, true, 0},
+			"starting API server":  {http.StatusForbidden, short, time.Minute, true, 3},
+			"removed role binding": {http.StatusForbidden, long, time.Minute, true, 0},
+			"uninstall":            {http.StatusUnauthorized, short, time.Minute, false, 0},
+		} {
+			status.Store(c.status)
+			failures.Store(c.failures)
 			p.reachedAPI = time.Time{}
 			_, err := p.syncSecret(t.Context())
 			must(t, err)
@@ -175,28 +172,32 @@ func TestStoppingPodWaitsForAPI(t *testing.T) {
 			if got := p.awaitReplicas(t.Context(), func() bool { return c.firstPodIsUp }); got != c.want {
 				t.Errorf("%s: the pod reads %d replicas, want %d", name, got, c.want)
 			}
-		})
-	}
+		}
+	})
 }
 
 // The value settings can add to an automatic endpoint without repeating its address.
 func TestSettingsExtendAutomaticEndpoint(t *testing.T) {
-	if s3 := restartPod(t, "s3.disable_signature_v2 = true\n", unavailable).config.S3; s3.Listen != ":9000" || !s3.DisableSignatureV2 {
-		t.Errorf("the settings are %+v", s3)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		if s3 := restartPod(t, "s3.disable_signature_v2 = true\n", unavailable).config.S3; s3.Listen != ":9000" || !s3.DisableSignatureV2 {
+			t.Errorf("the settings are %+v", s3)
+		}
+	})
 }
 
 // An installation of an earlier chart may have an unrelated Secret with the name of the pods' Secret.
 func TestUnrelatedSecretIsLeftAlone(t *testing.T) {
-	p := restartPod(t, "", func(w http.ResponseWriter, r *http.Request) {
-		if r.Method != http.MethodGet {
-			t.Errorf("the pod sends %s %s", r.Method, r.URL)
+	bubble.Test(t, func(t *testing.T) {
+		p := restartPod(t, "", func(w http.ResponseWriter, r *http.Request) {
+			if r.Method != http.MethodGet {
+				t.Errorf("the pod sends %s %s", r.Method, r.URL)
+			}
+			fmt.Fprint(w, `{"metadata": {"name": "foci-keys", "resourceVersion": "1"}, "data": {"accessKey": "YXBw", "secretKey": "YXBwLXNlY3JldA=="}}`)
+		})
+		if name := p.vol.state().AccessKey; name != "" {
+			t.Errorf("%s has become the root user", name)
 		}
-		fmt.Fprint(w, `{"metadata": {"name": "foci-keys", "resourceVersion": "1"}, "data": {"accessKey": "YXBw", "secretKey": "YXBwLXNlY3JldA=="}}`)
 	})
-	if name := p.vol.state().AccessKey; name != "" {
-		t.Errorf("%s has become the root user", name)
-	}
 }
 
 func TestReplacedKeyIsKept(t *testing.T) {

@@ -61,7 +61,7 @@ func PrepareUpgrade(ctx context.Context, replicas int, getenv func(string) strin
 	if err != nil {
 		return err
 	}
-	api, err := kubeapi.New(spec.ServiceAccount, getenv)
+	api, err := kubeapi.New(spec.ServiceAccount, getenv, nil)
 	if err != nil {
 		return err
 	}

@@ -103,7 +103,7 @@ func podWithAPI(t *testing.T, handler http.HandlerFunc) *Pod {
 	env := podEnvironment(t, "", handler).Getenv
 	spec, err := parsePodSpec(env(envPod))
 	must(t, err)
-	api, err := kubeapi.New(spec.ServiceAccount, env)
+	api, err := kubeapi.New(spec.ServiceAccount, env, nil)
 	must(t, err)
 	return &Pod{Node: Node{log: quiet}, spec: spec, api: api}
 }

@@ -21,6 +21,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 const (
@@ -38,8 +39,9 @@ type Client struct {
 }
 
 // New returns a client for the API server that the pod's environment names. The directory holds the service account's
-// files token, ca.crt and namespace.
-func New(dir string, getenv func(string) string) (*Client, error) {
+// files token, ca.crt and namespace. Requests use the network nw, or the operating system's network if nw is nil.
+// [Client.Exec] always uses the operating system's network.
+func New(dir string, getenv func(string) string, nw network.Network) (*Client, error) {
 	host, port := getenv("KUBERNETES_SERVICE_HOST"), getenv("KUBERNETES_SERVICE_PORT")
 	if host == "" || port == "" {
 		return nil, &foci.Error{
@@ -59,7 +61,7 @@ func New(dir string, getenv func(string) string) (*Client, error) {
 	c.tls = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
 	c.http = &http.Client{
 		Timeout:       timeout,
-		Transport:     &http.Transport{TLSClientConfig: c.tls, IdleConnTimeout: timeout},
+		Transport:     &http.Transport{DialContext: network.OrOS(nw).Dial, TLSClientConfig: c.tls, IdleConnTimeout: timeout},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	c.namespace, err = c.readFile("namespace")

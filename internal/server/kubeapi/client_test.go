@@ -19,7 +19,7 @@ func TestErrorKinds(t *testing.T) {
 }
 
 func TestOutsideOfPod(t *testing.T) {
-	if _, err := New(t.TempDir(), func(string) string { return "" }); err == nil || !strings.Contains(err.Error(), "not in a pod") {
+	if _, err := New(t.TempDir(), func(string) string { return "" }, nil); err == nil || !strings.Contains(err.Error(), "not in a pod") {
 		t.Errorf("the error is %v", err)
 	}
 }
