@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/testing/authtest"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testprovider"
@@ -26,46 +27,48 @@ func wantLine(t *testing.T, succeeds bool, line, pattern string) {
 	clitest.WantOutput(t, succeeds, pattern, strings.Fields(line)...)
 }
 
-func usersOf(c *testcluster.Cluster) account.Users {
-	return account.Users{Session: client.Hosted(c.Nodes[0].Peer()).Session(client.SessionOptions{Timeout: 2 * time.Minute})}
+func usersOf(n *node.Node) account.Users {
+	return account.Users{Session: client.Hosted(n.Peer()).Session(client.SessionOptions{Timeout: 2 * time.Minute})}
 }
 
 func directoryOf(c *testcluster.Cluster, keys *auth.Keys) *account.Directory {
-	return account.NewDirectory(keys, usersOf(c))
+	return account.NewDirectory(keys, usersOf(c.Nodes[0]))
 }
 
 // TestAccessCommands runs steps that build on each other in one cluster.
 func TestAccessCommands(t *testing.T) {
-	t.Chdir(t.TempDir())
-	log := audit.New(audit.Config{Dir: "audit"})
-	t.Cleanup(log.Close)
-	cluster, p := clitest.StartNodes(t, 1, func(_ int, cfg *node.Config) { cfg.Audit = log }), testprovider.Start(t)
-	key := addKeys(t)
-	addRoles(t)
-	addProvider(t, p)
-	person, _, err := directoryOf(cluster, nil).WebIdentity(t.Context(), p.Token(testprovider.Claims{"groups": "analytics"}), time.Now())
-	if err != nil || person.Rights.String() != "sales=rw" {
-		t.Fatalf("the provider's token gives %+v, %v", person, err)
-	}
-	clitest.MustRun(t, "backups", "create", "saved")
+	bubble.Test(t, func(t *testing.T) {
+		t.Chdir(t.TempDir())
+		log := audit.New(audit.Config{Dir: "audit"})
+		t.Cleanup(log.Close)
+		cluster, p := clitest.StartNodes(t, 1, func(_ int, cfg *node.Config) { cfg.Audit = log }), testprovider.Start(t)
+		key := addKeys(t)
+		addRoles(t)
+		addProvider(t, p)
+		person, _, err := directoryOf(cluster, nil).WebIdentity(t.Context(), p.Token(testprovider.Claims{"groups": "analytics"}), time.Now())
+		if err != nil || person.Rights.String() != "sales=rw" {
+			t.Fatalf("the provider's token gives %+v, %v", person, err)
+		}
+		clitest.MustRun(t, "backups", "create", "saved")
 
-	if _, err := usersOf(cluster).AddOwnKey(t.Context(), person, account.KeySpec{Name: "laptop"}, account.NewSecret()); err != nil {
-		t.Fatal(err)
-	}
-	wantLine(t, false, "provider set corp --block "+string(person.Principal()), "would block nobody")
-	wantLine(t, true, "access-key ls", `\(someone\) +laptop +all of the user's +\d{4}-`)
-	wantLine(t, true, "provider unmap corp analysts groups=analytics", "^$")
-	wantLine(t, true, "access-key ls", `\(someone\) +laptop +all of the user's +revoked `)
-	wantLine(t, true, "access-key ls --json", `"subject":"someone".*"revoked":true`)
-	wantLine(t, false, "provider unmap corp analysts groups=analytics", "no such rule")
-	wantLine(t, true, "role rm analysts", "provider corp still has rules")
-	wantLine(t, true, "role add analysts --rights sales=r", "apply to the new role")
-	wantLine(t, true, "provider rm corp", "^$")
-	wantLine(t, false, "provider show corp", "no such provider")
-	wantLine(t, true, "access-key rm alice gallery", "^$")
-	wantLine(t, false, "access-key rm alice gallery", "no key named")
-	checkAudit(t, key.SecretKey)
-	checkRestore(t, key)
+		if _, err := usersOf(cluster.Nodes[0]).AddOwnKey(t.Context(), person, account.KeySpec{Name: "laptop"}, account.NewSecret()); err != nil {
+			t.Fatal(err)
+		}
+		wantLine(t, false, "provider set corp --block "+string(person.Principal()), "would block nobody")
+		wantLine(t, true, "access-key ls", `\(someone\) +laptop +all of the user's +\d{4}-`)
+		wantLine(t, true, "provider unmap corp analysts groups=analytics", "^$")
+		wantLine(t, true, "access-key ls", `\(someone\) +laptop +all of the user's +revoked `)
+		wantLine(t, true, "access-key ls --json", `"subject":"someone".*"revoked":true`)
+		wantLine(t, false, "provider unmap corp analysts groups=analytics", "no such rule")
+		wantLine(t, true, "role rm analysts", "provider corp still has rules")
+		wantLine(t, true, "role add analysts --rights sales=r", "apply to the new role")
+		wantLine(t, true, "provider rm corp", "^$")
+		wantLine(t, false, "provider show corp", "no such provider")
+		wantLine(t, true, "access-key rm alice gallery", "^$")
+		wantLine(t, false, "access-key rm alice gallery", "no key named")
+		checkAudit(t, key.SecretKey)
+		checkRestore(t, key)
+	})
 }
 
 func addKeys(t *testing.T) (key account.Pair) {

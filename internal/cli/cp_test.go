@@ -13,6 +13,7 @@ import (
 
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/transfer"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
 )
 
@@ -117,14 +118,14 @@ func wantCounts(t *testing.T, line string, want transfer.Summary) {
 }
 
 func TestCopyCommands(t *testing.T) {
-	clitest.StartNodes(t, 1, nil)
 	for name, test := range map[string]func(*testing.T){
 		"content type": testContentType, "attributes": testAttributes, "bad attributes": testBadAttributes,
 		"markers": testFolderMarkers, "empty folders": testEmptyFolders, "sources": testSeveralSources,
 		"filtered copies": testFilteredCopies, "filtered listings": testFilteredListings, "new bucket": testNewBucketNotice,
 		"private files": testPrivateFiles, "restrictive modes": testRestrictiveModes,
 	} {
-		t.Run(name, func(t *testing.T) {
+		bubble.Run(t, name, func(t *testing.T) {
+			clitest.StartServers(t, 1)
 			t.Chdir(t.TempDir())
 			test(t)
 		})

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -19,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/testing/authtest"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -39,7 +39,9 @@ func (destinationRig) run(t *testing.T, status int, pattern, stdin, line string,
 	t.Helper()
 	var out bytes.Buffer
 	args := append(strings.Fields("destination "+line), more...)
-	got := cli.Run(t.Context(), &command.App{Stdin: strings.NewReader(stdin), Stdout: &out, Stderr: &out, Env: clitest.Env(t)}, args)
+	a := clitest.App(t, &out, &out)
+	a.Stdin = strings.NewReader(stdin)
+	got := cli.Run(t.Context(), a, args)
 	if got != status || !regexp.MustCompile(pattern).Match(out.Bytes()) || strings.Contains(out.String(), destinationSecret) {
 		t.Fatalf("foci %q: status %d, want %d and %q without the secret:\n%s", args, got, status, pattern, &out)
 	}
@@ -48,29 +50,31 @@ func (destinationRig) run(t *testing.T, status int, pattern, stdin, line string,
 
 func TestDestinationCommands(t *testing.T) {
 	t.Parallel()
-	dir, key := t.TempDir(), auth.Key{1}
-	log := audit.New(audit.Config{Dir: dir})
-	c := clitest.StartNodes(t, 1, func(_ int, cfg *node.Config) { cfg.Auth, cfg.Audit = auth.WithKey(key), log })
-	r := destinationRig{c.Addrs[0], authtest.Authority(t, key), client.Hosted(c.Nodes[0].Peer()).Session(client.SessionOptions{})}
-	clitest.Setenv(t, "FOCI_CREDENTIAL", authtest.File(t, r.ca, "root", "*=rw,admin"))
-	clitest.MustRun(t, "bucket", "create", "photos")
+	bubble.Test(t, func(t *testing.T) {
+		dir, key := t.TempDir(), auth.Key{1}
+		log := audit.New(audit.Config{Dir: dir})
+		c := clitest.StartNodes(t, 1, func(_ int, cfg *node.Config) { cfg.Auth, cfg.Audit = auth.WithKey(key), log })
+		r := destinationRig{c.Addrs[0], authtest.Authority(t, key), client.Hosted(c.Nodes[0].Peer()).Session(client.SessionOptions{})}
+		clitest.Setenv(t, "FOCI_CREDENTIAL", authtest.File(t, r.ca, "root", "*=rw,admin"))
+		clitest.MustRun(t, "bucket", "create", "photos")
 
-	t.Run("s3", r.s3)
-	t.Run("webhook", r.webhook)
-	t.Run("foci", r.foci)
-	t.Run("bad input", r.badInput)
+		r.s3(t)
+		r.webhook(t)
+		r.foci(t)
+		r.badInput(t)
 
-	log.Close()
-	text := string(clitest.ReadFile(t, filepath.Join(dir, "changes.log")))
-	for _, want := range []string{`destination.set.*"name":"old","kind":"s3"`, `destination.open.*"name":"old"`, `destination.remove.*"name":"old"`} {
-		if !regexp.MustCompile(want).MatchString(text) || strings.Contains(text, destinationSecret) || strings.Contains(text, "sealed") {
-			t.Errorf("want %s and no secret in the audit log:\n%s", want, text)
+		log.Close()
+		text := string(clitest.ReadFile(t, filepath.Join(dir, "changes.log")))
+		for _, want := range []string{`destination.set.*"name":"old","kind":"s3"`, `destination.open.*"name":"old"`, `destination.remove.*"name":"old"`} {
+			if !regexp.MustCompile(want).MatchString(text) || strings.Contains(text, destinationSecret) || strings.Contains(text, "sealed") {
+				t.Errorf("want %s and no secret in the audit log:\n%s", want, text)
+			}
 		}
-	}
+	})
 }
 
 func (r destinationRig) s3(t *testing.T) {
-	store := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+	store := bubble.Server(t, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		switch {
 		case !strings.Contains(req.Header.Get("Authorization"), "Credential=second/"):
 			http.Error(w, "<Error><Code>InvalidAccessKeyId</Code></Error>", http.StatusForbidden)
@@ -80,7 +84,6 @@ func (r destinationRig) s3(t *testing.T) {
 			http.Error(w, "<Error><Code>NoSuchBucket</Code></Error>", http.StatusNotFound)
 		}
 	}))
-	defer store.Close()
 	r.run(t, 0, "^$", "\ufefffirst\r\n\r\n"+destinationSecret+"\r\n", "add old s3 "+store.URL+" --secret - --region here")
 	r.run(t, command.StatusFailed, "InvalidAccessKeyId.*store a valid key pair", "", "check old")
 	r.run(t, 0, "^$", "Access key ID,Secret access key\r\nsecond,"+destinationSecret, "set old --secret -")
@@ -103,12 +106,11 @@ func (r destinationRig) s3(t *testing.T) {
 }
 
 func (r destinationRig) webhook(t *testing.T) {
-	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+	hook := bubble.Server(t, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		if req.Header.Get("Authorization") != "Bearer "+destinationSecret {
 			w.WriteHeader(http.StatusUnauthorized)
 		}
 	}))
-	defer hook.Close()
 	r.run(t, 0, "^$", destinationSecret, "add hook webhook "+hook.URL+" --secret - --allow-user bob,ann,bob --allow-bucket photos")
 	r.run(t, command.StatusFailed, "401.*Authorization header", "", "check hook")
 	r.run(t, 0, "^$", destinationSecret+"\nAuthorization: Bearer "+destinationSecret, "set hook --secret -")
@@ -160,25 +162,26 @@ func (r destinationRig) badInput(t *testing.T) {
 func TestDestinationsAreRestored(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	start := func(key auth.Key) {
-		clitest.StartNodes(t, 1, func(_ int, cfg *node.Config) { cfg.Auth = auth.WithKey(key) })
-		clitest.Setenv(t, "FOCI_CREDENTIAL", authtest.File(t, authtest.Authority(t, key), "root", "*=rw,admin"))
-	}
-	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-	defer hook.Close()
-	var r destinationRig
-	dir := t.TempDir()
-	start(auth.Key{1})
-	r.run(t, 0, "^$", destinationSecret, "add hook webhook "+hook.URL+" --secret -")
-	clitest.MustRun(t, "backups", "create", dir)
+	bubble.Test(t, func(t *testing.T) {
+		start := func(key auth.Key) {
+			clitest.StartNodes(t, 1, func(_ int, cfg *node.Config) { cfg.Auth = auth.WithKey(key) })
+			clitest.Setenv(t, "FOCI_CREDENTIAL", authtest.File(t, authtest.Authority(t, key), "root", "*=rw,admin"))
+		}
+		hook := bubble.Server(t, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+		var r destinationRig
+		dir := t.TempDir()
+		start(auth.Key{1})
+		r.run(t, 0, "^$", destinationSecret, "add hook webhook "+hook.URL+" --secret -")
+		clitest.MustRun(t, "backups", "create", dir)
 
-	start(auth.Key{1})
-	clitest.MustRun(t, "restore", dir)
-	r.run(t, 0, "accepted", "", "check hook")
+		start(auth.Key{1})
+		clitest.MustRun(t, "restore", dir)
+		r.run(t, 0, "accepted", "", "check hook")
 
-	start(auth.Key{2})
-	clitest.WantOutput(t, true, "destination.*cluster key", "restore", dir)
-	r.run(t, command.StatusFailed, "foci destination set hook --secret", "", "check hook")
-	r.run(t, 0, "^$", destinationSecret, "set hook --secret -")
-	r.run(t, 0, "accepted", "", "check hook")
+		start(auth.Key{2})
+		clitest.WantOutput(t, true, "destination.*cluster key", "restore", dir)
+		r.run(t, command.StatusFailed, "foci destination set hook --secret", "", "check hook")
+		r.run(t, 0, "^$", destinationSecret, "set hook --secret -")
+		r.run(t, 0, "accepted", "", "check hook")
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -62,26 +63,30 @@ func TestSchedulerRefusesOddObjects(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			h := openHome(t)
-			h.must(h.Close())
-			setRareSchedule(t)
-			c.store(h)
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			defer cancel()
-			if err := h.scheduler.Check(ctx, "home"); err == nil || !strings.Contains(err.Error(), c.want) {
-				t.Errorf("the check returned %v, want an error with %q", err, c.want)
-			}
+			bubble.Test(t, func(t *testing.T) {
+				h := openHome(t)
+				h.must(h.Close())
+				setRareSchedule(t)
+				c.store(h)
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				if err := h.scheduler.Check(ctx, "home"); err == nil || !strings.Contains(err.Error(), c.want) {
+					t.Errorf("the check returned %v, want an error with %q", err, c.want)
+				}
+			})
 		})
 	}
 }
 
 func TestSchedulerRecoversADeadMount(t *testing.T) {
 	t.Parallel()
-	h := openHome(t)
-	setRareSchedule(t)
-	h.putDeadSession(fsformat.Slot{Changes: []fsformat.PageChange{{Page: fsformat.Ino(1 << 20).Page(), Created: true}}})
-	h.must(h.scheduler.Check(t.Context(), "home"))
-	if list, err := h.Snapshots(); err != nil || len(list) != 1 {
-		t.Errorf("the snapshots are %v, %v; want one", list, err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		h := openHome(t)
+		setRareSchedule(t)
+		h.putDeadSession(fsformat.Slot{Changes: []fsformat.PageChange{{Page: fsformat.Ino(1 << 20).Page(), Created: true}}})
+		h.must(h.scheduler.Check(t.Context(), "home"))
+		if list, err := h.Snapshots(); err != nil || len(list) != 1 {
+			t.Errorf("the snapshots are %v, %v; want one", list, err)
+		}
+	})
 }

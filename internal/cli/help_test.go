@@ -44,7 +44,7 @@ func TestHelpHidesFormerNames(t *testing.T) {
 	testmain.Slow(t)
 	former := regexp.MustCompile(`(?m)^Aliases:|^  (backup|credential|key|nodes)  +[A-Z]|foci\s+(help\s+)?(backup|credential|key|nodes|user\s+key)\b`)
 	var help strings.Builder
-	a := &command.App{Stdout: &help, Stderr: t.Output(), Env: clitest.Env(t)}
+	a := clitest.App(t, &help, t.Output())
 	root := cli.NewRoot(a)
 	for _, c := range cli.Documented(root) {
 		topic := strings.Fields(c.CommandPath())[1:]

@@ -10,40 +10,43 @@ import (
 
 	"github.com/foci-store/foci/internal/cli"
 	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func TestUnknownSchemeIsRefused(t *testing.T) {
 	testmain.Slow(t)
-	clitest.StartNodes(t, 1, nil)
-	clitest.MustRun(t, "put", "docs/dir/a")
-	t.Chdir(t.TempDir())
-	urls := []string{"s3://docs/copy", "GS://docs/copy", "file:///docs/copy"}
-	for i, line := range []string{
-		"cp foci://docs/dir/a URL", "cp -r foci://docs/dir URL", "cp URL foci://docs/b", "cp - URL", "cp URL -",
-		"sync foci://docs/dir URL", "sync URL foci://docs/dir", "mv docs/dir/a URL", "mv URL docs/b",
-		"get URL", "get docs/dir/a -o URL", "put URL", "put docs/b URL", "append docs/b URL",
-		"rm URL", "rm -r --yes URL", "ls URL", "du URL", "stat URL", "history URL",
-		"apply -f URL -f b", "backups create URL", "backups verify URL", "restore URL", "man URL",
-		"init --nodes URL", "init --nodes - --out URL", "client-credential bob --key URL", "user add bob --secret URL",
-	} {
-		for j := range testmain.Size(1, len(urls)) {
-			url := urls[(i+j)%len(urls)]
-			status, _, errs := clitest.Run(t, strings.Fields(strings.ReplaceAll(line, "URL", url))...)
-			if scheme, _, _ := strings.Cut(url, "://"); status != command.StatusUsage || !strings.Contains(errs, scheme+"://") {
-				t.Errorf("foci %s with %s: status %d: %s", line, url, status, errs)
+	bubble.Test(t, func(t *testing.T) {
+		clitest.StartServers(t, 1)
+		clitest.MustRun(t, "put", "docs/dir/a")
+		t.Chdir(t.TempDir())
+		urls := []string{"s3://docs/copy", "GS://docs/copy", "file:///docs/copy"}
+		for i, line := range []string{
+			"cp foci://docs/dir/a URL", "cp -r foci://docs/dir URL", "cp URL foci://docs/b", "cp - URL", "cp URL -",
+			"sync foci://docs/dir URL", "sync URL foci://docs/dir", "mv docs/dir/a URL", "mv URL docs/b",
+			"get URL", "get docs/dir/a -o URL", "put URL", "put docs/b URL", "append docs/b URL",
+			"rm URL", "rm -r --yes URL", "ls URL", "du URL", "stat URL", "history URL",
+			"apply -f URL -f b", "backups create URL", "backups verify URL", "restore URL", "man URL",
+			"init --nodes URL", "init --nodes - --out URL", "client-credential bob --key URL", "user add bob --secret URL",
+		} {
+			for j := range testmain.Size(1, len(urls)) {
+				url := urls[(i+j)%len(urls)]
+				status, _, errs := clitest.Run(t, strings.Fields(strings.ReplaceAll(line, "URL", url))...)
+				if scheme, _, _ := strings.Cut(url, "://"); status != command.StatusUsage || !strings.Contains(errs, scheme+"://") {
+					t.Errorf("foci %s with %s: status %d: %s", line, url, status, errs)
+				}
 			}
 		}
-	}
-	for _, line := range []string{"backups create foci://docs/saved", "get docs/dir/a -o foci://docs/b", "put docs/b foci://docs/dir/a"} {
-		if status, _, errs := clitest.Run(t, strings.Fields(line)...); status != command.StatusUsage || !strings.Contains(errs, "local path") {
-			t.Errorf("foci %s: status %d: %s", line, status, errs)
+		for _, line := range []string{"backups create foci://docs/saved", "get docs/dir/a -o foci://docs/b", "put docs/b foci://docs/dir/a"} {
+			if status, _, errs := clitest.Run(t, strings.Fields(line)...); status != command.StatusUsage || !strings.Contains(errs, "local path") {
+				t.Errorf("foci %s: status %d: %s", line, status, errs)
+			}
 		}
-	}
-	if made, err := os.ReadDir("."); err != nil || len(made) > 0 {
-		t.Errorf("the refused commands made %v, %v", made, err)
-	}
+		if made, err := os.ReadDir("."); err != nil || len(made) > 0 {
+			t.Errorf("the refused commands made %v, %v", made, err)
+		}
+	})
 }
 
 func TestURLInNodesFileIsRefused(t *testing.T) {
@@ -56,16 +59,18 @@ func TestURLInNodesFileIsRefused(t *testing.T) {
 
 func TestKeyMayContainAURL(t *testing.T) {
 	t.Parallel()
-	clitest.StartNodes(t, 1, nil)
-	const key = "cache/https://example.com/page"
-	clitest.MustRun(t, "put", key)
-	clitest.MustRun(t, "cp", "foci://"+key, "FOCI://"+key+"2")
-	clitest.MustRun(t, "mv", key+"2", key+"3")
-	if out, _ := clitest.MustRun(t, "ls", "cache/https://example.com/"); !strings.Contains(out, "page3") {
-		t.Errorf("ls prints %q", out)
-	}
-	clitest.MustRun(t, "route", "--key", "foci://"+key)
-	clitest.MustRun(t, "rm", key)
+	bubble.Test(t, func(t *testing.T) {
+		clitest.StartServers(t, 1)
+		const key = "cache/https://example.com/page"
+		clitest.MustRun(t, "put", key)
+		clitest.MustRun(t, "cp", "foci://"+key, "FOCI://"+key+"2")
+		clitest.MustRun(t, "mv", key+"2", key+"3")
+		if out, _ := clitest.MustRun(t, "ls", "cache/https://example.com/"); !strings.Contains(out, "page3") {
+			t.Errorf("ls prints %q", out)
+		}
+		clitest.MustRun(t, "route", "--key", "foci://"+key)
+		clitest.MustRun(t, "rm", key)
+	})
 }
 
 // TestEveryPathFlagRefusesURLs finds the flags that take a local path by their help text.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/foci-store/foci/internal/cli"
 	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -98,24 +99,26 @@ func TestOneDoorToTheTerminal(t *testing.T) {
 
 func TestRepeatedFlagWarns(t *testing.T) {
 	t.Parallel()
-	clitest.StartNodes(t, 1, nil)
-	clitest.MustRun(t, "put", "docs/a")
-	for line, want := range map[string]string{
-		"put docs/a --timeout 1ns --timeout=2m --timeout 1m": "timeout",
-		"--json=false ls docs --json":                        "json",
-		"ls docs -rv --verbose=false":                        "verbose",
-		"ls docs --json --json":                              "",
-		"put docs/a --meta a=1 --meta b=2":                   "",
-		"put docs/a --content-type --json --json=false":      "",
-		"put --json -- docs/--json=false":                    "",
-	} {
-		status, _, errs := clitest.Run(t, strings.Fields(line)...)
-		var got []string
-		for _, m := range regexp.MustCompile(`warning: --(\S+) is repeated`).FindAllStringSubmatch(errs, -1) {
-			got = append(got, m[1])
+	bubble.Test(t, func(t *testing.T) {
+		clitest.StartServers(t, 1)
+		clitest.MustRun(t, "put", "docs/a")
+		for line, want := range map[string]string{
+			"put docs/a --timeout 1ns --timeout=2m --timeout 1m": "timeout",
+			"--json=false ls docs --json":                        "json",
+			"ls docs -rv --verbose=false":                        "verbose",
+			"ls docs --json --json":                              "",
+			"put docs/a --meta a=1 --meta b=2":                   "",
+			"put docs/a --content-type --json --json=false":      "",
+			"put --json -- docs/--json=false":                    "",
+		} {
+			status, _, errs := clitest.Run(t, strings.Fields(line)...)
+			var got []string
+			for _, m := range regexp.MustCompile(`warning: --(\S+) is repeated`).FindAllStringSubmatch(errs, -1) {
+				got = append(got, m[1])
+			}
+			if status != command.StatusDone || strings.Join(got, " ") != want {
+				t.Errorf("foci %s: status %d, want a warning about %q:\n%s", line, status, want, errs)
+			}
 		}
-		if status != command.StatusDone || strings.Join(got, " ") != want {
-			t.Errorf("foci %s: status %d, want a warning about %q:\n%s", line, status, want, errs)
-		}
-	}
+	})
 }

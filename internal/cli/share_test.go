@@ -24,6 +24,7 @@ import (
 	"github.com/foci-store/foci/internal/cli"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testports"
@@ -99,7 +100,7 @@ func (c *sharingCluster) start(name string, flags ...string) {
 	var running sync.WaitGroup
 	running.Go(func() {
 		defer stdout.Close()
-		cli.Run(ctx, &command.App{Stdin: strings.NewReader(""), Stdout: stdout, Stderr: c.t.Output()}, append([]string{"serve", "--config", c.path(name + "/foci.toml")}, flags...))
+		cli.Run(ctx, clitest.App(c.t, stdout, c.t.Output()), append([]string{"serve", "--config", c.path(name + "/foci.toml")}, flags...))
 	})
 	c.stops[name] = func() { cancel(); running.Wait() }
 	c.t.Cleanup(c.stops[name])
@@ -135,7 +136,7 @@ func (c *sharingCluster) refused(want string, args ...string) {
 func (c *sharingCluster) get(node, url string) (status int, body string) {
 	c.t.Helper()
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "tcp", c.s3[node])
+		return bubble.Net(c.t).Dial(ctx, "tcp", c.s3[node])
 	}
 	r, err := http.NewRequestWithContext(c.t.Context(), http.MethodGet, url, nil)
 	c.check(err)
@@ -190,15 +191,17 @@ func (c *sharingCluster) credential(key auth.Key, name, allowed string, issued t
 func TestShare(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := startSharingCluster(t)
-	key, err := auth.LoadKey(files.OS(), c.path("cluster.key"))
-	c.check(err)
-	c.put("docs/a", "hello")
-	c.put("other/a", "private")
-	c.checkLinks()
-	c.checkRefusals(key)
-	c.checkRevocation(key)
-	c.checkFailures()
+	bubble.Test(t, func(t *testing.T) {
+		c := startSharingCluster(t)
+		key, err := auth.LoadKey(files.OS(), c.path("cluster.key"))
+		c.check(err)
+		c.put("docs/a", "hello")
+		c.put("other/a", "private")
+		c.checkLinks()
+		c.checkRefusals(key)
+		c.checkRevocation(key)
+		c.checkFailures()
+	})
 }
 
 // checkLinks checks the output, the choice of the address, versions and the audit log.
@@ -303,16 +306,18 @@ func (c *sharingCluster) checkFailures() {
 // A transport client has no link to a member that stores no data, and must dial it.
 func TestShareThroughAGatewayWithoutData(t *testing.T) {
 	t.Parallel()
-	nodes := clitest.StartNodes(t, 1, nil)
-	c := newSharingCluster(t, "g")
-	c.put("docs/a", "hello")
-	c.refused("no node serves S3", "docs/a")
+	bubble.Test(t, func(t *testing.T) {
+		nodes := clitest.StartNodes(t, 1, nil)
+		c := newSharingCluster(t, "g")
+		c.put("docs/a", "hello")
+		c.refused("no node serves S3", "docs/a")
 
-	c.write("g/foci.toml", fmt.Sprintf("cluster = 'test'\ndir = '.'\nrole = 'client'\n[s3]\nlisten = %q\n", c.s3["g"]))
-	c.start("g", "--seed", nodes.Addrs[0], "--addr", testports.Addr(t)+":2-0")
-	c.await("the gateway joins", func() bool {
-		status, _, _ := clitest.Run(t, "share", "docs/a")
-		return status == command.StatusDone
+		c.write("g/foci.toml", fmt.Sprintf("cluster = 'test'\ndir = '.'\nrole = 'client'\n[s3]\nlisten = %q\n", c.s3["g"]))
+		c.start("g", "--seed", nodes.Addrs[0], "--addr", testports.Addr(t)+":2-0")
+		c.await("the gateway joins", func() bool {
+			status, _, _ := clitest.Run(t, "share", "docs/a")
+			return status == command.StatusDone
+		})
+		c.wantContent("g", c.share("docs/a"), "hello")
 	})
-	c.wantContent("g", c.share("docs/a"), "hello")
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/cli/transfer"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -35,12 +36,6 @@ func wantContent(t *testing.T, path string, want []byte) {
 // stored. Like an upload of an earlier release, foci put records no modification time.
 func TestSyncComparesEveryKindOfObject(t *testing.T) {
 	testmain.Slow(t)
-	c, err := client.Dial(t.Context(), client.Config{Remotes: clitest.StartNodes(t, 1, nil).Addrs})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	s := c.Session(client.SessionOptions{})
 	const large = foci.MaxPayload + 1
 	for _, k := range []struct {
 		name, how string
@@ -55,42 +50,45 @@ func TestSyncComparesEveryKindOfObject(t *testing.T) {
 		{"large-appended", "append", large},
 		{"large-versioned", "put", large},
 	} {
-		t.Run(k.name, func(t *testing.T) { testSyncOfKind(t, s, k.name, k.how, k.size) })
+		bubble.Run(t, k.name, func(t *testing.T) { testSyncOfKind(t, startSession(t, 1), k.name, k.how, k.size) })
 	}
-	t.Run("checksum", testSyncChecksum)
-	t.Run("metadata update", func(t *testing.T) { testMetadataUpdate(t, s) })
-	t.Run("object lock", testSyncWithObjectLock)
+	bubble.Run(t, "checksum", testSyncChecksum)
+	bubble.Run(t, "metadata update", func(t *testing.T) { testMetadataUpdate(t, startSession(t, 1)) })
+	bubble.Run(t, "object lock", testSyncWithObjectLock)
+}
+
+// startSession starts a cluster of n nodes for the test's commands, and returns a session on that cluster.
+func startSession(t *testing.T, n int) *client.Session {
+	t.Helper()
+	return clitest.StartServers(t, n).Client().Session(client.SessionOptions{})
 }
 
 // A bucket with erasure coding stores medium files as chunks, so its listing has no hash of their content. A sync must
 // treat such files as large, or every sync would download them all.
 func TestSyncOfCodedBucket(t *testing.T) {
 	testmain.Slow(t)
-	c, err := client.Dial(t.Context(), client.Config{Remotes: clitest.StartNodes(t, 3, nil).Addrs})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	s := c.Session(client.SessionOptions{})
-	t.Chdir(t.TempDir())
-	makeFiles(t, "up/", "down/")
-	runLine(t, "bucket create coded --erasure 2+1 --yes")
-	content, other := endingIn('a', record.MinCoded+1), endingIn('b', record.MinCoded+1)
-	storeAs(t, s, "put", foci.Name{Bucket: "coded", Key: "s/f"}, content)
-	writeWith(t, "down/f", content, 0o644, fileTime)
-	wantCounts(t, "sync foci://coded/s down", oneUnchanged)
-	wantCounts(t, "sync foci://coded/s foci://coded/t", oneCopied)
-	wantEvidence(t, s, "coded")
+	bubble.Test(t, func(t *testing.T) {
+		s := startSession(t, 3)
+		t.Chdir(t.TempDir())
+		makeFiles(t, "up/", "down/")
+		runLine(t, "bucket create coded --erasure 2+1 --yes")
+		content, other := endingIn('a', record.MinCoded+1), endingIn('b', record.MinCoded+1)
+		storeAs(t, s, "put", foci.Name{Bucket: "coded", Key: "s/f"}, content)
+		writeWith(t, "down/f", content, 0o644, fileTime)
+		wantCounts(t, "sync foci://coded/s down", oneUnchanged)
+		wantCounts(t, "sync foci://coded/s foci://coded/t", oneCopied)
+		wantEvidence(t, s, "coded")
 
-	// Change the content but not the size or time, so that only a sync that compares the content notices the change.
-	writeWith(t, "up/f", content, 0o644, fileTime)
-	writeWith(t, "up/small", content[1:], 0o644, fileTime)
-	wantCounts(t, "sync up foci://coded/u", transfer.Summary{Files: 2})
-	writeWith(t, "up/f", other, 0o644, fileTime)
-	writeWith(t, "up/small", other[1:], 0o644, fileTime)
-	wantCounts(t, "sync up foci://coded/u", transfer.Summary{Files: 1, Same: 1})
-	wantCounts(t, "sync --checksum up foci://coded/u", transfer.Summary{Files: 1, Same: 1})
-	wantCounts(t, "sync --checksum up foci://coded/u", transfer.Summary{Same: 2})
+		// Change the content but not the size or time, so that only a sync that compares the content notices the change.
+		writeWith(t, "up/f", content, 0o644, fileTime)
+		writeWith(t, "up/small", content[1:], 0o644, fileTime)
+		wantCounts(t, "sync up foci://coded/u", transfer.Summary{Files: 2})
+		writeWith(t, "up/f", other, 0o644, fileTime)
+		writeWith(t, "up/small", other[1:], 0o644, fileTime)
+		wantCounts(t, "sync up foci://coded/u", transfer.Summary{Files: 1, Same: 1})
+		wantCounts(t, "sync --checksum up foci://coded/u", transfer.Summary{Files: 1, Same: 1})
+		wantCounts(t, "sync --checksum up foci://coded/u", transfer.Summary{Same: 2})
+	})
 }
 
 func testSyncOfKind(t *testing.T, s *client.Session, bucket, how string, size int) {
@@ -137,6 +135,7 @@ func testSyncOfKind(t *testing.T, s *client.Session, bucket, how string, size in
 
 // Object lock forbids new metadata, which must neither fail a sync nor add a version.
 func testSyncWithObjectLock(t *testing.T) {
+	clitest.StartServers(t, 1)
 	t.Chdir(t.TempDir())
 	makeFiles(t, "up/f")
 	runLine(t, "bucket create locked --object-lock")
@@ -194,6 +193,7 @@ func storeAs(t *testing.T, s *client.Session, how string, n foci.Name, content [
 
 // Only --checksum and --at notice a large file that has changed but kept its size and time.
 func testSyncChecksum(t *testing.T) {
+	clitest.StartServers(t, 1)
 	t.Chdir(t.TempDir())
 	makeFiles(t, "up/")
 	runLine(t, "bucket create checksum")
@@ -201,7 +201,9 @@ func testSyncChecksum(t *testing.T) {
 	first, second := endingIn('a', foci.MaxPayload+1), endingIn('b', foci.MaxPayload+1)
 	writeWith(t, "up/f", first, 0o644, fileTime)
 	runLine(t, "sync up foci://checksum")
+	bubble.Sleep(time.Second) // The writes of different commands are ordered only by their times.
 	firstID, _ := runLine(t, "put checksum/marker")
+	bubble.Sleep(time.Second)
 	runLine(t, "rm checksum/marker")
 	runLine(t, "sync foci://checksum down")
 	runLine(t, "sync foci://checksum foci://checksum-copy")

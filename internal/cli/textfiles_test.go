@@ -17,6 +17,7 @@ import (
 	"github.com/foci-store/foci/internal/server/hostenv"
 	"github.com/foci-store/foci/internal/server/settings"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -104,26 +105,30 @@ func TestSecretsFromEveryEditor(t *testing.T) {
 
 func TestBackupManifestFromEveryEditor(t *testing.T) {
 	t.Parallel()
-	clitest.StartNodes(t, 1, nil)
-	dir := filepath.Join(t.TempDir(), "backup")
-	clitest.MustRun(t, "put", "docs/empty")
-	clitest.MustRun(t, "backups", "create", dir)
-	clitest.SameFromEveryEditor(t, filepath.Join(dir, archive.ManifestName), func() (any, error) { return archive.ReadManifest(vfs.OS(), dir) })
+	bubble.Test(t, func(t *testing.T) {
+		clitest.StartServers(t, 1)
+		dir := filepath.Join(t.TempDir(), "backup")
+		clitest.MustRun(t, "put", "docs/empty")
+		clitest.MustRun(t, "backups", "create", dir)
+		clitest.SameFromEveryEditor(t, filepath.Join(dir, archive.ManifestName), func() (any, error) { return archive.ReadManifest(vfs.OS(), dir) })
+	})
 }
 
 func TestObjectContentIsNotDecoded(t *testing.T) {
 	testmain.Slow(t)
-	clitest.StartNodes(t, 1, nil)
-	t.Chdir(t.TempDir())
-	for editor, save := range clitest.Editors {
-		content := save("one\ntwo\n")
-		clitest.WriteFile(t, "file", []byte(content))
-		clitest.MustRun(t, "put", "docs/put", "file")
-		clitest.MustRun(t, "cp", "file", "foci://docs/copied")
-		for _, key := range []string{"docs/put", "docs/copied"} {
-			if got, _ := clitest.MustRun(t, "get", key); got != content {
-				t.Errorf("%s, %s: got %q, want %q", editor, key, got, content)
+	bubble.Test(t, func(t *testing.T) {
+		clitest.StartServers(t, 1)
+		t.Chdir(t.TempDir())
+		for editor, save := range clitest.Editors {
+			content := save("one\ntwo\n")
+			clitest.WriteFile(t, "file", []byte(content))
+			clitest.MustRun(t, "put", "docs/put", "file")
+			clitest.MustRun(t, "cp", "file", "foci://docs/copied")
+			for _, key := range []string{"docs/put", "docs/copied"} {
+				if got, _ := clitest.MustRun(t, "get", key); got != content {
+					t.Errorf("%s, %s: got %q, want %q", editor, key, got, content)
+				}
 			}
 		}
-	}
+	})
 }

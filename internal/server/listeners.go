@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"io"
 	"log/slog"
 	"net/http"
 	"sync"
@@ -131,13 +130,6 @@ func openListeners(h hostenv.Host, c *settings.Node, fallbackS3Addr string, serv
 	}
 	n.listening.Store(true)
 	return f, nil
-}
-
-// Attach starts the background tasks and the listeners of c for a node that the caller has started. Closing the result
-// leaves the node running. The address is that of the S3 gateway.
-func Attach(n *node.Node, c *settings.Node, log *slog.Logger) (s3Addr string, _ io.Closer, err error) {
-	f, err := openListeners(hostenv.Host{}, c, "", n, nil, nil, log, nil)
-	return f.s3Addr(), &f, err
 }
 
 // localWebsiteDomain is the domain of the websites of foci up. Browsers resolve all names below localhost themselves.

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/transport/network"
 )
 
 // S3Options configures [S3] and the other S3 benchmarks.
@@ -23,6 +24,8 @@ type S3Options struct {
 	Count                int64         // maximum operations per row; 0 uses the workload's own count
 	Time                 time.Duration // time limit per load, after which no operation starts
 	Progress             func(string)  // called with the name of the next measurement; may be nil
+	// Network reaches the endpoint. Nil means the operating system's network.
+	Network network.Network
 }
 
 // S3Report holds the results of [S3].
@@ -92,7 +95,10 @@ type s3Client struct {
 }
 
 func (o *S3Options) dial() *s3Client {
-	return &s3Client{S3Options: o, web: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: o.Callers, DisableCompression: true, ExpectContinueTimeout: time.Minute}}}
+	return &s3Client{S3Options: o, web: &http.Client{Transport: &http.Transport{
+		DialContext: network.OrOS(o.Network).Dial, MaxIdleConnsPerHost: o.Callers,
+		DisableCompression: true, ExpectContinueTimeout: time.Minute,
+	}}}
 }
 
 // compareS3 measures puts and gets of one size through both access paths.

@@ -3,7 +3,6 @@
 package clustercmd_test
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -20,11 +18,11 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/audit"
-	"github.com/foci-store/foci/internal/cli"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testports"
@@ -59,19 +57,7 @@ func serveAudited(t *testing.T) *auditedNode {
 	}
 	clitest.MustRun(t, "init", "--nodes", "nodes.toml", "--out", "layout.json")
 	n.hangups = make(chan os.Signal)
-	ctx, cancel := context.WithCancel(context.Background())
-	ready, stdout := io.Pipe()
-	var running sync.WaitGroup
-	running.Go(func() {
-		defer stdout.Close()
-		cli.Run(ctx, &command.App{Stdin: strings.NewReader(""), Stdout: stdout, Stderr: t.Output(), Hangups: n.hangups}, []string{"serve"})
-	})
-	n.stop = func() { cancel(); running.Wait() }
-	t.Cleanup(n.stop)
-	if _, err := ready.Read(make([]byte, 4096)); err != nil {
-		t.Fatal("the node did not start")
-	}
-	running.Go(func() { _, _ = io.Copy(io.Discard, ready) })
+	_, n.stop = serveReloading(t, n.hangups)
 	clitest.Setenv(t, "FOCI_REMOTE", addr)
 	clitest.Setenv(t, "FOCI_CREDENTIAL", "admin.credential")
 	return n
@@ -90,7 +76,7 @@ func (n *auditedNode) send(status int, access, secret, method, url, body string,
 	if r.Close = true; access != "" {
 		sigv4.Sign(r, access, secret, "UNSIGNED-PAYLOAD", time.Now())
 	}
-	res, err := http.DefaultClient.Do(r)
+	res, err := bubble.Client(n.t).Do(r)
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -149,133 +135,141 @@ func (n *auditedNode) expect(path string, want []string, forbidden ...string) (t
 }
 
 func TestAuditOfChanges(t *testing.T) {
-	n := serveAudited(t)
-	clitest.MustRun(t, "bucket", "create", "photos")
-	clitest.MustRun(t, "bucket", "set", "photos", "--quota-bytes", "1GiB")
-	clitest.MustRun(t, "bucket", "set", "photos", "--groups", "1")
-	clitest.MustRun(t, "user", "add", "alice", "--secret", "secret")
-	clitest.MustRun(t, "put", "photos/allowed-native", "token")
-	n.send(200, "alice", auditedSecret, "PUT", n.s3+"/photos/allowed-s3", "content")
-	n.send(200, "alice", auditedSecret, "PUT", n.s3+"/music", "")
-	n.send(204, "alice", auditedSecret, "PUT", n.s3+"/music?tagging", "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>")
-	n.send(409, "alice", auditedSecret, "DELETE", n.s3+"/photos", "")
-	n.send(403, "", "", "PUT", n.s3+"/stranger", "")
-	clitest.MustRun(t, "bucket", "rm", "music")
-	clitest.MustRun(t, "user", "rm", "alice")
-	clitest.MustRun(t, "scrub")
-	clitest.MustRun(t, "gc")
-	n.hangups <- syscall.SIGHUP
-	testwait.True(t, time.Minute, "the reload to be logged", func() bool {
-		text, _ := os.ReadFile("audit/changes.log")
-		return strings.Contains(string(text), "node.reload")
+	bubble.Test(t, func(t *testing.T) {
+		n := serveAudited(t)
+		clitest.MustRun(t, "bucket", "create", "photos")
+		clitest.MustRun(t, "bucket", "set", "photos", "--quota-bytes", "1GiB")
+		clitest.MustRun(t, "bucket", "set", "photos", "--groups", "1")
+		clitest.MustRun(t, "user", "add", "alice", "--secret", "secret")
+		clitest.MustRun(t, "put", "photos/allowed-native", "token")
+		n.send(200, "alice", auditedSecret, "PUT", n.s3+"/photos/allowed-s3", "content")
+		n.send(200, "alice", auditedSecret, "PUT", n.s3+"/music", "")
+		n.send(204, "alice", auditedSecret, "PUT", n.s3+"/music?tagging", "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>")
+		n.send(409, "alice", auditedSecret, "DELETE", n.s3+"/photos", "")
+		n.send(403, "", "", "PUT", n.s3+"/stranger", "")
+		clitest.MustRun(t, "bucket", "rm", "music")
+		clitest.MustRun(t, "user", "rm", "alice")
+		clitest.MustRun(t, "scrub")
+		clitest.MustRun(t, "gc")
+		n.hangups <- syscall.SIGHUP
+		testwait.True(t, time.Minute, "the reload to be logged", func() bool {
+			text, _ := os.ReadFile("audit/changes.log")
+			return strings.Contains(string(text), "node.reload")
+		})
+		text := n.expect("audit/changes.log", []string{
+			"process node.start ok",
+			"native bucket.create client/admin photos ok",
+			"native bucket.set client/admin photos ok",
+			"native layout.groups client/admin photos ok",
+			"native user.set client/admin foci.s3 user/alice ok",
+			"s3 CreateBucket client/alice music ok",
+			"s3 PutBucketTagging client/alice music ok",
+			"s3 DeleteBucket client/alice photos failed BucketNotEmpty",
+			"native record.remove client/admin foci.s3 tags/music ok",
+			"native user.remove client/admin foci.s3 user/alice ok",
+			"native task.scrub client/admin ok",
+			"native task.gc client/admin ok",
+			"process node.stop ok",
+		}, "allowed-", "stranger")
+		if !strings.Contains(text, `"quota_bytes":1073741824`) || !strings.Contains(text, `"rights":"*=rw"`) {
+			t.Error("the quota or the user's rights are missing")
+		}
 	})
-	text := n.expect("audit/changes.log", []string{
-		"process node.start ok",
-		"native bucket.create client/admin photos ok",
-		"native bucket.set client/admin photos ok",
-		"native layout.groups client/admin photos ok",
-		"native user.set client/admin foci.s3 user/alice ok",
-		"s3 CreateBucket client/alice music ok",
-		"s3 PutBucketTagging client/alice music ok",
-		"s3 DeleteBucket client/alice photos failed BucketNotEmpty",
-		"native record.remove client/admin foci.s3 tags/music ok",
-		"native user.remove client/admin foci.s3 user/alice ok",
-		"native task.scrub client/admin ok",
-		"native task.gc client/admin ok",
-		"process node.stop ok",
-	}, "allowed-", "stranger")
-	if !strings.Contains(text, `"quota_bytes":1073741824`) || !strings.Contains(text, `"rights":"*=rw"`) {
-		t.Error("the quota or the user's rights are missing")
-	}
 }
 
 func TestAuditOfDenials(t *testing.T) {
 	testmain.Slow(t)
-	n := serveAudited(t)
-	clitest.MustRun(t, "put", "photos/allowed", "token")
-	clitest.MustRun(t, "user", "add", "alice", "--secret", "secret", "--rights", "photos=r")
-	clitest.MustRun(t, "client-credential", "reader", "--key", "cluster.key", "--rights", "photos=r", "--out", "reader")
-	clitest.MustRun(t, "client-credential", "thief", "--key", "cluster.key", "--out", "thief")
-	clitest.MustRun(t, "get", "photos/allowed", "--credential", "reader")
-	for _, args := range []string{"get music/song --credential reader", "scrub --credential reader", "layout groups 1 --credential reader", "get photos/a --credential thief"} {
-		if status, _, _ := clitest.Run(t, strings.Fields(args)...); status == command.StatusDone {
-			t.Fatalf("foci %s succeeded", args)
+	bubble.Test(t, func(t *testing.T) {
+		n := serveAudited(t)
+		clitest.MustRun(t, "put", "photos/allowed", "token")
+		clitest.MustRun(t, "user", "add", "alice", "--secret", "secret", "--rights", "photos=r")
+		clitest.MustRun(t, "client-credential", "reader", "--key", "cluster.key", "--rights", "photos=r", "--out", "reader")
+		clitest.MustRun(t, "client-credential", "thief", "--key", "cluster.key", "--out", "thief")
+		clitest.MustRun(t, "get", "photos/allowed", "--credential", "reader")
+		for _, args := range []string{"get music/song --credential reader", "scrub --credential reader", "layout groups 1 --credential reader", "get photos/a --credential thief"} {
+			if status, _, _ := clitest.Run(t, strings.Fields(args)...); status == command.StatusDone {
+				t.Fatalf("foci %s succeeded", args)
+			}
 		}
-	}
-	n.send(200, "alice", auditedSecret, "GET", n.s3+"/photos/allowed", "")
-	n.send(403, "alice", auditedSecret, "PUT", n.s3+"/photos/a%0Ab", "")
-	n.send(403, "alice", "wrong", "GET", n.s3+"/photos/wrong", "")
-	n.send(403, auditedSecret, "alice", "GET", n.s3+"/photos/swapped", "")
-	n.send(403, "", "", "GET", n.s3+"/photos/twice%3FX-Amz-Signature=5ec7e7", "")
-	n.send(400, "", "", "GET", n.s3+"/photos/presigned?X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Signature=5ec7e7", "")
-	n.send(200, "alice", auditedSecret, "POST", n.s3+"/photos?delete", "<Delete><Object><Key>one</Key></Object></Delete>")
-	n.send(401, "", "", "GET", n.metrics+"/metrics", "", "Authorization", "Bearer 5ec7e7")
-	testwait.True(t, time.Minute, "the metric to count lines", func() bool {
-		text := n.send(200, "", "", "GET", n.metrics+"/metrics", "", "Authorization", "Bearer "+auditedToken)
-		return strings.Contains(text, `foci_audit_dropped_total{file="denied"} 0`) && !strings.Contains(text, `foci_audit_written_total{file="denied"} 0`)
+		n.send(200, "alice", auditedSecret, "GET", n.s3+"/photos/allowed", "")
+		n.send(403, "alice", auditedSecret, "PUT", n.s3+"/photos/a%0Ab", "")
+		n.send(403, "alice", "wrong", "GET", n.s3+"/photos/wrong", "")
+		n.send(403, auditedSecret, "alice", "GET", n.s3+"/photos/swapped", "")
+		n.send(403, "", "", "GET", n.s3+"/photos/twice%3FX-Amz-Signature=5ec7e7", "")
+		n.send(400, "", "", "GET", n.s3+"/photos/presigned?X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Signature=5ec7e7", "")
+		n.send(200, "alice", auditedSecret, "POST", n.s3+"/photos?delete", "<Delete><Object><Key>one</Key></Object></Delete>")
+		n.send(401, "", "", "GET", n.metrics+"/metrics", "", "Authorization", "Bearer 5ec7e7")
+		testwait.True(t, time.Minute, "the metric to count lines", func() bool {
+			text := n.send(200, "", "", "GET", n.metrics+"/metrics", "", "Authorization", "Bearer "+auditedToken)
+			return strings.Contains(text, `foci_audit_dropped_total{file="denied"} 0`) && !strings.Contains(text, `foci_audit_written_total{file="denied"} 0`)
+		})
+		n.expect("audit/denied.log", []string{
+			"native query client/reader music song",
+			"native status client/reader",
+			"native change client/reader",
+			"native handshake client/thief",
+			"s3 PutObject client/alice photos a b AccessDenied",
+			"s3 GetObject claims client/alice photos wrong SignatureDoesNotMatch",
+			"s3 GetObject claims client/a-s… photos swapped SignatureDoesNotMatch",
+			"s3 GetObject photos twice?X-Amz-Signature=REDACTED AccessDenied",
+			"s3 GetObject photos presigned AuthorizationQueryParametersError",
+			"s3 DeleteObjects client/alice photos one AccessDenied",
+			"metrics GET /metrics",
+		}, "allowed", "5ec7e7")
 	})
-	n.expect("audit/denied.log", []string{
-		"native query client/reader music song",
-		"native status client/reader",
-		"native change client/reader",
-		"native handshake client/thief",
-		"s3 PutObject client/alice photos a b AccessDenied",
-		"s3 GetObject claims client/alice photos wrong SignatureDoesNotMatch",
-		"s3 GetObject claims client/a-s… photos swapped SignatureDoesNotMatch",
-		"s3 GetObject photos twice?X-Amz-Signature=REDACTED AccessDenied",
-		"s3 GetObject photos presigned AuthorizationQueryParametersError",
-		"s3 DeleteObjects client/alice photos one AccessDenied",
-		"metrics GET /metrics",
-	}, "allowed", "5ec7e7")
 }
 
 // A mount opens its file system with volume.Open. The node logs the requests that the mount's credential
 // does not allow.
 func TestAuditOfDeniedMount(t *testing.T) {
-	n := serveAudited(t)
-	clitest.MustRun(t, "fs", "create", "home")
-	for name, rights := range map[string]string{"stranger": "photos=rw", "reader": "home=r"} {
-		clitest.MustRun(t, "client-credential", name, "--key", "cluster.key", "--rights", rights, "--out", name)
-		c, err := client.Dial(t.Context(), client.Config{Remotes: []string{clitest.Env(t)["FOCI_REMOTE"]}, Credential: name})
-		if err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		n := serveAudited(t)
+		clitest.MustRun(t, "fs", "create", "home")
+		for name, rights := range map[string]string{"stranger": "photos=rw", "reader": "home=r"} {
+			clitest.MustRun(t, "client-credential", name, "--key", "cluster.key", "--rights", rights, "--out", name)
+			c, err := client.Dial(t.Context(), client.Config{Network: bubble.Net(t), Remotes: []string{clitest.Env(t)["FOCI_REMOTE"]}, Credential: name})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := volume.Open(t.Context(), c, "home", volume.Options{}); !errors.Is(err, foci.Denied) {
+				t.Errorf("%s mounts with %v, want %v", name, err, foci.Denied)
+			}
+			_ = c.Close()
 		}
-		if _, err := volume.Open(t.Context(), c, "home", volume.Options{}); !errors.Is(err, foci.Denied) {
-			t.Errorf("%s mounts with %v, want %v", name, err, foci.Denied)
-		}
-		_ = c.Close()
-	}
-	n.expect("audit/denied.log", []string{"native query client/stranger home super", "native prepare client/reader home counter"})
+		n.expect("audit/denied.log", []string{"native query client/stranger home super", "native prepare client/reader home counter"})
+	})
 }
 
 // One node logs a change of the layout, and each replica logs a change of a user.
 func TestAuditOnSeveralNodes(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	var dirs [3]string
-	var logs [3]*audit.Log
-	for i := range logs {
-		dirs[i] = t.TempDir()
-		if err := audit.Check(dirs[i]); err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		var dirs [3]string
+		var logs [3]*audit.Log
+		for i := range logs {
+			dirs[i] = t.TempDir()
+			if err := audit.Check(dirs[i]); err != nil {
+				t.Fatal(err)
+			}
+			logs[i] = audit.New(audit.Config{Dir: dirs[i]})
 		}
-		logs[i] = audit.New(audit.Config{Dir: dirs[i]})
-	}
-	c := clitest.StartNodes(t, len(logs), func(i int, cfg *node.Config) { cfg.Audit = logs[i] })
-	clitest.MustRun(t, "bucket", "create", "photos")
-	clitest.MustRun(t, "user", "add", "alice")
-	var all string
-	for i, log := range logs {
-		if err := c.Nodes[i].Close(); err != nil {
-			t.Fatal(err)
+		c := clitest.StartNodes(t, len(logs), func(i int, cfg *node.Config) { cfg.Audit = logs[i] })
+		clitest.MustRun(t, "bucket", "create", "photos")
+		clitest.MustRun(t, "user", "add", "alice")
+		var all string
+		for i, log := range logs {
+			if err := c.Nodes[i].Close(); err != nil {
+				t.Fatal(err)
+			}
+			log.Close()
+			_, summary := auditLines(t, dirs[i]+"/changes.log")
+			all += summary
 		}
-		log.Close()
-		_, summary := auditLines(t, dirs[i]+"/changes.log")
-		all += summary
-	}
-	if strings.Count(all, "bucket.create photos ok") != 1 || strings.Count(all, "user.set foci.s3 user/alice ok") < 2 {
-		t.Errorf("the nodes have logged\n%s", all)
-	}
+		if strings.Count(all, "bucket.create photos ok") != 1 || strings.Count(all, "user.set foci.s3 user/alice ok") < 2 {
+			t.Errorf("the nodes have logged\n%s", all)
+		}
+	})
 }
 
 func TestUnusableAuditSettingsAreRefused(t *testing.T) {
@@ -291,32 +285,34 @@ func TestUnusableAuditSettingsAreRefused(t *testing.T) {
 }
 
 func TestRunningNodeGetsAMasterKey(t *testing.T) {
-	n := serveAudited(t)
-	clitest.WantOutput(t, true, "no node has a master key", "master-key", "ls")
-	path := filepath.Join(t.TempDir(), "master.key")
-	initial := clitest.ReadFile(t, "master.key") // from foci init
-	clitest.WriteFile(t, path, initial)
-	config := append(clitest.ReadFile(t, "foci.toml"), "[encryption]\nmaster_key_file = '"+path+"'\n"...)
-	clitest.WriteFile(t, "foci.toml", config)
-	n.hangups <- syscall.SIGHUP
-	clitest.Until(t, "the reload", func() error {
-		if out, _ := clitest.MustRun(t, "master-key", "ls"); !strings.Contains(out, "unused") {
-			return errors.New(out)
+	bubble.Test(t, func(t *testing.T) {
+		n := serveAudited(t)
+		clitest.WantOutput(t, true, "no node has a master key", "master-key", "ls")
+		path := filepath.Join(t.TempDir(), "master.key")
+		initial := clitest.ReadFile(t, "master.key") // from foci init
+		clitest.WriteFile(t, path, initial)
+		config := append(clitest.ReadFile(t, "foci.toml"), "[encryption]\nmaster_key_file = '"+path+"'\n"...)
+		clitest.WriteFile(t, "foci.toml", config)
+		n.hangups <- syscall.SIGHUP
+		clitest.Until(t, "the reload", func() error {
+			if out, _ := clitest.MustRun(t, "master-key", "ls"); !strings.Contains(out, "unused") {
+				return errors.New(out)
+			}
+			return nil
+		})
+		clitest.MustRun(t, "put", "photos/a", "nodes.toml", "--encrypt", "--credential", "client.credential")
+		clitest.MustRun(t, "master-key", "create", "--next", "--master-key-file", path)
+		clitest.WantOutput(t, false, "admin", "master-key", "rotate", "--credential", "client.credential")
+		clitest.MustRun(t, "master-key", "rotate")
+		n.stop()
+		text, _ := auditLines(t, filepath.Join("audit", "changes.log"))
+		for _, action := range []string{"key.reload", "key.first_use", "key.rotate"} {
+			if !strings.Contains(text, `"action":"`+action+`"`) {
+				t.Errorf("the audit log lacks %s:\n%s", action, text)
+			}
 		}
-		return nil
+		if strings.Contains(text, string(initial[len(initial)-33:len(initial)-1])) {
+			t.Error("the audit log contains the master key")
+		}
 	})
-	clitest.MustRun(t, "put", "photos/a", "nodes.toml", "--encrypt", "--credential", "client.credential")
-	clitest.MustRun(t, "master-key", "create", "--next", "--master-key-file", path)
-	clitest.WantOutput(t, false, "admin", "master-key", "rotate", "--credential", "client.credential")
-	clitest.MustRun(t, "master-key", "rotate")
-	n.stop()
-	text, _ := auditLines(t, filepath.Join("audit", "changes.log"))
-	for _, action := range []string{"key.reload", "key.first_use", "key.rotate"} {
-		if !strings.Contains(text, `"action":"`+action+`"`) {
-			t.Errorf("the audit log lacks %s:\n%s", action, text)
-		}
-	}
-	if strings.Contains(text, string(initial[len(initial)-33:len(initial)-1])) {
-		t.Error("the audit log contains the master key")
-	}
 }

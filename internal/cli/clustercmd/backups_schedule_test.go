@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -19,9 +20,13 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/focifs"
+	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/server"
+	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/s3fault"
+	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/test/process"
@@ -45,10 +50,10 @@ func (o *offsite) must(err error) {
 }
 
 func startOffsite(t *testing.T) *offsite {
-	server := process.StartMinIO(t)
-	o := &offsite{s3fault.Start(t, server.URL), t, filepath.Join(t.TempDir(), "secret"), nil}
-	clitest.WriteFile(t, o.secret, []byte(server.Secret()))
-	direct, err := minio.New(server.Addr, &minio.Options{Creds: credentials.NewStaticV4(server.AccessKey, server.SecretKey, "")})
+	store := process.StartMinIO(t)
+	o := &offsite{s3fault.Start(t, store.URL), t, filepath.Join(t.TempDir(), "secret"), nil}
+	clitest.WriteFile(t, o.secret, []byte(store.Secret()))
+	direct, err := minio.New(store.Addr, &minio.Options{Creds: credentials.NewStaticV4(store.AccessKey, store.SecretKey, "")})
 	o.must(err)
 	o.direct = direct
 	o.must(direct.MakeBucket(t.Context(), "backups", minio.MakeBucketOptions{ObjectLocking: true}))
@@ -56,13 +61,30 @@ func startOffsite(t *testing.T) *offsite {
 	return o
 }
 
-// startCluster starts a cluster that has the store as the destination "offsite".
-func (o *offsite) startCluster() (*keyedCluster, *client.Client) {
-	c := startKeyed(o.t, auth.Key{1})
+// startCluster starts a server that has the store as the destination "offsite". All such servers have the same keys.
+// They run in real time, because MinIO is another process.
+func (o *offsite) startCluster() (stop func(), own *client.Client) {
+	site := newExpirySite(o.t)
+	site.write("cluster.key", auth.Key{1}.Text())
+	clitest.Setenv(o.t, "FOCI_CREDENTIAL", site.write("cluster.key.copy", auth.Key{1}.Text()))
+	s, err := server.Start(o.t.Context(), server.Config{
+		File: site.write("foci.toml", []byte("name = 'a'\nkey = 'cluster.key'\ndir = '.'\n")), Log: io.Discard,
+		ChangeNode: func(cfg *node.Config) {
+			cfg.MasterKeys, cfg.FS = testcluster.MasterKeys, testcluster.Unsynced(vfs.OS())
+		},
+	})
+	o.must(err)
+	own = client.Hosted(s.Node().Peer())
+	stop = sync.OnceFunc(func() { o.must(errors.Join(own.Close(), s.Close())) })
+	o.t.Cleanup(stop)
 	clitest.MustRun(o.t, "destination", "add", "offsite", "s3", o.URL, "--secret", o.secret, "--region", "us-east-1")
-	own := client.Hosted(c.Nodes[0].Peer())
-	o.t.Cleanup(func() { _ = own.Close() })
-	return c, own
+	return stop, own
+}
+
+// startNode starts a node without background tasks, to which the test's commands connect.
+func (o *offsite) startNode(change func(int, *node.Config)) {
+	c := testcluster.StartInRealTime(o.t, testcluster.Config{Tables: testcluster.Nodes(1), Change: change})
+	clitest.Setenv(o.t, "FOCI_REMOTE", c.Addrs[0])
 }
 
 // runSchedule runs the schedule "daily", and returns the ID of its backup.
@@ -102,7 +124,7 @@ func TestRestoreFromASchedule(t *testing.T) {
 		}
 		return false
 	})
-	lost, own := o.startCluster()
+	lose, own := o.startCluster()
 	o.must(own.CreateBucket(ctx, "vault", client.BucketOptions{}))
 	o.must(own.SetBucket(ctx, "vault", client.BucketSettings{
 		Versioning: client.VersioningEnabled, ObjectLock: &client.BucketLock{}, Encryption: &client.Encryption{Key: client.DefaultKey},
@@ -118,8 +140,8 @@ func TestRestoreFromASchedule(t *testing.T) {
 	o.must(err)
 	o.must(errors.Join(files.WriteFile("notes", []byte("my notes"), 0o600), files.Close()))
 	runSchedule(t)
-	lost.stop()
 	listed, _ := clitest.MustRun(t, "backups", "ls", scheduledRepository)
+	lose()
 	last := regexp.MustCompile(`(\S+) +complete`).FindStringSubmatch(listed)
 	if last == nil || strings.Contains(listed, expired) || leaked.Load() {
 		t.Fatalf("a secret has leaked (%t), or backup %s has not been replaced:\n%s", leaked.Load(), expired, listed)

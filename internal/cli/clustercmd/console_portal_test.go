@@ -7,8 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net/http"
-	"net/http/cookiejar"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -18,7 +16,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/cli"
-	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -49,10 +47,12 @@ func serveReloading(t *testing.T, hangups chan os.Signal, flags ...string) (addr
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	output, stdout := io.Pipe()
+	a := clitest.App(t, stdout, t.Output())
+	a.Hangups = hangups
 	var running sync.WaitGroup
 	running.Go(func() {
 		defer stdout.Close()
-		cli.Run(ctx, &command.App{Stdout: stdout, Stderr: t.Output(), Hangups: hangups}, append([]string{"serve", "--json"}, flags...))
+		cli.Run(ctx, a, append([]string{"serve", "--json"}, flags...))
 	})
 	stop = func() { cancel(); running.Wait() }
 	t.Cleanup(stop)
@@ -66,50 +66,55 @@ func serveReloading(t *testing.T, hangups chan os.Signal, flags ...string) (addr
 
 func presentedCertificate(t *testing.T, addr string) []byte {
 	t.Helper()
-	conn, err := tls.Dial("tcp", addr, &tls.Config{InsecureSkipVerify: true})
+	plain, err := bubble.Net(t).Dial(t.Context(), "tcp", addr)
 	if err != nil {
 		t.Fatal(err)
 	}
+	conn := tls.Client(plain, &tls.Config{InsecureSkipVerify: true})
 	defer conn.Close()
+	if err := conn.Handshake(); err != nil {
+		t.Fatal(err)
+	}
 	return conn.ConnectionState().PeerCertificates[0].Raw
 }
 
 func TestServeConsole(t *testing.T) {
 	t.Parallel()
-	dir, node := t.TempDir(), testports.Addr(t)
-	file := func(name string) string { return filepath.Join(dir, name) }
-	clitest.WriteFile(t, file("nodes.toml"), fmt.Appendf(nil, "cluster = 'foci'\n[[node]]\nname = 'a'\naddr = ['%s:2-0']\n[[node.backend]]\ngroup = 1\n", node))
-	clitest.WriteFile(t, file("secret"), []byte("the-secret"))
-	clitest.MustRun(t, "init", "--nodes", file("nodes.toml"), "--out", file("layout.json"))
-	addr, stop := servePortal(t, dir, "self_signed = true")
-	clitest.MustRun(t, "user", "add", "root", "--rights", "*=rw,admin", "--secret", file("secret"), "-R", node, "--credential", file("admin.credential"))
-	for _, scheme := range []string{"http", "https"} {
-		jar, _ := cookiejar.New(nil)
-		browser := &http.Client{Jar: jar, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
-		resp, err := browser.PostForm(scheme+"://"+addr+"/login", url.Values{"access_key": {"root"}, "secret_key": {"the-secret"}})
-		if err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		dir, node := t.TempDir(), testports.Addr(t)
+		file := func(name string) string { return filepath.Join(dir, name) }
+		clitest.WriteFile(t, file("nodes.toml"), fmt.Appendf(nil, "cluster = 'foci'\n[[node]]\nname = 'a'\naddr = ['%s:2-0']\n[[node.backend]]\ngroup = 1\n", node))
+		clitest.WriteFile(t, file("secret"), []byte("the-secret"))
+		clitest.MustRun(t, "init", "--nodes", file("nodes.toml"), "--out", file("layout.json"))
+		addr, stop := servePortal(t, dir, "self_signed = true")
+		clitest.MustRun(t, "user", "add", "root", "--rights", "*=rw,admin", "--secret", file("secret"), "-R", node, "--credential", file("admin.credential"))
+		for _, scheme := range []string{"http", "https"} {
+			browser := newBrowser(t, &tls.Config{InsecureSkipVerify: true})
+			resp, err := browser.PostForm(scheme+"://"+addr+"/login", url.Values{"access_key": {"root"}, "secret_key": {"the-secret"}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			page, err := io.ReadAll(resp.Body)
+			if _ = resp.Body.Close(); err != nil || !strings.Contains(string(page), "<h1>Overview</h1>") {
+				t.Fatalf("%s: %v:\n%s", scheme, err, page)
+			}
 		}
-		page, err := io.ReadAll(resp.Body)
-		if _ = resp.Body.Close(); err != nil || !strings.Contains(string(page), "<h1>Overview</h1>") {
-			t.Fatalf("%s: %v:\n%s", scheme, err, page)
+		selfSigned := presentedCertificate(t, addr)
+		stop()
+
+		if addr, stop = servePortal(t, dir, "self_signed = true"); !bytes.Equal(presentedCertificate(t, addr), selfSigned) {
+			t.Error("a restart has replaced the self-signed certificate")
 		}
-	}
-	selfSigned := presentedCertificate(t, addr)
-	stop()
+		stop()
 
-	if addr, stop = servePortal(t, dir, "self_signed = true"); !bytes.Equal(presentedCertificate(t, addr), selfSigned) {
-		t.Error("a restart has replaced the self-signed certificate")
-	}
-	stop()
-
-	clitest.WriteLoopbackKeyPair(t, file("console.pem"), file("console.key"))
-	addr, _ = servePortal(t, dir, "cert = 'console.pem'\nkey = 'console.key'")
-	if bytes.Equal(presentedCertificate(t, addr), selfSigned) {
-		t.Fatal("the configured certificate is not used")
-	}
-	for _, path := range []string{file("console.pem"), file("console.key")} {
-		clitest.WriteFile(t, path, clitest.ReadFile(t, file("console-self-signed.pem")))
-	}
-	testwait.True(t, 2*time.Minute, "the replaced certificate", func() bool { return bytes.Equal(presentedCertificate(t, addr), selfSigned) })
+		clitest.WriteLoopbackKeyPair(t, file("console.pem"), file("console.key"))
+		addr, _ = servePortal(t, dir, "cert = 'console.pem'\nkey = 'console.key'")
+		if bytes.Equal(presentedCertificate(t, addr), selfSigned) {
+			t.Fatal("the configured certificate is not used")
+		}
+		for _, path := range []string{file("console.pem"), file("console.key")} {
+			clitest.WriteFile(t, path, clitest.ReadFile(t, file("console-self-signed.pem")))
+		}
+		testwait.True(t, 2*time.Minute, "the replaced certificate", func() bool { return bytes.Equal(presentedCertificate(t, addr), selfSigned) })
+	})
 }

@@ -45,13 +45,13 @@ func newMountedCluster(t *testing.T, below string) *mountedCluster {
 
 // start starts the nodes, and stores some objects on each of them.
 func (c *mountedCluster) start() {
-	var err error
 	var disks [][]int64
+	groups := 3
 	if c.isAutomatic {
-		disks = [][]int64{{1 << 30}, {1 << 30}, {0}}
+		groups, disks = 0, [][]int64{{1 << 30}, {1 << 30}, {0}}
 	}
-	c.Cluster, err = testcluster.New(testcluster.Config{Dir: c.t.TempDir(), Tables: testcluster.Nodes(3), Groups: 3, Disks: disks, Change: func(i int, cfg *node.Config) {
-		cfg.KeepersNow, cfg.CompareEvery = true, -1
+	c.Cluster = testcluster.Start(c.t, testcluster.Config{Tables: testcluster.Nodes(3), Groups: groups, Disks: disks, Change: func(i int, cfg *node.Config) {
+		cfg.CompareEvery = -1
 		if i == 0 && c.isAutomatic {
 			swapHalves(cfg.Layout)
 		}
@@ -65,7 +65,6 @@ func (c *mountedCluster) start() {
 			cfg.Guard.AllowsSystemDisk = c.dir != c.point && filepath.Dir(c.dir) != c.point
 		}
 	}})
-	c.check(err)
 	c.t.Cleanup(func() { _ = c.Close() }) // A failed disk cannot be closed cleanly.
 	c.id = c.Layout.Backends[2].ID
 	c.foci("bucket create docs")

@@ -22,6 +22,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testports"
@@ -123,84 +124,91 @@ func (s *expirySite) follow(found []doctor.Finding, thing, advice string, pairs 
 func TestServedCertificatesAsAdvised(t *testing.T) {
 	t.Parallel()
 	testmain.Slow(t)
-	s := newExpirySite(t)
-	const s3 = "[s3]\nlisten = '127.0.0.1:0'\ncert = '%[1]s.pem'\nkey = '%[1]s.key'\n"
-	s.chain("s3", [2]int{0, 1})
-	s.chain("console", [2]int{0, 90}, [2]int{-900, 5})
-	s.chain("gateway", [2]int{-91, -1}, [2]int{0, 900})
-	nodeHangups, gatewayHangups := make(chan os.Signal), make(chan os.Signal)
-	config := writePortalConfig(t, s.dir, "cert = 'console.pem'\nkey = 'console.key'\n"+fmt.Sprintf(s3, "s3"))
-	serveReloading(t, nodeHangups, "--config", config)
-	s.awaitHealth(`"warning","reason":"all data is available`)
-	gateway := s.write("gateway.toml", fmt.Appendf(nil, "role = 'client'\nkey = 'cluster.key'\ndir = 'gateway'\n"+s3, "gateway"))
-	serveReloading(t, gatewayHangups, "--config", gateway, "--addr", testports.Addr(t)+":2-0", "--seed", s.addr)
-	s.await("a S3 certificate", "a console certificate", "S3 certificate (expired)")
-	s.awaitHealth(`"critical","reason":"S3 clients cannot connect`)
+	bubble.Test(t, func(t *testing.T) {
+		s := newExpirySite(t)
+		const s3 = "[s3]\nlisten = '127.0.0.1:0'\ncert = '%[1]s.pem'\nkey = '%[1]s.key'\n"
+		s.chain("s3", [2]int{0, 1})
+		s.chain("console", [2]int{0, 90}, [2]int{-900, 5})
+		s.chain("gateway", [2]int{-91, -1}, [2]int{0, 900})
+		nodeHangups, gatewayHangups := make(chan os.Signal), make(chan os.Signal)
+		config := writePortalConfig(t, s.dir, "cert = 'console.pem'\nkey = 'console.key'\n"+fmt.Sprintf(s3, "s3"))
+		serveReloading(t, nodeHangups, "--config", config)
+		s.awaitHealth(`"warning","reason":"all data is available`)
+		gateway := s.write("gateway.toml", fmt.Appendf(nil, "role = 'client'\nkey = 'cluster.key'\ndir = 'gateway'\n"+s3, "gateway"))
+		serveReloading(t, gatewayHangups, "--config", gateway, "--addr", testports.Addr(t)+":2-0", "--seed", s.addr)
+		s.await("a S3 certificate", "a console certificate", "S3 certificate (expired)")
+		s.awaitHealth(`"critical","reason":"S3 clients cannot connect`)
 
-	s.chain("s3", [2]int{0, 2}) // A short lifetime is no problem once the node has seen a renewal.
-	s.chain("console", [2]int{0, 90}, [2]int{0, 900})
-	s.chain("gateway", [2]int{0, 1}, [2]int{0, 900})
-	s.await("a S3 certificate", "S3 certificate (expired)") // The gateways still serve their old certificates.
-	nodeHangups <- syscall.SIGHUP
-	gatewayHangups <- syscall.SIGHUP
-	s.await()
+		s.chain("s3", [2]int{0, 2}) // A short lifetime is no problem once the node has seen a renewal.
+		s.chain("console", [2]int{0, 90}, [2]int{0, 900})
+		s.chain("gateway", [2]int{0, 1}, [2]int{0, 900})
+		s.await("a S3 certificate", "S3 certificate (expired)") // The gateways still serve their old certificates.
+		nodeHangups <- syscall.SIGHUP
+		gatewayHangups <- syscall.SIGHUP
+		s.await()
+	})
 }
 
 func TestStartRenewsSelfSignedCertificate(t *testing.T) {
 	t.Parallel()
-	s := newExpirySite(t)
-	old := s.chain("old", [2]int{-812, 13})
-	s.write("console-self-signed.pem", append(clitest.ReadFile(t, old), clitest.ReadFile(t, s.file("old.key"))...))
-	servePortal(t, s.dir, "self_signed = true")
-	s.await()
+	bubble.Test(t, func(t *testing.T) {
+		s := newExpirySite(t)
+		old := s.chain("old", [2]int{-812, 13})
+		s.write("console-self-signed.pem", append(clitest.ReadFile(t, old), clitest.ReadFile(t, s.file("old.key"))...))
+		servePortal(t, s.dir, "self_signed = true")
+		s.await()
+	})
 }
 
 func TestStoredExpiriesAsAdvised(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	s := newExpirySite(t)
-	servePortal(t, s.dir, "")
-	key, err := auth.LoadKey(files.OS(), s.file("cluster.key"))
-	s.check(err)
-	authority, err := key.Authority()
-	s.check(err)
-	for name, age := range map[string]int{"idle": 80, "lapsed": 100, "fresh": 0} {
-		credential, err := authority.Client(name, rights.Full(), inDays(-age))
+	bubble.Test(t, func(t *testing.T) {
+		s := newExpirySite(t)
+		servePortal(t, s.dir, "")
+		key, err := auth.LoadKey(files.OS(), s.file("cluster.key"))
 		s.check(err)
-		clitest.MustRun(t, "destination", "add", name, "foci", s.addr, "--secret", s.write(name, credential))
-	}
-	token := func(before string, days int) string {
-		return s.write("token", []byte(before+"e30."+base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, `{"exp":%d}`, inDays(days).Unix()))+".c2ln"))
-	}
-	unused, ca := "https://"+testports.Addr(t), s.chain("ca", [2]int{-900, 5})
-	clitest.MustRun(t, "destination", "add", "session", "s3", unused, "--secret", token("access\nsecret\n", 1))
-	clitest.MustRun(t, "destination", "add", "store", "s3", unused, "--secret", token("access\nsecret\n", 90), "--ca", ca)
-	clitest.MustRun(t, "provider", "add", "corp", unused, "--client-id", "foci", "--bearer-token", token("", 3), "--ca", ca)
-	found := s.await("destination idle", "destination lapsed (expired)", "destination session", "CA certificate of destination store",
-		"token of provider corp", "CA certificate of provider corp")
-	if _, out, _ := clitest.Run(t, "status", "--json", "--credential", s.file("client.credential")); strings.Contains(out, "lapsed") || !strings.Contains(out, `"check":"expiry dates"`) {
-		t.Errorf("an ordinary client's status is %s, want a skipped check", out)
-	}
+		authority, err := key.Authority()
+		s.check(err)
+		for name, age := range map[string]int{"idle": 80, "lapsed": 100, "fresh": 0} {
+			credential, err := authority.Client(name, rights.Full(), inDays(-age))
+			s.check(err)
+			clitest.MustRun(t, "destination", "add", name, "foci", s.addr, "--secret", s.write(name, credential))
+		}
+		token := func(before string, days int) string {
+			return s.write("token", []byte(before+"e30."+base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, `{"exp":%d}`, inDays(days).Unix()))+".c2ln"))
+		}
+		unused, ca := "https://"+testports.Addr(t), s.chain("ca", [2]int{-900, 5})
+		clitest.MustRun(t, "destination", "add", "session", "s3", unused, "--secret", token("access\nsecret\n", 1))
+		clitest.MustRun(t, "destination", "add", "store", "s3", unused, "--secret", token("access\nsecret\n", 90), "--ca", ca)
+		clitest.MustRun(t, "provider", "add", "corp", unused, "--client-id", "foci", "--bearer-token", token("", 3), "--ca", ca)
+		found := s.await("destination idle", "destination lapsed (expired)", "destination session", "CA certificate of destination store",
+			"token of provider corp", "CA certificate of provider corp")
+		if _, out, _ := clitest.Run(t, "status", "--json", "--credential", s.file("client.credential")); strings.Contains(out, "lapsed") || !strings.Contains(out, `"check":"expiry dates"`) {
+			t.Errorf("an ordinary client's status is %s, want a skipped check", out)
+		}
 
-	s.chain("ca", [2]int{-900, 5}, [2]int{0, 900}) // The old authority may stay in the file.
-	s.follow(found, "idle", renewSecretAdvice)
-	s.follow(found, "lapsed", newSecretAdvice, "FILE", s.file("fresh"))
-	s.follow(found, "session", removeDestinationAdvice)
-	s.follow(found, "store", destinationCAAdvice, "FILE", ca)
-	s.follow(found, "corp", providerCAAdvice, "FILE", ca)
-	s.follow(found, "corp", providerTokenAdvice, "FILE", token("", 90))
-	s.await()
+		s.chain("ca", [2]int{-900, 5}, [2]int{0, 900}) // The old authority may stay in the file.
+		s.follow(found, "idle", renewSecretAdvice)
+		s.follow(found, "lapsed", newSecretAdvice, "FILE", s.file("fresh"))
+		s.follow(found, "session", removeDestinationAdvice)
+		s.follow(found, "store", destinationCAAdvice, "FILE", ca)
+		s.follow(found, "corp", providerCAAdvice, "FILE", ca)
+		s.follow(found, "corp", providerTokenAdvice, "FILE", token("", 90))
+		s.await()
 
-	// Root ignores a folder's permissions, but this name leaves no room for the suffix of a temporary file.
-	irreplaceable := s.file(strings.Repeat("n", 255))
-	s.check(os.Rename(s.file("idle"), irreplaceable))
-	awaitFindings(t, "the caller's credential", func(found []doctor.Finding) bool {
-		return len(found) == 1 && strings.Contains(found[0].Remedy, "folder writable")
-	}, "--credential", irreplaceable)
-	s.check(os.Rename(irreplaceable, s.file("idle")))
-	awaitFindings(t, "the renewal", noFindings, "--credential", s.file("idle"))
+		// Root ignores a folder's permissions, but this name leaves no room for the suffix of a temporary file.
+		irreplaceable := s.file(strings.Repeat("n", 255))
+		s.check(os.Rename(s.file("idle"), irreplaceable))
+		awaitFindings(t, "the caller's credential", func(found []doctor.Finding) bool {
+			return len(found) == 1 && strings.Contains(found[0].Remedy, "folder writable")
+		}, "--credential", irreplaceable)
+		s.check(os.Rename(irreplaceable, s.file("idle")))
+		awaitFindings(t, "the renewal", noFindings, "--credential", s.file("idle"))
+	})
 }
 
+// The test runs in real time, because openssl dates the extended authority by the real clock.
 func TestMeshExpiriesAsAdvised(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()

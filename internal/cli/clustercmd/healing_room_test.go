@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/core/healing"
 	"github.com/foci-store/foci/internal/operate/doctor"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -53,44 +54,48 @@ func (c *healingCluster) logBytes(node int) int64 {
 func TestDeletingMakesRoomForARebuild(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c, largeKeys := newCrampedCluster(t)
-	c.awaitRemedy(doctor.HealingWaits, "50% of the deleted objects over 4 MiB keep their space")
-	collect := c.awaitRemedy(doctor.HealingWaits, "of the data and run foci gc")
-	c.foci("maintenance start --for 1h") // The rebuild must not release the pinned objects before they are measured.
-	for _, key := range largeKeys {
-		c.foci("rm " + key)
-		delete(c.objects, key)
-	}
-	awaitObjects := func(want int64) {
-		t.Helper()
-		clitest.Until(t, fmt.Sprint("group 2 to store ", want, " large objects"), func() error {
-			_, out, errs := c.try(collect, "")
-			if got := c.logBytes(1) / foci.MaxPayload; got != want {
-				return fmt.Errorf("it stores %d: %s%s", got, out, errs)
-			}
-			return nil
-		})
-	}
-	awaitObjects(int64(pinnedObjects))
-	c.foci("maintenance end")
-	c.awaitVacant(healing.DiskFailed)
-	awaitObjects(0)
-	if testmain.Size(false, true) { // TestHealingRebuildsAFailedDisk makes this check in every run.
-		c.checkProduct()
-	}
-	c.checkWithoutGroup2()
+	bubble.Test(t, func(t *testing.T) {
+		c, largeKeys := newCrampedCluster(t)
+		c.awaitRemedy(doctor.HealingWaits, "50% of the deleted objects over 4 MiB keep their space")
+		collect := c.awaitRemedy(doctor.HealingWaits, "of the data and run foci gc")
+		c.foci("maintenance start --for 1h") // The rebuild must not release the pinned objects before they are measured.
+		for _, key := range largeKeys {
+			c.foci("rm " + key)
+			delete(c.objects, key)
+		}
+		awaitObjects := func(want int64) {
+			t.Helper()
+			clitest.Until(t, fmt.Sprint("group 2 to store ", want, " large objects"), func() error {
+				_, out, errs := c.try(collect, "")
+				if got := c.logBytes(1) / foci.MaxPayload; got != want {
+					return fmt.Errorf("it stores %d: %s%s", got, out, errs)
+				}
+				return nil
+			})
+		}
+		awaitObjects(int64(pinnedObjects))
+		c.foci("maintenance end")
+		c.awaitVacant(healing.DiskFailed)
+		awaitObjects(0)
+		if testmain.Size(false, true) { // TestHealingRebuildsAFailedDisk makes this check in every run.
+			c.checkProduct()
+		}
+		c.checkWithoutGroup2()
+	})
 }
 
 func TestNewDiskMakesRoomForARebuild(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c, _ := newCrampedCluster(t)
-	c.foci(c.awaitRemedy(doctor.HealingWaits, "add a disk to group 1 with foci backend add") + " n1 --group 1 --dir new-disk")
-	c.awaitVacant(healing.DiskFailed)
-	if testmain.Size(false, true) { // TestHealingRebuildsAFailedDisk makes this check in every run.
-		c.checkProduct()
-	}
-	c.checkWithoutGroup2()
+	bubble.Test(t, func(t *testing.T) {
+		c, _ := newCrampedCluster(t)
+		c.foci(c.awaitRemedy(doctor.HealingWaits, "add a disk to group 1 with foci backend add") + " n1 --group 1 --dir new-disk")
+		c.awaitVacant(healing.DiskFailed)
+		if testmain.Size(false, true) { // TestHealingRebuildsAFailedDisk makes this check in every run.
+			c.checkProduct()
+		}
+		c.checkWithoutGroup2()
+	})
 }
 
 // Healing estimates the size of a rebuild from the disks that work, so a few large records can exceed the room. The target
@@ -98,22 +103,24 @@ func TestNewDiskMakesRoomForARebuild(t *testing.T) {
 func TestTargetWithoutRoomForARecordEndsItsMove(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := newHealingCluster(t, 4, 0)
-	content := strings.Repeat("x", foci.MaxPayload)
-	for i, stored := 0, 0; stored < 2; i++ {
-		name := foci.Name{Bucket: "docs", Key: fmt.Sprint("large/", i)}
-		if _, owner, _ := c.Nodes[0].Layout().Owner(1, foci.ObjectID(name)); owner == c.Nodes[0].ID() {
-			c.objects[name.String()] = content
-			c.putObjects(foci.All, map[string]string{name.String(): content})
-			stored++
+	bubble.Test(t, func(t *testing.T) {
+		c := newHealingCluster(t, 4, 0)
+		content := strings.Repeat("x", foci.MaxPayload)
+		for i, stored := 0, 0; stored < 2; i++ {
+			name := foci.Name{Bucket: "docs", Key: fmt.Sprint("large/", i)}
+			if _, owner, _ := c.Nodes[0].Layout().Owner(1, foci.ObjectID(name)); owner == c.Nodes[0].ID() {
+				c.objects[name.String()] = content
+				c.putObjects(foci.All, map[string]string{name.String(): content})
+				stored++
+			}
 		}
-	}
-	c.disk.capacity.Store(c.logBytes(3) + foci.MaxPayload*3/2 + diskReserve)
-	c.isDead.Store(true)
-	c.awaitRemedy(doctor.Disk, "healing rebuilds the data on other disks")
-	c.foci("healing set --disk-delay 1s")
-	c.awaitHealing("the move to end", func(s *client.HealingStatus) bool { return hasAction(s, "is nearly full") })
-	c.eventually("backend add n1 --group 1 --dir new-disk")
-	c.awaitVacant(healing.DiskFailed)
-	c.checkWithoutGroup2()
+		c.disk.capacity.Store(c.logBytes(3) + foci.MaxPayload*3/2 + diskReserve)
+		c.isDead.Store(true)
+		c.awaitRemedy(doctor.Disk, "healing rebuilds the data on other disks")
+		c.foci("healing set --disk-delay 1s")
+		c.awaitHealing("the move to end", func(s *client.HealingStatus) bool { return hasAction(s, "is nearly full") })
+		c.eventually("backend add n1 --group 1 --dir new-disk")
+		c.awaitVacant(healing.DiskFailed)
+		c.checkWithoutGroup2()
+	})
 }

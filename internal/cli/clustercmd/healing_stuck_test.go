@@ -20,6 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -91,8 +92,10 @@ func TestStuckNodeIsRebuiltAndReturns(t *testing.T) {
 	for name, failure := range map[string]error{"hung": nil, "full": syscall.ENOSPC} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c, repair := newStuckCluster(t, failure)
-			c.checkReturn(repair)
+			bubble.Test(t, func(t *testing.T) {
+				c, repair := newStuckCluster(t, failure)
+				c.checkReturn(repair)
+			})
 		})
 	}
 }
@@ -100,66 +103,72 @@ func TestStuckNodeIsRebuiltAndReturns(t *testing.T) {
 func TestStuckNodeIsRemovedAsAdvised(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c, _ := newStuckCluster(t, nil)
-	awaitFindings(t, "the keepers to be reported as working", func(found []doctor.Finding) bool {
-		return !slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.Thing == "keepers" })
-	}, "-R", c.Addrs[0])
-	c.checkProduct()
-	c.foci(c.awaitRemedy(doctor.Disk, removeDeadAdvice) + " --yes --wait")
-	awaitFindings(t, "the findings to go away", noFindings, "-R", c.Addrs[0])
+	bubble.Test(t, func(t *testing.T) {
+		c, _ := newStuckCluster(t, nil)
+		awaitFindings(t, "the keepers to be reported as working", func(found []doctor.Finding) bool {
+			return !slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.Thing == "keepers" })
+		}, "-R", c.Addrs[0])
+		c.checkProduct()
+		c.foci(c.awaitRemedy(doctor.Disk, removeDeadAdvice) + " --yes --wait")
+		awaitFindings(t, "the findings to go away", noFindings, "-R", c.Addrs[0])
+	})
 }
 
 // TestStalledRecoveryIsRebuilt blocks the rebuild of an index, on a node that does not consider the disk hung.
 func TestStalledRecoveryIsRebuilt(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	lengthNote := filepath.Join("segments", "end") // A recovery recreates this file after it has replayed the log.
-	var isBlocked atomic.Bool
-	released := make(chan struct{})
-	c := newHealingCluster(t, 4, 0, func(cfg *node.Config) {
-		cfg.HungAfter, cfg.SlowOpenWait = time.Hour, time.Millisecond
-		cfg.FS = vfs.WithErrors(cfg.FS, func(op vfs.Op) error {
-			if isBlocked.Load() && strings.Contains(op.Path, lengthNote) && op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
-				<-released
-			}
-			return nil
+	bubble.Test(t, func(t *testing.T) {
+		lengthNote := filepath.Join("segments", "end") // A recovery recreates this file after it has replayed the log.
+		var isBlocked atomic.Bool
+		released := make(chan struct{})
+		c := newHealingCluster(t, 4, 0, func(cfg *node.Config) {
+			cfg.HungAfter, cfg.SlowOpenWait = time.Hour, time.Millisecond
+			cfg.FS = vfs.WithErrors(cfg.FS, func(op vfs.Op) error {
+				if isBlocked.Load() && strings.Contains(op.Path, lengthNote) && op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
+					<-released
+				}
+				return nil
+			})
 		})
+		t.Cleanup(func() { close(released) })
+		c.restartAfter(0, func(dir string) error {
+			isBlocked.Store(true)
+			return errors.Join(os.RemoveAll(filepath.Join(dir, "index")), os.Remove(filepath.Join(dir, lengthNote)))
+		})
+		c.awaitWait(healing.InRecovery, "while the recovery makes progress")
+		c.eventually("healing set --node-delay 1s --disk-delay 1s")
+		if s := c.awaitVacant(healing.DiskFailed); !hasAction(s, "makes no progress") {
+			t.Errorf("the actions are %+v, want the rebuild of a stalled backend", s.Actions)
+		}
 	})
-	t.Cleanup(func() { close(released) })
-	c.restartAfter(0, func(dir string) error {
-		isBlocked.Store(true)
-		return errors.Join(os.RemoveAll(filepath.Join(dir, "index")), os.Remove(filepath.Join(dir, lengthNote)))
-	})
-	c.awaitWait(healing.InRecovery, "while the recovery makes progress")
-	c.eventually("healing set --node-delay 1s --disk-delay 1s")
-	if s := c.awaitVacant(healing.DiskFailed); !hasAction(s, "makes no progress") {
-		t.Errorf("the actions are %+v, want the rebuild of a stalled backend", s.Actions)
-	}
 }
 
 func TestHealingWaitsForAClockAndAKey(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	var skew atomic.Int64
-	lacksKey := false
-	c := newHealingCluster(t, 4, 0, func(cfg *node.Config) {
-		cfg.Now = func() int64 { return time.Now().UnixNano() + skew.Load() }
-		if lacksKey {
-			cfg.MasterKeys = nil
-		}
+	bubble.Test(t, func(t *testing.T) {
+		var skew atomic.Int64
+		lacksKey := false
+		c := newHealingCluster(t, 4, 0, func(cfg *node.Config) {
+			cfg.Now = func() int64 { return time.Now().UnixNano() + skew.Load() }
+			if lacksKey {
+				cfg.MasterKeys = nil
+			}
+		})
+		c.foci("bucket create sealed --encrypt")
+		isIdle := func(s *client.HealingStatus) bool { return s.Decider != "" && len(s.Waits)+len(s.Actions) == 0 }
+
+		skew.Store(int64(-time.Hour))
+		c.awaitWait(healing.OutOfQuorum, "has a wrong clock")
+		skew.Store(0)
+		c.awaitHealing("the clock's wait to end", isIdle)
+
+		lacksKey = true
+		c.restartAfter(0, func(string) error { return nil })
+		c.awaitWait(healing.OutOfQuorum, "lacks a master key")
+		lacksKey = false
+		c.restartAfter(0, func(string) error { return nil })
+		c.awaitHealing("the key's wait to end", isIdle)
 	})
-	c.foci("bucket create sealed --encrypt")
-	isIdle := func(s *client.HealingStatus) bool { return s.Decider != "" && len(s.Waits)+len(s.Actions) == 0 }
-
-	skew.Store(int64(-time.Hour))
-	c.awaitWait(healing.OutOfQuorum, "has a wrong clock")
-	skew.Store(0)
-	c.awaitHealing("the clock's wait to end", isIdle)
-
-	lacksKey = true
-	c.restartAfter(0, func(string) error { return nil })
-	c.awaitWait(healing.OutOfQuorum, "lacks a master key")
-	lacksKey = false
-	c.restartAfter(0, func(string) error { return nil })
-	c.awaitHealing("the key's wait to end", isIdle)
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -46,10 +47,9 @@ func newHealingCluster(t *testing.T, nodes int, uploadAge time.Duration, changeN
 		}
 		return nil
 	})
-	var err error
-	c.Cluster, err = testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(nodes), Groups: 3, Change: func(i int, cfg *node.Config) {
+	c.Cluster = testcluster.Start(t, testcluster.Config{Tables: testcluster.Nodes(nodes), Groups: 3, Change: func(i int, cfg *node.Config) {
 		cfg.Backends = []node.Backend{{Dir: filepath.Join(cfg.Dir, backendDirName)}}
-		cfg.KeepersNow, cfg.CompareEvery, cfg.HistoryAge, cfg.FillRate, cfg.UploadAge = true, -1, -1, unlimitedRate, uploadAge
+		cfg.CompareEvery, cfg.HistoryAge, cfg.FillRate, cfg.UploadAge = -1, -1, unlimitedRate, uploadAge
 		cfg.SegmentBytes = healingSegment
 		switch i {
 		case 0:
@@ -62,7 +62,6 @@ func newHealingCluster(t *testing.T, nodes int, uploadAge time.Duration, changeN
 			cfg.FS = c.disk
 		}
 	}})
-	c.check(err)
 	t.Cleanup(func() { _ = c.Close() }) // A failed disk cannot be closed cleanly.
 	c.Addrs[0] = c.Addrs[2]
 	c.foci("bucket create docs")
@@ -187,31 +186,33 @@ const (
 func TestHealingRebuildsAFailedDisk(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := newHealingCluster(t, 4, 0)
-	c.foci("bucket create coded --erasure 2+1 --erasure-min-size 16KiB --yes")
-	c.fill("coded", 20<<10)
-	c.isDead.Store(true)
-	c.awaitRemedy(doctor.Disk, "healing rebuilds the data on other disks")
+	bubble.Test(t, func(t *testing.T) {
+		c := newHealingCluster(t, 4, 0)
+		c.foci("bucket create coded --erasure 2+1 --erasure-min-size 16KiB --yes")
+		c.fill("coded", 20<<10)
+		c.isDead.Store(true)
+		c.awaitRemedy(doctor.Disk, "healing rebuilds the data on other disks")
 
-	c.foci("healing set --disk-delay 1s")
-	if s := c.awaitVacant(healing.DiskFailed); !hasAction(s, "backend "+c.backend(0)+" of node n1 has failed: rebuilding") {
-		t.Errorf("the actions are %+v, want a rebuild", s.Actions)
-	}
-	for _, line := range []string{"healing", "layout show", "backend ls"} {
-		c.awaitOutput(line, "vacant")
-	}
-	clitest.Until(t, "n1 to be ready", func() error {
-		if why := c.Nodes[0].Unready(); why != "" {
-			return errors.New(why)
+		c.foci("healing set --disk-delay 1s")
+		if s := c.awaitVacant(healing.DiskFailed); !hasAction(s, "backend "+c.backend(0)+" of node n1 has failed: rebuilding") {
+			t.Errorf("the actions are %+v, want a rebuild", s.Actions)
 		}
-		return nil
-	})
-	c.eventually("bucket check coded")
-	c.checkProduct()
+		for _, line := range []string{"healing", "layout show", "backend ls"} {
+			c.awaitOutput(line, "vacant")
+		}
+		clitest.Until(t, "n1 to be ready", func() error {
+			if why := c.Nodes[0].Unready(); why != "" {
+				return errors.New(why)
+			}
+			return nil
+		})
+		c.eventually("bucket check coded")
+		c.checkProduct()
 
-	c.foci(c.awaitRemedy(doctor.HealingWaits, removeVacantAdvice) + " --yes")
-	awaitFindings(t, "the finding to go away", noFindings, "-R", c.Addrs[0])
-	c.checkWithoutGroup2()
+		c.foci(c.awaitRemedy(doctor.HealingWaits, removeVacantAdvice) + " --yes")
+		awaitFindings(t, "the finding to go away", noFindings, "-R", c.Addrs[0])
+		c.checkWithoutGroup2()
+	})
 }
 
 func (c *healingCluster) awaitOutput(line, want string) {
@@ -228,116 +229,126 @@ func (c *healingCluster) awaitOutput(line, want string) {
 func TestHealingTakesANodeBack(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := newHealingCluster(t, 4, 7*time.Second)
-	c.check(c.Stop(0))
-	c.removeHalfOfDocs()
-	c.foci("healing set --node-delay 1s --disk-delay 1s")
-	c.awaitVacant(healing.NodeDown)
-	c.awaitHealing("another keeper", func(s *client.HealingStatus) bool { return hasAction(s, "the keeper n1 is down") })
-	c.foci("healing set --node-delay 1h")
-	c.objects["docs/filler"] = strings.Repeat("x", healingSegment)
-	clitest.Until(t, "the tombstones to be destroyed", func() error {
-		// A tombstone stays while the log has the deleted content, and compaction skips the newest segment.
-		c.put("docs/filler", c.objects["docs/filler"])
-		c.try("compact --wait", "")
-		for _, n := range c.Nodes[1:] {
-			if b := n.Status().Backends[0]; b.AllSum == "" || b.AllSum != b.LiveSum {
-				return fmt.Errorf("group %d has tombstones", b.Group)
+	bubble.Test(t, func(t *testing.T) {
+		c := newHealingCluster(t, 4, 7*time.Second)
+		c.check(c.Stop(0))
+		c.removeHalfOfDocs()
+		c.foci("healing set --node-delay 1s --disk-delay 1s")
+		c.awaitVacant(healing.NodeDown)
+		c.awaitHealing("another keeper", func(s *client.HealingStatus) bool { return hasAction(s, "the keeper n1 is down") })
+		c.foci("healing set --node-delay 1h")
+		c.objects["docs/filler"] = strings.Repeat("x", healingSegment)
+		clitest.Until(t, "the tombstones to be destroyed", func() error {
+			// A tombstone stays while the log has the deleted content, and compaction skips the newest segment.
+			c.put("docs/filler", c.objects["docs/filler"])
+			c.try("compact --wait", "")
+			for _, n := range c.Nodes[1:] {
+				if b := n.Status().Backends[0]; b.AllSum == "" || b.AllSum != b.LiveSum {
+					return fmt.Errorf("group %d has tombstones", b.Group)
+				}
 			}
-		}
-		return nil
-	})
+			return nil
+		})
 
-	c.check(c.Start(0))
-	c.awaitHealing("the node to be taken back", func(s *client.HealingStatus) bool { return hasAction(s, "taking it back") && len(s.Backends) == 0 })
-	c.eventually("repair run --wait")
-	if got := strings.Count(c.foci("ls --read all --json docs/"), "\n"); got != len(c.objects) {
-		t.Errorf("the bucket lists %d objects, want %d", got, len(c.objects))
-	}
-	if c.Nodes[0].Status().Backends[0].Objects == 0 {
-		t.Error("the node has got no objects back")
-	}
-	c.checkWithoutGroup2()
+		c.check(c.Start(0))
+		c.awaitHealing("the node to be taken back", func(s *client.HealingStatus) bool { return hasAction(s, "taking it back") && len(s.Backends) == 0 })
+		c.eventually("repair run --wait")
+		if got := strings.Count(c.foci("ls --read all --json docs/"), "\n"); got != len(c.objects) {
+			t.Errorf("the bucket lists %d objects, want %d", got, len(c.objects))
+		}
+		if c.Nodes[0].Status().Backends[0].Objects == 0 {
+			t.Error("the node has got no objects back")
+		}
+		c.checkWithoutGroup2()
+	})
 }
 
 // TestHealingWaitsForMaintenance also checks that the cluster works while a node stays down.
 func TestHealingWaitsForMaintenance(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := newHealingCluster(t, 4, 0)
-	c.foci("maintenance start n1 --for 1h")
-	c.check(c.Stop(0))
-	c.foci("healing set --node-delay 1s")
-	c.awaitRemedy(doctor.HealingWaits, "run foci maintenance end")
-	c.awaitOutput("node ls", "maintenance, down")
-	c.awaitOutput("layout show", "in maintenance")
+	bubble.Test(t, func(t *testing.T) {
+		c := newHealingCluster(t, 4, 0)
+		c.foci("maintenance start n1 --for 1h")
+		c.check(c.Stop(0))
+		c.foci("healing set --node-delay 1s")
+		c.awaitRemedy(doctor.HealingWaits, "run foci maintenance end")
+		c.awaitOutput("node ls", "maintenance, down")
+		c.awaitOutput("layout show", "in maintenance")
 
-	c.foci("healing off")
-	c.foci("maintenance start --for 1h")
-	if out := c.foci("maintenance end n1"); !strings.Contains(out, "the cluster is in maintenance") {
-		t.Errorf("foci maintenance end n1 printed %q, want the cluster's maintenance", out)
-	}
-	c.foci("maintenance end")
-	turnOn := c.awaitRemedy(doctor.HealingWaits, "turn it on with foci healing on")
-	c.foci("maintenance start n1 --for 1h")
-	c.foci(turnOn)
-	s := c.awaitHealing("a wait for the maintenance", func(s *client.HealingStatus) bool {
-		return s.Decider != "" && len(s.Waits) == 1 && s.Waits[0].Reason == string(healing.InMaintenance)
+		c.foci("healing off")
+		c.foci("maintenance start --for 1h")
+		if out := c.foci("maintenance end n1"); !strings.Contains(out, "the cluster is in maintenance") {
+			t.Errorf("foci maintenance end n1 printed %q, want the cluster's maintenance", out)
+		}
+		c.foci("maintenance end")
+		turnOn := c.awaitRemedy(doctor.HealingWaits, "turn it on with foci healing on")
+		c.foci("maintenance start n1 --for 1h")
+		c.foci(turnOn)
+		s := c.awaitHealing("a wait for the maintenance", func(s *client.HealingStatus) bool {
+			return s.Decider != "" && len(s.Waits) == 1 && s.Waits[0].Reason == string(healing.InMaintenance)
+		})
+		if hasAction(s, "n1") || len(s.Maintenance) != 1 || s.Maintenance[0].Node != "n1" {
+			t.Fatalf("the status is %+v, want no action for n1 and the maintenance of n1", s)
+		}
+
+		c.foci("maintenance start n1 --for 200ms")
+		if s := c.awaitVacant(healing.NodeDown); !hasAction(s, "the maintenance of node n1 has expired") {
+			t.Errorf("the actions are %+v, want the expiry", s.Actions)
+		}
+		c.foci("healing set --node-delay 1h")
+		c.checkProduct()
+		c.foci(c.awaitRemedy(doctor.Silent, removeDeadAdvice) + " --yes --wait")
+		awaitFindings(t, "the finding to go away", noFindings, "-R", c.Addrs[0])
 	})
-	if hasAction(s, "n1") || len(s.Maintenance) != 1 || s.Maintenance[0].Node != "n1" {
-		t.Fatalf("the status is %+v, want no action for n1 and the maintenance of n1", s)
-	}
-
-	c.foci("maintenance start n1 --for 200ms")
-	if s := c.awaitVacant(healing.NodeDown); !hasAction(s, "the maintenance of node n1 has expired") {
-		t.Errorf("the actions are %+v, want the expiry", s.Actions)
-	}
-	c.foci("healing set --node-delay 1h")
-	c.checkProduct()
-	c.foci(c.awaitRemedy(doctor.Silent, removeDeadAdvice) + " --yes --wait")
-	awaitFindings(t, "the finding to go away", noFindings, "-R", c.Addrs[0])
 }
 
 func TestHealingRetiresAFailingDisk(t *testing.T) {
 	t.Parallel()
-	c := newHealingCluster(t, 4, 0)
-	c.rejectsWrites.Store(true)
-	c.awaitOutput("healing", "keeps producing errors")
-	c.foci("healing set --disk-delay 1s")
-	if s := c.awaitVacant(healing.DiskFailing); !s.Backends[0].Retired {
-		t.Errorf("the backend is %+v, want it retired", s.Backends[0])
-	}
-	c.checkWithoutGroup2()
+	bubble.Test(t, func(t *testing.T) {
+		c := newHealingCluster(t, 4, 0)
+		c.rejectsWrites.Store(true)
+		c.awaitOutput("healing", "keeps producing errors")
+		c.foci("healing set --disk-delay 1s")
+		if s := c.awaitVacant(healing.DiskFailing); !s.Backends[0].Retired {
+			t.Errorf("the backend is %+v, want it retired", s.Backends[0])
+		}
+		c.checkWithoutGroup2()
+	})
 }
 
 func TestHealingWaitsForAnotherDisk(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := newHealingCluster(t, 3, 0)
-	c.foci("healing set --disk-delay 1s")
-	c.isDead.Store(true)
-	add := c.awaitRemedy(doctor.HealingWaits, "add a disk to group 1 with foci backend add")
-	c.foci(add + " n1 --group 1 --dir new-disk")
-	c.awaitVacant(healing.DiskFailed)
-	c.checkWithoutGroup2()
+	bubble.Test(t, func(t *testing.T) {
+		c := newHealingCluster(t, 3, 0)
+		c.foci("healing set --disk-delay 1s")
+		c.isDead.Store(true)
+		add := c.awaitRemedy(doctor.HealingWaits, "add a disk to group 1 with foci backend add")
+		c.foci(add + " n1 --group 1 --dir new-disk")
+		c.awaitVacant(healing.DiskFailed)
+		c.checkWithoutGroup2()
+	})
 }
 
 func TestHealingRefusesBadSettings(t *testing.T) {
 	t.Parallel()
-	c := &faultyCluster{t: t, Cluster: clitest.StartNodes(t, 1, nil)}
-	for line, want := range map[string]string{
-		"healing set":                      "nothing to set",
-		"healing set --disk-delay 0s":      "the disk delay is 0s",
-		"healing set --node-delay 1000h":   "the node delay is 1000h",
-		"healing set --margin 100":         "the margin is 100%",
-		"healing pause":                    "pause",
-		"maintenance start":                "--for",
-		"maintenance start --for 1000h":    "at most 720h",
-		"maintenance start other --for 1h": "not in the layout",
-	} {
-		c.refuses(line, want)
-	}
-	if got, want := c.foci("healing set --margin 20"), "healing is on: disk delay 10m0s, node delay 1h0m0s, margin 20%\n"; got != want {
-		t.Errorf("foci healing set printed %q, want %q", got, want)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		c := &faultyCluster{t: t, Cluster: clitest.StartNodes(t, 1, nil)}
+		for line, want := range map[string]string{
+			"healing set":                      "nothing to set",
+			"healing set --disk-delay 0s":      "the disk delay is 0s",
+			"healing set --node-delay 1000h":   "the node delay is 1000h",
+			"healing set --margin 100":         "the margin is 100%",
+			"healing pause":                    "pause",
+			"maintenance start":                "--for",
+			"maintenance start --for 1000h":    "at most 720h",
+			"maintenance start other --for 1h": "not in the layout",
+		} {
+			c.refuses(line, want)
+		}
+		if got, want := c.foci("healing set --margin 20"), "healing is on: disk delay 10m0s, node delay 1h0m0s, margin 20%\n"; got != want {
+			t.Errorf("foci healing set printed %q, want %q", got, want)
+		}
+	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -21,58 +22,59 @@ import (
 // newGroupsCluster starts one node for each group, and lets change adjust its configuration and the first layout.
 func newGroupsCluster(t *testing.T, groups int, change func(i int, cfg *node.Config)) *healingCluster {
 	c := &healingCluster{faultyCluster: &faultyCluster{t: t}}
-	var err error
-	c.Cluster, err = testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(groups), Groups: groups, Change: func(i int, cfg *node.Config) {
-		cfg.KeepersNow, cfg.CompareEvery, cfg.HistoryAge, cfg.FillRate, cfg.SegmentBytes = true, -1, -1, unlimitedRate, healingSegment
+	c.Cluster = testcluster.Start(t, testcluster.Config{Tables: testcluster.Nodes(groups), Groups: groups, Change: func(i int, cfg *node.Config) {
+		cfg.CompareEvery, cfg.HistoryAge, cfg.FillRate, cfg.SegmentBytes = -1, -1, unlimitedRate, healingSegment
 		useFewPoints(cfg.Layout)
 		change(i, cfg)
 	}})
-	c.check(err)
-	t.Cleanup(func() { c.check(c.Close()) })
 	return c
 }
 
 func TestRepeatedSettingKeepsTheLayout(t *testing.T) {
 	t.Parallel()
-	c := newGroupsCluster(t, 1, func(int, *node.Config) {})
-	c.foci("bucket create docs")
-	for _, line := range []string{
-		"bucket set docs --versioning enabled", "bucket set docs --quota-objects 5", "bucket set docs --versions 3 --yes",
-		"bucket set docs --object-lock", "layout erasure off", "healing set --margin 20",
-	} {
-		c.foci(line)
-		before := c.Nodes[0].Layout().Epoch
-		c.foci(line)
-		if after := c.Nodes[0].Layout().Epoch; after != before {
-			t.Errorf("repeating foci %s has changed the epoch from %d to %d", line, before, after)
+	bubble.Test(t, func(t *testing.T) {
+		c := newGroupsCluster(t, 1, func(int, *node.Config) {})
+		c.foci("bucket create docs")
+		for _, line := range []string{
+			"bucket set docs --versioning enabled", "bucket set docs --quota-objects 5", "bucket set docs --versions 3 --yes",
+			"bucket set docs --object-lock", "layout erasure off", "healing set --margin 20",
+		} {
+			c.foci(line)
+			before := c.Nodes[0].Layout().Epoch
+			c.foci(line)
+			if after := c.Nodes[0].Layout().Epoch; after != before {
+				t.Errorf("repeating foci %s has changed the epoch from %d to %d", line, before, after)
+			}
 		}
-	}
+	})
 }
 
 func TestBucketsLeaveRoomInTheLayout(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	const buckets = 76_000 // These buckets take more than 13 MiB.
-	name := func(i int) string { return fmt.Sprintf("b%062d", i) }
-	c := newGroupsCluster(t, 1, func(_ int, cfg *node.Config) {
-		cfg.Layout.Buckets = layout.Buckets{}
-		for i := range buckets {
-			cfg.Layout.Buckets[name(i)] = layout.Bucket{
-				Groups: []foci.Group{1}, Versioning: record.VersioningEnabled, Quota: layout.Quota{Bytes: 1 << 50, Objects: 1 << 30}, LowRedundancyAccepted: true,
+	bubble.Test(t, func(t *testing.T) {
+		const buckets = 76_000 // These buckets take more than 13 MiB.
+		name := func(i int) string { return fmt.Sprintf("b%062d", i) }
+		c := newGroupsCluster(t, 1, func(_ int, cfg *node.Config) {
+			cfg.Layout.Buckets = layout.Buckets{}
+			for i := range buckets {
+				cfg.Layout.Buckets[name(i)] = layout.Bucket{
+					Groups: []foci.Group{1}, Versioning: record.VersioningEnabled, Quota: layout.Quota{Bytes: 1 << 50, Objects: 1 << 30}, LowRedundancyAccepted: true,
+				}
+			}
+		})
+		cl := client.Hosted(c.Nodes[0].Peer())
+		_, retentionErr := cl.SetBucketHistory(t.Context(), name(0), client.HistoryChange{Versions: new(3), AcceptDeletion: true})
+		for what, err := range map[string]error{
+			"a bucket":    cl.CreateBucket(t.Context(), "another", client.BucketOptions{}),
+			"a setting":   cl.SetBucket(t.Context(), name(0), client.BucketSettings{Versioning: client.VersioningSuspended}),
+			"a retention": retentionErr,
+		} {
+			if !errors.Is(err, foci.TooLarge) || !strings.Contains(err.Error(), "reserved for nodes and disks") {
+				t.Errorf("adding %s: got %v, want a refusal", what, err)
 			}
 		}
 	})
-	cl := client.Hosted(c.Nodes[0].Peer())
-	_, retentionErr := cl.SetBucketHistory(t.Context(), name(0), client.HistoryChange{Versions: new(3), AcceptDeletion: true})
-	for what, err := range map[string]error{
-		"a bucket":    cl.CreateBucket(t.Context(), "another", client.BucketOptions{}),
-		"a setting":   cl.SetBucket(t.Context(), name(0), client.BucketSettings{Versioning: client.VersioningSuspended}),
-		"a retention": retentionErr,
-	} {
-		if !errors.Is(err, foci.TooLarge) || !strings.Contains(err.Error(), "reserved for nodes and disks") {
-			t.Errorf("adding %s: got %v, want a refusal", what, err)
-		}
-	}
 }
 
 // TestRemovedBucketLeavesTheLayout uses a default code with more groups than the default groups. The freed chunks of the
@@ -83,60 +85,62 @@ func TestBucketsLeaveRoomInTheLayout(t *testing.T) {
 func TestRemovedBucketLeavesTheLayout(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := newGroupsCluster(t, 4, func(i int, cfg *node.Config) {
-		cfg.UploadAge = 7 * time.Second
-		if i == 0 {
-			cfg.Layout.DefaultGroups = []foci.Group{1, 2, 3}
-		}
-	})
-	c.foci("layout erasure 2+2")
-	large := strings.Repeat("x", foci.MaxPayload+1)
-	for _, name := range []string{"gone", "late", "kept"} {
-		c.eventually("bucket create " + name)
-	}
-	c.put("late/first", "the tombstone of this object keeps the entry until the late write")
-	c.foci("rm late/first")
-	c.foci("bucket rm late")
-	c.put("late/large", large)
-	c.put("gone/large", large)
-	c.foci("rm gone/large")
-	c.foci("bucket rm gone")
-	clitest.Until(t, "the removed bucket to leave the layout", func() error {
-		// A tombstone stays while the log has the deleted content, and compaction skips the newest segment.
-		c.put("kept/filler", large[:healingSegment])
-		c.try("gc", "")
-		if b, isListed := c.Nodes[0].Layout().Buckets["gone"]; isListed {
-			return fmt.Errorf("its entry is %+v", b)
-		}
-		return nil
-	})
-
-	for _, i := range []int{0, 3} { // A new disk gives the leftover records the number of the default groups.
-		c.foci(fmt.Sprintf("backend add n%d --group %d --dir new-disk --wait", i+1, i+1))
-		c.foci("backend remove " + c.backend(i) + " --yes --wait")
-	}
-	c.foci("backups create " + filepath.Join(t.TempDir(), "backup"))
-	admin := client.Hosted(c.Nodes[0].Peer())
-	clitest.Until(t, "the replicas to be equal", func() error {
-		c.try("repair run --wait", "")
-		nodes, err := admin.Comparisons(t.Context(), false)
-		for _, n := range nodes {
-			if n.Is == nil {
-				return errors.New(n.Error)
+	bubble.Test(t, func(t *testing.T) {
+		c := newGroupsCluster(t, 4, func(i int, cfg *node.Config) {
+			cfg.UploadAge = 7 * time.Second
+			if i == 0 {
+				cfg.Layout.DefaultGroups = []foci.Group{1, 2, 3}
 			}
-			for _, r := range *n.Is {
-				if r.Equal.IsZero() || !r.Equal.Equal(r.Ended) {
-					return fmt.Errorf("node %s reports %+v", n.Name, r)
+		})
+		c.foci("layout erasure 2+2")
+		large := strings.Repeat("x", foci.MaxPayload+1)
+		for _, name := range []string{"gone", "late", "kept"} {
+			c.eventually("bucket create " + name)
+		}
+		c.put("late/first", "the tombstone of this object keeps the entry until the late write")
+		c.foci("rm late/first")
+		c.foci("bucket rm late")
+		c.put("late/large", large)
+		c.put("gone/large", large)
+		c.foci("rm gone/large")
+		c.foci("bucket rm gone")
+		clitest.Until(t, "the removed bucket to leave the layout", func() error {
+			// A tombstone stays while the log has the deleted content, and compaction skips the newest segment.
+			c.put("kept/filler", large[:healingSegment])
+			c.try("gc", "")
+			if b, isListed := c.Nodes[0].Layout().Buckets["gone"]; isListed {
+				return fmt.Errorf("its entry is %+v", b)
+			}
+			return nil
+		})
+
+		for _, i := range []int{0, 3} { // A new disk gives the leftover records the number of the default groups.
+			c.foci(fmt.Sprintf("backend add n%d --group %d --dir new-disk --wait", i+1, i+1))
+			c.foci("backend remove " + c.backend(i) + " --yes --wait")
+		}
+		c.foci("backups create " + filepath.Join(t.TempDir(), "backup"))
+		admin := client.Hosted(c.Nodes[0].Peer())
+		clitest.Until(t, "the replicas to be equal", func() error {
+			c.try("repair run --wait", "")
+			nodes, err := admin.Comparisons(t.Context(), false)
+			for _, n := range nodes {
+				if n.Is == nil {
+					return errors.New(n.Error)
+				}
+				for _, r := range *n.Is {
+					if r.Equal.IsZero() || !r.Equal.Equal(r.Ended) {
+						return fmt.Errorf("node %s reports %+v", n.Name, r)
+					}
 				}
 			}
+			return err
+		})
+		c.foci("bucket create gone")
+		c.put("gone/large", large)
+		for _, name := range []string{"gone", "late"} {
+			if c.foci("get "+name+"/large") != large || admin.Bucket(name).Erasure == nil {
+				t.Errorf("bucket %s has wrong content, or has lost its code", name)
+			}
 		}
-		return err
 	})
-	c.foci("bucket create gone")
-	c.put("gone/large", large)
-	for _, name := range []string{"gone", "late"} {
-		if c.foci("get "+name+"/large") != large || admin.Bucket(name).Erasure == nil {
-			t.Errorf("bucket %s has wrong content, or has lost its code", name)
-		}
-	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -50,7 +51,7 @@ func numbered(prefix string, n int, content string) map[string]string {
 // every node again.
 func (c *faultyCluster) forEachObject(o client.SessionOptions, objects map[string]string, do func(s *client.Session, n foci.Name, content string) error) {
 	c.t.Helper()
-	cl, err := client.Dial(c.t.Context(), client.Config{Remotes: c.Addrs[:1], Logger: testcluster.Logger()})
+	cl, err := client.Dial(c.t.Context(), client.Config{Network: bubble.Net(c.t), Remotes: c.Addrs[:1], Logger: testcluster.Logger()})
 	c.check(err)
 	defer cl.Close()
 	s := cl.Session(o)

@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/internal/operate/doctor"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testmain"
-	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 const raiseQuotaAdvice = "raise the quota with foci quota set"
@@ -16,19 +16,21 @@ const raiseQuotaAdvice = "raise the quota with foci quota set"
 func TestNearlyFullQuotaAsAdvised(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	startKeyed(t, auth.Key{1})
-	declaration, content := filepath.Join(t.TempDir(), "tenants.yaml"), filepath.Join(t.TempDir(), "content")
-	clitest.WriteFile(t, declaration, []byte("quotas:\n  acme-: {bytes: 1000, buckets: 20}\n"))
-	clitest.WriteFile(t, content, make([]byte, 900))
-	clitest.MustRun(t, "apply", "--yes", "-f", declaration)
-	clitest.MustRun(t, "put", "acme-docs/a", content)
-	clitest.WantOutput(t, true, `acme- +900B of 1000B +1 +1 of 20`, "quota", "ls")
-	endAsAdvised(t, doctor.Quota, "900B of the 1000B", strings.NewReplacer("LIMIT", "1GiB"), raiseQuotaAdvice)
-	clitest.WantOutput(t, true, `quotas:\n  acme-:\n    bytes: 1GiB\n    objects: 0\n    buckets: 20`, "export")
+	bubble.Test(t, func(t *testing.T) {
+		clitest.StartServers(t, 1)
+		declaration, content := filepath.Join(t.TempDir(), "tenants.yaml"), filepath.Join(t.TempDir(), "content")
+		clitest.WriteFile(t, declaration, []byte("quotas:\n  acme-: {bytes: 1000, buckets: 20}\n"))
+		clitest.WriteFile(t, content, make([]byte, 900))
+		clitest.MustRun(t, "apply", "--yes", "-f", declaration)
+		clitest.MustRun(t, "put", "acme-docs/a", content)
+		clitest.WantOutput(t, true, `acme- +900B of 1000B +1 +1 of 20`, "quota", "ls")
+		endAsAdvised(t, doctor.Quota, "900B of the 1000B", strings.NewReplacer("LIMIT", "1GiB"), raiseQuotaAdvice)
+		clitest.WantOutput(t, true, `quotas:\n  acme-:\n    bytes: 1GiB\n    objects: 0\n    buckets: 20`, "export")
 
-	clitest.WantOutput(t, false, `overlap`, "quota", "set", "acme-corp-", "--buckets", "1")
-	clitest.MustRun(t, "quota", "set", "acme-corp-", "--buckets", "1", "--yes")
-	clitest.MustRun(t, "apply", "--yes", "--prune", "-f", declaration)
-	clitest.WantOutput(t, false, `has no quota`, "quota", "rm", "acme-corp-")
-	clitest.MustRun(t, "quota", "rm", "acme-")
+		clitest.WantOutput(t, false, `overlap`, "quota", "set", "acme-corp-", "--buckets", "1")
+		clitest.MustRun(t, "quota", "set", "acme-corp-", "--buckets", "1", "--yes")
+		clitest.MustRun(t, "apply", "--yes", "--prune", "-f", declaration)
+		clitest.WantOutput(t, false, `has no quota`, "quota", "rm", "acme-corp-")
+		clitest.MustRun(t, "quota", "rm", "acme-")
+	})
 }

@@ -46,16 +46,14 @@ const unlimitedRate = 1 << 30
 // newFaultyCluster starts the cluster, and stores docs/kept on every node.
 func newFaultyCluster(t *testing.T) *faultyCluster {
 	c := &faultyCluster{t: t, disk: newFaultyDisk()}
-	var err error
-	c.Cluster, err = testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(3), Groups: 3, Change: func(i int, cfg *node.Config) {
+	c.Cluster = testcluster.Start(t, testcluster.Config{Tables: testcluster.Nodes(3), Groups: 3, Change: func(i int, cfg *node.Config) {
 		cfg.Backends = []node.Backend{{Dir: filepath.Join(cfg.Dir, backendDirName)}}
-		cfg.KeepersNow, cfg.CompareEvery, cfg.HistoryAge, cfg.FillRate = true, -1, -1, unlimitedRate
+		cfg.CompareEvery, cfg.HistoryAge, cfg.FillRate = -1, -1, unlimitedRate
 		useFewPoints(cfg.Layout)
 		if i == 2 {
 			cfg.FS = c.disk
 		}
 	}})
-	c.check(err)
 	t.Cleanup(func() {
 		close(c.disk.released)
 		_ = c.Close() // A failed disk cannot be closed cleanly.
@@ -77,7 +75,8 @@ func (c *faultyCluster) try(line, input string) (status int, stdout, stderr stri
 	ctx, cancel := context.WithTimeout(c.t.Context(), 5*time.Minute)
 	defer cancel()
 	var out, errs bytes.Buffer
-	a := &command.App{Stdin: strings.NewReader(input), Stdout: &out, Stderr: &errs, Env: clitest.Env(c.t)}
+	a := clitest.App(c.t, &out, &errs)
+	a.Stdin = strings.NewReader(input)
 	status = cli.Run(ctx, a, append(strings.Fields(line), "-R", c.Addrs[0]))
 	return status, out.String(), errs.String()
 }
@@ -90,6 +89,15 @@ func (c *faultyCluster) foci(line string) string {
 		c.t.Fatalf("foci %s: status %d: %s%s", line, status, out, errs)
 	}
 	return out
+}
+
+// confirm runs a command line that must succeed, and agrees if the command asks for a confirmation.
+func (c *faultyCluster) confirm(line string) {
+	c.t.Helper()
+	if cmd, _, _ := cli.NewRoot(new(command.App)).Find(strings.Fields(line)); cmd.Flags().Lookup("yes") != nil {
+		line += " --yes"
+	}
+	c.foci(line)
 }
 
 // refuses runs a command line that must fail with the given text.
@@ -122,7 +130,7 @@ func (c *faultyCluster) interruptAfter(line, want string) {
 	ctx, cancel := context.WithTimeout(c.t.Context(), 2*time.Minute)
 	defer cancel()
 	r, w := io.Pipe()
-	a := &command.App{Stdout: io.Discard, Stderr: w, Env: clitest.Env(c.t)}
+	a := clitest.App(c.t, io.Discard, w)
 	go func() {
 		defer w.Close()
 		cli.Run(ctx, a, append(strings.Fields(line), "-R", c.Addrs[0]))
@@ -159,7 +167,7 @@ func (c *faultyCluster) loseTwoNodes() { c.check(errors.Join(c.Stop(1), c.Stop(2
 
 // join starts a node that is not in the layout, and returns its address.
 func (c *faultyCluster) join(backends ...node.Backend) string {
-	return c.joinAt(fmt.Sprint("127.0.0.1:", testports.Reserve(c.t, 1)), backends...)
+	return c.joinAt(testports.Addr(c.t), backends...)
 }
 
 func (c *faultyCluster) joinAt(hostPort string, backends ...node.Backend) string {
@@ -168,7 +176,7 @@ func (c *faultyCluster) joinAt(hostPort string, backends ...node.Backend) string
 	n, err := node.New(node.Config{
 		Cluster: "test", Dir: c.t.TempDir(), Role: foci.RoleData, MasterKeys: testcluster.MasterKeys, Logger: testcluster.Logger(),
 		Addresses: []route.Bind{{Addr: addr}}, Seeds: []route.Remote{c.Layout.Nodes[0].Addrs[0].Remote()},
-		FillRate: unlimitedRate, Grace: 100 * time.Millisecond, Backends: backends, FS: testcluster.Unsynced(vfs.OS()),
+		FillRate: unlimitedRate, Network: c.Network, Backends: backends, FS: testcluster.Unsynced(vfs.OS()),
 	})
 	c.check(err)
 	c.Nodes = append(c.Nodes, n)

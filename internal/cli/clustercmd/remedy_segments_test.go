@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -54,13 +55,15 @@ func emptySealedSegment(c *faultyCluster) {
 func TestRepairFailsWhileDamageRemains(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	c := newFaultyCluster(t)
-	c.put("docs/later", "a later record")
-	for i := range c.Nodes {
-		c.check(editSegment(func(segment []byte, contentAt int) { segment[contentAt]++ })(filepath.Join(c.Dir(i), backendDirName)))
-	}
-	c.refuses("scrub --wait", "corrupt")
-	c.refuses("repair run --wait", "damaged records remain on 3 backends")
-	c.foci("rm docs/kept --ack all")
-	c.foci("repair run --wait")
+	bubble.Test(t, func(t *testing.T) {
+		c := newFaultyCluster(t)
+		c.put("docs/later", "a later record")
+		for i := range c.Nodes {
+			c.check(editSegment(func(segment []byte, contentAt int) { segment[contentAt]++ })(filepath.Join(c.Dir(i), backendDirName)))
+		}
+		c.refuses("scrub --wait", "corrupt")
+		c.refuses("repair run --wait", "damaged records remain on 3 backends")
+		c.foci("rm docs/kept --ack all")
+		c.foci("repair run --wait")
+	})
 }

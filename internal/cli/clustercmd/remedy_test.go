@@ -13,9 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/cli"
-	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/operate/doctor"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -211,21 +210,19 @@ func TestRemedies(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
 	for _, test := range remedyTests {
-		t.Run(test.name, test.run)
+		t.Run(test.name, func(t *testing.T) {
+			t.Parallel()
+			bubble.Test(t, test.run)
+		})
 	}
 }
 
 func (test remedyTest) run(t *testing.T) {
-	t.Parallel()
 	c := newFaultyCluster(t)
 	test.fault(c)
 	found := awaitFindings(t, "the finding", func(found []doctor.Finding) bool { return len(test.commands(found)) > 0 }, "-R", c.Addrs[0])
 	for _, line := range test.commands(found) {
-		line = strings.NewReplacer("DIR", "new-disk", "KEY", "docs/large").Replace(line)
-		if cmd, _, _ := cli.NewRoot(new(command.App)).Find(strings.Fields(line)); cmd.Flags().Lookup("yes") != nil {
-			line += " --yes" // An operator answers the prompt.
-		}
-		c.foci(line)
+		c.confirm(strings.NewReplacer("DIR", "new-disk", "KEY", "docs/large").Replace(line))
 	}
 	c.awaitMoves()
 	awaitFindings(t, "the finding to go away", func(found []doctor.Finding) bool {

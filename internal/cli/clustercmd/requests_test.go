@@ -3,7 +3,6 @@ package clustercmd_test
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"path/filepath"
 	"regexp"
@@ -12,19 +11,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/cli"
-	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/server"
-	"github.com/foci-store/foci/internal/server/settings"
-	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/testing/testwait"
-	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 // watchOutput collects both outputs of a running foci requests.
@@ -46,7 +37,8 @@ func (o *watchOutput) String() string {
 	return o.text.String()
 }
 
-func (o *watchOutput) await(pattern string) {
+// await waits until the output matches a pattern, and returns the submatches.
+func (o *watchOutput) await(pattern string) []string {
 	o.t.Helper()
 	want := regexp.MustCompile(pattern)
 	testwait.Until(o.t, time.Minute, "output that matches "+pattern, func() error {
@@ -55,12 +47,13 @@ func (o *watchOutput) await(pattern string) {
 		}
 		return nil
 	})
+	return want.FindStringSubmatch(o.String())
 }
 
 // watchRequests runs foci requests until the test ends.
 func watchRequests(t *testing.T, flags ...string) *watchOutput {
 	o := &watchOutput{t: t}
-	a := &command.App{Stdin: strings.NewReader(""), Stdout: o, Stderr: o, Env: clitest.Env(t)}
+	a := clitest.App(t, o, o)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { cli.Run(ctx, a, append([]string{"requests"}, flags...)) })
@@ -68,83 +61,56 @@ func watchRequests(t *testing.T, flags ...string) *watchOutput {
 	return o
 }
 
-// openGateway serves S3 on a node. It returns a function that sends an anonymous request, and a function that closes
-// the gateway.
-func (c *keyedCluster) openGateway(n *node.Node) (put func(path string), stop func()) {
-	config := &settings.Node{Key: c.file, Dir: c.t.TempDir(), S3: settings.S3{Listen: "127.0.0.1:0"}}
-	addr, gateway, err := server.Attach(n, config, slog.New(slog.DiscardHandler))
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	stop = sync.OnceFunc(func() { _ = gateway.Close() })
-	c.t.Cleanup(stop)
-	return func(path string) {
-		r, err := http.NewRequestWithContext(c.t.Context(), http.MethodPut, "http://"+addr+path, nil)
-		if err != nil {
-			c.t.Fatal(err)
-		}
-		res, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Do(r)
-		if err != nil {
-			c.t.Fatal(err)
-		}
-		_ = res.Body.Close()
-	}, stop
+// putAnonymously sends an unsigned request to a gateway.
+func (c *keyedCluster) putAnonymously(url string) {
+	c.t.Helper()
+	r, err := http.NewRequestWithContext(c.t.Context(), http.MethodPut, url, nil)
+	c.check(err)
+	res, err := bubble.Client(c.t).Do(r)
+	c.check(err)
+	c.check(res.Body.Close())
 }
 
-// joinGateway starts a separate gateway, which is a member outside the layout. The name is the member's short ID.
-func (c *keyedCluster) joinGateway() (name string, put func(path string), stop func()) {
-	must := func(err error) {
-		if err != nil {
-			c.t.Fatal(err)
-		}
-	}
-	keys, err := auth.LoadKeys(files.OS(), c.file, nil)
-	must(err)
-	seed, err := route.ParseAddress(c.Nodes[0].Status().Addrs[0])
-	must(err)
-	own, err := route.ParseAddress(testports.Addr(c.t) + ":2-0")
-	must(err)
-	n, err := node.New(node.Config{
-		Cluster: "test", Dir: "/data", Role: foci.RoleClient, FS: vfs.NewCrashable(), Grace: 50 * time.Millisecond,
-		Addresses: []route.Bind{{Addr: own}}, Seeds: []route.Remote{seed.Remote()}, Auth: auth.WithKeys(keys),
-	})
-	must(err)
-	leave := sync.OnceFunc(func() { _ = n.Close() })
-	c.t.Cleanup(leave)
-	testwait.True(c.t, time.Minute, "the gateway to get the layout", func() bool { return n.Layout() != nil })
-	put, closeGateway := c.openGateway(n)
-	return n.ID().Short(), put, func() { closeGateway(); leave() }
+// joinGateway runs foci serve as a separate gateway, which is a member outside the layout.
+func (c *keyedCluster) joinGateway() (url string, stop func()) {
+	s3, config := testports.Addr(c.t), filepath.Join(c.t.TempDir(), "foci.toml")
+	clitest.WriteFile(c.t, config, fmt.Appendf(nil, "cluster = %q\nrole = 'client'\nkey = %q\ndir = '.'\n[s3]\nlisten = %q\n",
+		c.Nodes[0].Layout().Cluster, c.file, s3))
+	_, stop = serveWith(c.t, "--config", config, "--addr", bubble.IP+":1025:2-0", "--seed", c.Addrs[0])
+	return "http://" + s3, stop
 }
 
 func TestRequestsFollowsAllGateways(t *testing.T) {
 	t.Parallel()
-	c := startKeyed(t, auth.Key{1})
-	clitest.MustRun(t, "bucket", "create", "photos")
-	putInNode, _ := c.openGateway(c.Nodes[0])
-	text, objects := watchRequests(t, "--bucket", "photos", "--errors"), watchRequests(t, "--json")
-	text.await(`watching gateway n1`)
-	objects.await(`watching gateway n1`)
-	putInNode("/other/filtered")
-	putInNode("/photos/first")
-	text.await(`n1  -  127\.0\.0\.1  PutObject  photos/first  403  `)
-	objects.await(`(?m)^\{"time":.*"gateway":"n1".*"key":"filtered".*\}$`)
+	bubble.Test(t, func(t *testing.T) {
+		c := startKeyed(t)
+		clitest.MustRun(t, "bucket", "create", "photos")
+		text, objects := watchRequests(t, "--bucket", "photos", "--errors"), watchRequests(t, "--json")
+		text.await(`watching gateway n1`)
+		objects.await(`watching gateway n1`)
+		c.putAnonymously(c.S3URL(0) + "/other/filtered")
+		c.putAnonymously(c.S3URL(0) + "/photos/first")
+		text.await(`n1  -  10\.0\.0\.1  PutObject  photos/first  403  `)
+		objects.await(`(?m)^\{"time":.*"gateway":"n1".*"key":"filtered".*\}$`)
 
-	edge, putAtEdge, stopEdge := c.joinGateway()
-	text.await(`watching gateway ` + edge)
-	putAtEdge("/photos/a%1Bb")
-	text.await(edge + `  -  127\.0\.0\.1  PutObject  photos/a\\x1bb  403  \S+  AccessDenied: no right, policy or ACL allows the request`)
-	stopEdge()
-	text.await(`cannot watch node ` + edge)
-	if out := text.String(); strings.Contains(out, "filtered") || strings.Contains(out, "\x1b") {
-		t.Errorf("the output has a filtered request or a control character: %q", out)
-	}
+		edgeURL, stopEdge := c.joinGateway()
+		edge := text.await(`watching gateway ([0-9a-f]+)\b`)[1] // A member outside the layout has its short ID as its name.
+		c.putAnonymously(edgeURL + "/photos/a%1Bb")
+		text.await(edge + `  -  127\.0\.0\.1  PutObject  photos/a\\x1bb  403  \S+  AccessDenied: no right, policy or ACL allows the request`)
+		stopEdge()
+		text.await(`cannot watch node ` + edge)
+		if out := text.String(); strings.Contains(out, "filtered") || strings.Contains(out, "\x1b") {
+			t.Errorf("the output has a filtered request or a control character: %q", out)
+		}
+	})
 }
 
 func TestRequestsNeedsAnAdministrator(t *testing.T) {
 	t.Parallel()
-	c := startKeyed(t, auth.Key{1})
-	c.openGateway(c.Nodes[0])
-	file := filepath.Join(t.TempDir(), "app.credential")
-	clitest.MustRun(t, "client-credential", "app", "--key", c.file, "--rights", "*=rw", "--out", file)
-	clitest.WantOutput(t, false, `watch S3 requests`, "requests", "--credential", file, "--timeout", "1m")
+	bubble.Test(t, func(t *testing.T) {
+		c := startKeyed(t)
+		file := filepath.Join(t.TempDir(), "app.credential")
+		clitest.MustRun(t, "client-credential", "app", "--key", c.file, "--rights", "*=rw", "--out", file)
+		clitest.WantOutput(t, false, `watch S3 requests`, "requests", "--credential", file, "--timeout", "1m")
+	})
 }

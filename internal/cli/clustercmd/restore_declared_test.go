@@ -7,9 +7,12 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/lifecycle"
+	"github.com/foci-store/foci/internal/testing/authtest"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -19,59 +22,63 @@ import (
 func TestRestoreIntoDeclaredCluster(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	key, dir := auth.Key{1}, t.TempDir()
-	keys := auth.FixedKeys(key)
-	start := func(secret string, buckets ...provision.Bucket) *client.Client {
-		cl := client.Hosted(startKeyed(t, key).Nodes[0].Peer())
-		t.Cleanup(func() { _ = cl.Close() })
-		d := provision.Declaration{Root: &provision.User{Name: "admin", Rights: "admin,*=rw", Secret: secret}, Buckets: buckets}
-		for _, name := range []string{"fenced", "paused"} {
-			d.Users = append(d.Users, provision.User{Name: name, Rights: "*=rw", Secret: secret})
+	bubble.Test(t, func(t *testing.T) {
+		key, dir := auth.Key{1}, t.TempDir()
+		keys := auth.FixedKeys(key)
+		clitest.Setenv(t, "FOCI_CREDENTIAL", authtest.File(t, authtest.Authority(t, key), "root", "*=rw,admin"))
+		start := func(secret string, buckets ...provision.Bucket) *client.Client {
+			c := clitest.StartNodes(t, 1, func(_ int, cfg *node.Config) { cfg.Auth = auth.WithKey(key) })
+			cl := client.Hosted(c.Nodes[0].Peer())
+			t.Cleanup(func() { _ = cl.Close() })
+			d := provision.Declaration{Root: &provision.User{Name: "admin", Rights: "admin,*=rw", Secret: secret}, Buckets: buckets}
+			for _, name := range []string{"fenced", "paused"} {
+				d.Users = append(d.Users, provision.User{Name: name, Rights: "*=rw", Secret: secret})
+			}
+			if err := provision.Apply(t.Context(), cl, keys, &d, slog.New(slog.DiscardHandler)); err != nil {
+				t.Fatal(err)
+			}
+			return cl
 		}
-		if err := provision.Apply(t.Context(), cl, keys, &d, slog.New(slog.DiscardHandler)); err != nil {
+		addKey := func(cl *client.Client, user string) account.Pair {
+			pair, err := account.Users{Session: cl.Session(client.SessionOptions{})}.AddKey(t.Context(), user, account.KeySpec{Name: "app"}, account.NewSecret())
+			if err != nil {
+				t.Fatal(err)
+			}
+			return pair
+		}
+		old := start("the-old-secret", provision.Bucket{Name: "photos"})
+		clitest.MustRun(t, "user", "add", "alice")
+		adminsKey, alicesKey := addKey(old, "admin"), addKey(old, "alice")
+		fencedKey, pausedKey := addKey(old, "fenced"), addKey(old, "paused")
+		restrictDeclaredUsers(t, old)
+		clitest.MustRun(t, "backups", "create", dir)
+
+		start("the-new-secret", provision.Bucket{Name: "photos"})
+		if code, _, errs := clitest.Run(t, "restore", dir); code == 0 || !strings.Contains(errs, "declare the buckets after the restore") {
+			t.Errorf("a restore over a declared bucket exits with %d: %s", code, errs)
+		}
+
+		fresh := start("the-new-secret")
+		if _, err := lifecycle.Claim(t.Context(), fresh.Session(client.SessionOptions{}), time.Now(), time.Hour); err != nil { // A gateway does this after an hour.
 			t.Fatal(err)
 		}
-		return cl
-	}
-	addKey := func(cl *client.Client, user string) account.Pair {
-		pair, err := account.Users{Session: cl.Session(client.SessionOptions{})}.AddKey(t.Context(), user, account.KeySpec{Name: "app"}, account.NewSecret())
-		if err != nil {
-			t.Fatal(err)
+		if out, errs := clitest.MustRun(t, "restore", dir); !strings.Contains(out+errs, "the secret of user admin was not restored") {
+			t.Errorf("the restore does not name the user that keeps its new secret:\n%s%s", out, errs)
 		}
-		return pair
-	}
-	old := start("the-old-secret", provision.Bucket{Name: "photos"})
-	clitest.MustRun(t, "user", "add", "alice")
-	adminsKey, alicesKey := addKey(old, "admin"), addKey(old, "alice")
-	fencedKey, pausedKey := addKey(old, "fenced"), addKey(old, "paused")
-	restrictDeclaredUsers(t, old)
-	clitest.MustRun(t, "backups", "create", dir)
-
-	start("the-new-secret", provision.Bucket{Name: "photos"})
-	if code, _, errs := clitest.Run(t, "restore", dir); code == 0 || !strings.Contains(errs, "declare the buckets after the restore") {
-		t.Errorf("a restore over a declared bucket exits with %d: %s", code, errs)
-	}
-
-	fresh := start("the-new-secret")
-	if _, err := lifecycle.Claim(t.Context(), fresh.Session(client.SessionOptions{}), time.Now(), time.Hour); err != nil { // A gateway does this after an hour.
-		t.Fatal(err)
-	}
-	if out, errs := clitest.MustRun(t, "restore", dir); !strings.Contains(out+errs, "the secret of user admin was not restored") {
-		t.Errorf("the restore does not name the user that keeps its new secret:\n%s%s", out, errs)
-	}
-	if out, _ := clitest.MustRun(t, "bucket", "ls"); !strings.Contains(out, "photos") {
-		t.Errorf("the restored buckets are:\n%s", out)
-	}
-	checkRestoredPolicies(t)
-	directory := account.NewDirectory(keys, account.Users{Session: fresh.Session(client.SessionOptions{})})
-	for pair, valid := range map[account.Pair]bool{
-		{AccessKey: "admin", SecretKey: "the-new-secret"}: true, {AccessKey: "admin", SecretKey: "the-old-secret"}: false, adminsKey: true, alicesKey: true,
-		{AccessKey: "paused", SecretKey: "the-new-secret"}: false, pausedKey: false, fencedKey: true,
-	} {
-		if _, err := directory.Authenticate(t.Context(), pair.AccessKey, pair.SecretKey, time.Now()); (err == nil) != valid {
-			t.Errorf("%+v should be valid: %v; the error is %v", pair, valid, err)
+		if out, _ := clitest.MustRun(t, "bucket", "ls"); !strings.Contains(out, "photos") {
+			t.Errorf("the restored buckets are:\n%s", out)
 		}
-	}
+		checkRestoredPolicies(t)
+		directory := account.NewDirectory(keys, account.Users{Session: fresh.Session(client.SessionOptions{})})
+		for pair, valid := range map[account.Pair]bool{
+			{AccessKey: "admin", SecretKey: "the-new-secret"}: true, {AccessKey: "admin", SecretKey: "the-old-secret"}: false, adminsKey: true, alicesKey: true,
+			{AccessKey: "paused", SecretKey: "the-new-secret"}: false, pausedKey: false, fencedKey: true,
+		} {
+			if _, err := directory.Authenticate(t.Context(), pair.AccessKey, pair.SecretKey, time.Now()); (err == nil) != valid {
+				t.Errorf("%+v should be valid: %v; the error is %v", pair, valid, err)
+			}
+		}
+	})
 }
 
 func restrictDeclaredUsers(t *testing.T, cl *client.Client) {

@@ -54,6 +54,7 @@ func benchS3Command(a *command.App) *cobra.Command {
 		Long:  benchS3Help,
 		Args:  command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
+			o.Network = a.Network
 			o.AccessKey, o.SecretKey = os.Getenv("AWS_ACCESS_KEY_ID"), os.Getenv("AWS_SECRET_ACCESS_KEY")
 			o.Endpoint = strings.TrimSuffix(cmp.Or(o.Endpoint, os.Getenv("AWS_ENDPOINT_URL"), "http://127.0.0.1:9000"), "/")
 			switch {

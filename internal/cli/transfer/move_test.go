@@ -7,60 +7,61 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
 // TestMoveKeepsChangedSource changes the source between the copy and the removal of a move.
 func TestMoveKeepsChangedSource(t *testing.T) {
-	ctx := t.Context()
-	check := func(_ any, err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	cluster, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1})
-	check(nil, err)
-	defer cluster.Close()
-	c, err := client.Dial(ctx, client.Config{Remotes: cluster.Addrs[:1]})
-	check(nil, err)
-	defer c.Close()
-	check(nil, c.CreateBucket(ctx, "versioned", client.BucketOptions{}))
-	check(nil, c.SetBucket(ctx, "versioned", client.BucketSettings{Versioning: client.VersioningEnabled}))
-	s := c.Session(client.SessionOptions{})
-	writes := map[string]func(foci.Name){
-		"put":    func(n foci.Name) { check(s.Put(ctx, n, strings.NewReader("put"), 3, client.PutOptions{})) },
-		"append": func(n foci.Name) { check(s.Append(ctx, n, strings.NewReader("+"), 1)) },
-	}
-	read := func(n foci.Name) string {
-		r, err := s.Get(ctx, n, client.GetOptions{})
-		check(nil, err)
-		defer r.Close()
-		content, err := io.ReadAll(r)
-		check(nil, err)
-		return string(content)
-	}
-	for _, bucket := range []string{"plain", "versioned"} {
-		for _, steps := range [][]string{{"put", "put"}, {"put", "append"}, {"append", "append"}, {"put", "append", "put"}, {"put", "append", "append"}} {
-			from := foci.Name{Bucket: bucket, Key: strings.Join(steps, "-")}
-			to := foci.Name{Bucket: bucket, Key: "moved"}
-			for _, step := range steps[:len(steps)-1] {
-				writes[step](from)
+	bubble.Test(t, func(t *testing.T) {
+		ctx := t.Context()
+		check := func(_ any, err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
 			}
-			obj, err := s.Open(ctx, from, client.OpenOptions{})
+		}
+		cluster := testcluster.Start(t, testcluster.Config{Tables: testcluster.Nodes(1)})
+		c, err := client.Dial(ctx, client.Config{Network: bubble.Net(t), Remotes: cluster.Addrs[:1]})
+		check(nil, err)
+		defer c.Close()
+		check(nil, c.CreateBucket(ctx, "versioned", client.BucketOptions{}))
+		check(nil, c.SetBucket(ctx, "versioned", client.BucketSettings{Versioning: client.VersioningEnabled}))
+		s := c.Session(client.SessionOptions{})
+		writes := map[string]func(foci.Name){
+			"put":    func(n foci.Name) { check(s.Put(ctx, n, strings.NewReader("put"), 3, client.PutOptions{})) },
+			"append": func(n foci.Name) { check(s.Append(ctx, n, strings.NewReader("+"), 1)) },
+		}
+		read := func(n foci.Name) string {
+			r, err := s.Get(ctx, n, client.GetOptions{})
 			check(nil, err)
-			writes[steps[len(steps)-1]](from)
-			want := read(from)
-			if err := removeMoved(ctx, obj, to); foci.KindOf(err) != foci.PreconditionFailed || !strings.Contains(err.Error(), "changed during the move") {
-				t.Fatalf("%v: removing the changed source: %v", from, err)
-			}
-			obj.Close()
-			check(ForSession(s).Move(ctx, from, to))
-			if _, err := s.Stat(ctx, from); foci.KindOf(err) != foci.NotFound || read(to) != want {
-				t.Errorf("%v: after the second move, the source gives %v and the target has %q; want %q", from, err, read(to), want)
+			defer r.Close()
+			content, err := io.ReadAll(r)
+			check(nil, err)
+			return string(content)
+		}
+		for _, bucket := range []string{"plain", "versioned"} {
+			for _, steps := range [][]string{{"put", "put"}, {"put", "append"}, {"append", "append"}, {"put", "append", "put"}, {"put", "append", "append"}} {
+				from := foci.Name{Bucket: bucket, Key: strings.Join(steps, "-")}
+				to := foci.Name{Bucket: bucket, Key: "moved"}
+				for _, step := range steps[:len(steps)-1] {
+					writes[step](from)
+				}
+				obj, err := s.Open(ctx, from, client.OpenOptions{})
+				check(nil, err)
+				writes[steps[len(steps)-1]](from)
+				want := read(from)
+				if err := removeMoved(ctx, obj, to); foci.KindOf(err) != foci.PreconditionFailed || !strings.Contains(err.Error(), "changed during the move") {
+					t.Fatalf("%v: removing the changed source: %v", from, err)
+				}
+				obj.Close()
+				check(ForSession(s).Move(ctx, from, to))
+				if _, err := s.Stat(ctx, from); foci.KindOf(err) != foci.NotFound || read(to) != want {
+					t.Errorf("%v: after the second move, the source gives %v and the target has %q; want %q", from, err, read(to), want)
+				}
 			}
 		}
-	}
+	})
 }
 
 // TestMoveUpKeepsSources moves a prefix into its parent, where one target is itself a source.

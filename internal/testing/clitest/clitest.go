@@ -7,6 +7,7 @@ package clitest
 
 import (
 	"bytes"
+	"io"
 	"regexp"
 	"strings"
 	"testing"
@@ -15,25 +16,48 @@ import (
 	"github.com/foci-store/foci/internal/cli"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testserver"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
-// StartNodes starts n nodes in this process, each in a group of its own. The commands of the
-// test connect to the first node.
-func StartNodes(t *testing.T, n int, change func(int, *node.Config)) *testcluster.Cluster {
+// StartServers starts n whole servers with one disk each in the test's bubble. The commands of the test connect to
+// the first server as an administrator. The servers have the master keys [testcluster.MasterKeys].
+func StartServers(t *testing.T, n int) *testserver.Cluster {
 	t.Helper()
-	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(n), Groups: n, Change: change})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := c.Close(); err != nil {
-			t.Error(err)
-		}
+	c := testserver.Start(t, testserver.Config{
+		Disks:  testserver.Machines(n, 1),
+		Change: func(_ int, cfg *node.Config) { cfg.MasterKeys = testcluster.MasterKeys },
 	})
 	Setenv(t, "FOCI_REMOTE", c.Addrs[0])
+	Setenv(t, "FOCI_CREDENTIAL", c.Credential())
 	return c
+}
+
+// StartNodes is like [StartServers] for a test that needs nodes without a cluster key, without jobs, or with faults.
+func StartNodes(t *testing.T, n int, change func(int, *node.Config)) *testcluster.Cluster {
+	t.Helper()
+	return startNodes(t, testcluster.Config{Tables: testcluster.Nodes(n), Change: change})
+}
+
+// StartGroups is like [StartNodes] with manual placement. Each node is in a group of its own.
+func StartGroups(t *testing.T, n int, change func(int, *node.Config)) *testcluster.Cluster {
+	t.Helper()
+	return startNodes(t, testcluster.Config{Tables: testcluster.Nodes(n), Groups: n, Change: change})
+}
+
+func startNodes(t *testing.T, cfg testcluster.Config) *testcluster.Cluster {
+	t.Helper()
+	c := testcluster.Start(t, cfg)
+	Setenv(t, "FOCI_REMOTE", c.Addrs[0])
+	return c
+}
+
+// App returns the state for one command, with the test's environment and network, and an empty standard input.
+func App(t *testing.T, stdout, stderr io.Writer) *command.App {
+	t.Helper()
+	return &command.App{Stdin: strings.NewReader(""), Stdout: stdout, Stderr: stderr, Env: Env(t), Network: bubble.Net(t)}
 }
 
 // MustRun runs a command that has to succeed, and returns its standard output and standard error.
@@ -61,16 +85,14 @@ func WantOutput(t *testing.T, succeeds bool, pattern string, args ...string) {
 func Run(t *testing.T, args ...string) (int, string, string) {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
-	a := &command.App{Stdin: strings.NewReader(""), Stdout: &stdout, Stderr: &stderr, Env: Env(t)}
-	return cli.Run(t.Context(), a, args), stdout.String(), stderr.String()
+	return cli.Run(t.Context(), App(t, &stdout, &stderr), args), stdout.String(), stderr.String()
 }
 
-// Until pauses after each failed check, and [testwait.Until] then waits at least as long again.
-// A command connects to every node, so faster polls would keep a CPU busy. The pause is the time waited so far divided
-// by pauseDivisor, and lies between shortestPause and longestPause.
+// Until pauses after each failed check, and [testwait.Until] then waits at least as long again. A command connects to
+// every node, which costs as much CPU time as several simulated seconds. The pause is the time waited so far divided by
+// pauseDivisor, and at least shortestPause.
 const (
 	shortestPause = 100 * time.Millisecond
-	longestPause  = 400 * time.Millisecond
 	pauseDivisor  = 6
 )
 
@@ -81,7 +103,7 @@ func Until(t *testing.T, what string, check func() error) {
 	testwait.Until(t, 2*time.Minute, what, func() error {
 		err := check()
 		if err != nil {
-			time.Sleep(min(max(time.Since(began)/pauseDivisor, shortestPause), longestPause))
+			time.Sleep(max(time.Since(began)/pauseDivisor, shortestPause))
 		}
 		return err
 	})
@@ -96,4 +118,10 @@ func InitTLS(t *testing.T) {
 	t.Chdir(t.TempDir())
 	WriteFile(t, "nodes.toml", []byte(OneNode))
 	MustRun(t, "init", "--nodes", "nodes.toml", "--out", "layout.json", "--tls")
+}
+
+// HasOnlyNotes reports whether each line that foci doctor has printed to standard error is a note. A small cluster
+// always has notes, and any other line means that a check has failed.
+func HasOnlyNotes(stderr string) bool {
+	return strings.Count(stderr, "foci: note: ") == strings.Count(stderr, "\n")
 }

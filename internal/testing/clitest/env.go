@@ -68,8 +68,7 @@ func Setenv(t *testing.T, name, value string) {
 	})
 }
 
-// Env returns a copy of the test's environment, for a test that builds its own [command.App]. Of the
-// variables of the process, it includes only [ConfigDirVariables].
+// Env returns a copy of the test's environment. Of the variables of the process, it includes only [ConfigDirVariables].
 func Env(t *testing.T) map[string]string {
 	t.Helper()
 	mu.Lock()

@@ -6,20 +6,21 @@ import (
 	"encoding/binary"
 	"encoding/pem"
 	"errors"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
 	"unicode/utf16"
+
+	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
 // WriteLoopbackKeyPair writes a certificate for 127.0.0.1 and its key. It returns the configuration of a
 // client that trusts the certificate.
 func WriteLoopbackKeyPair(t *testing.T, certFile, keyFile string) *tls.Config {
 	t.Helper()
-	lender := httptest.NewTLSServer(nil)
+	lender := bubble.TLSServer(t, nil)
 	defer lender.Close()
 	key, err := x509.MarshalPKCS8PrivateKey(lender.TLS.Certificates[0].PrivateKey)
 	if err = errors.Join(err,
