@@ -40,7 +40,7 @@ func TestTokenIsAskedFor(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer s.Close()
-		defer http.DefaultClient.CloseIdleConnections()
+		scraper := bubble.Client(t)
 		for header, want := range map[string]int{
 			"Bearer " + secret: 200, "bearer " + secret: 200,
 			"": 401, "Bearer": 401, "Bearer ": 401, secret: 401, "Basic " + secret: 401, "Bearer " + secret + "0": 401,
@@ -54,7 +54,7 @@ func TestTokenIsAskedFor(t *testing.T) {
 				if header != "" {
 					r.Header.Set("Authorization", header)
 				}
-				got, err := http.DefaultClient.Do(r)
+				got, err := scraper.Do(r)
 				if err != nil {
 					t.Fatal(err)
 				}
