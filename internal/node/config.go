@@ -146,8 +146,6 @@ type Config struct {
 	Now func() int64
 	// Grace is how long Close waits for requests in progress. Zero means 1 s.
 	Grace time.Duration
-	// KeepersNow has no effect.
-	KeepersNow bool
 
 	// Logger receives the node's log. Nil discards it.
 	Logger *slog.Logger

@@ -26,7 +26,7 @@ func (c *Node) Config(h hostenv.Host, log *slog.Logger) (node.Config, error) {
 		return node.Config{}, err
 	}
 	n := node.Config{
-		Cluster: c.Cluster, Dir: c.Dir, Name: c.Name, Place: c.Place(h), Role: foci.RoleData, KeepersNow: true,
+		Cluster: c.Cluster, Dir: c.Dir, Name: c.Name, Place: c.Place(h), Role: foci.RoleData,
 		Network: h.Network, FS: h.FS, Now: h.Now,
 		Auth: creds, Insecure: c.Insecure, Addresses: binds, Seeds: c.Seeds, Channels: c.Connections.perClass(), Logger: log,
 		Eager: c.Mesh.Eager, Return: time.Duration(c.Mesh.Return), Classes: classes,

@@ -183,8 +183,6 @@ func (c *Cluster) Start(i int) (err error) {
 	}
 	if c.cfg.network == nil {
 		cfg.Grace = 100 * time.Millisecond
-	} else {
-		cfg.KeepersNow = true
 	}
 	if c.cfg.Machines != nil {
 		cfg.Place.Machine = c.cfg.Machines[i]
