@@ -1,17 +1,22 @@
 package wait
 
+import "sync/atomic"
+
 // Once is like [sync.Once] for a function that waits for a timer, a channel or the network. See [Mutex] for the reason.
 type Once struct {
 	mu   Mutex
-	done bool
+	done atomic.Bool // done is set after f has returned. Later calls, such as each read of a segment, take no lock.
 }
 
 // Do calls f unless Do has been called before. No call of Do returns before f has returned.
 func (o *Once) Do(f func()) {
+	if o.done.Load() {
+		return
+	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if !o.done {
-		o.done = true
+	if !o.done.Load() {
+		defer o.done.Store(true)
 		f()
 	}
 }
