@@ -113,7 +113,9 @@ func (c *Collector) Run(ctx context.Context) {
 		return
 	}
 	tasks.Go(func() { c.runPrompt(ctx) })
-	every := time.NewTicker(c.interval())
+	// The first round comes early. Otherwise a machine that runs for only a few hours at a time would never have a round.
+	const firstRound = 10 * time.Minute
+	every := time.NewTicker(min(firstRound, c.interval()))
 	defer every.Stop()
 	for {
 		select {
@@ -121,6 +123,7 @@ func (c *Collector) Run(ctx context.Context) {
 			return
 		case <-every.C:
 		}
+		every.Reset(c.interval())
 		c.round(ctx)
 	}
 }
