@@ -21,26 +21,27 @@ var openers = []opener{
 	{
 		path: "os", what: "files", home: "internal/storage/vfs", opens: fileFunction,
 		exceptions: []string{
-			"internal/base/files",        // keys and certificates, for programs without a store
-			"internal/base/audit",        // the audit log; clients link this package, and must not link vfs and Pebble
-			"internal/cli/man.go",        // writes the manual pages
-			"internal/cli/command",       // opens the input of a command
-			"internal/cli/*cmd/*.go",     // the user's own files: put, get, cp, configuration
-			"internal/server/credential", // the user's own files: init, credential, up
-			"internal/server/contexts",   // the user's own files: contexts
-			"internal/cli/localcluster",  // creates the cluster directory for foci up
-			"internal/server/container",  // prepares the volume of a container
-			"internal/cli/transfer",      // reads and writes the user's files for foci cp
-			"internal/cli/mounting",      // checks the mount point and /dev/fuse, and reads the mount table
-			"internal/storage/hardware",  // reads the block devices in /sys
-			"internal/filesys/fusefs",    // sets the read-ahead in /sys
-			"internal/filesys/fusecall",  // reads the status of calling threads in /proc
-			"internal/filesys/diskcache", // owns the directory of a mount's disk cache, which holds no durable data
-			"examples",                   // the user's own files
-			"test",                       // drives whole processes
-			"internal/testing/lint",      // reads the source tree
-			"internal/testing/clitest",   // writes the files that commands under test read
-			"internal/testing/story",     // reads and updates golden files
+			"internal/base/files",         // keys and certificates, for programs without a store
+			"internal/base/audit",         // the audit log; clients link this package, and must not link vfs and Pebble
+			"internal/cli/man.go",         // writes the manual pages
+			"internal/cli/command",        // opens the input of a command
+			"internal/cli/*cmd/*.go",      // the user's own files: put, get, cp, configuration
+			"internal/server/credential",  // the user's own files: init, credential, up
+			"internal/server/contexts",    // the user's own files: contexts
+			"internal/cli/localcluster",   // creates the cluster directory for foci up
+			"internal/server/container",   // prepares the volume of a container
+			"internal/cli/transfer",       // reads and writes the user's files for foci cp
+			"internal/cli/mounting",       // checks the mount point and /dev/fuse, and reads the mount table
+			"internal/storage/hardware",   // reads the block devices in /sys
+			"internal/filesys/fusefs",     // sets the read-ahead in /sys
+			"internal/filesys/fusecall",   // reads the status of calling threads in /proc
+			"internal/filesys/diskcache",  // owns the directory of a mount's disk cache, which holds no durable data
+			"examples",                    // the user's own files
+			"test",                        // drives whole processes
+			"internal/testing/lint",       // reads the source tree
+			"internal/testing/clitest",    // writes the files that commands under test read
+			"internal/testing/testserver", // creates the directories of disks, and reads keys
+			"internal/testing/story",      // reads and updates golden files
 		},
 	},
 	{
