@@ -82,16 +82,14 @@ func startCluster(t *testing.T, nodes int, key auth.Key, changes ...func(*node.C
 	t.Helper()
 	c := &cluster{t: t, key: key, home: t.TempDir()}
 	var err error
-	c.nodes, err = testcluster.New(testcluster.Config{
-		Dir: t.TempDir(), Tables: testcluster.Nodes(nodes), Groups: nodes, Change: func(_ int, cfg *node.Config) {
+	c.nodes = testcluster.StartInRealTime(t, testcluster.Config{
+		Tables: testcluster.Nodes(nodes), Change: func(_ int, cfg *node.Config) {
 			cfg.Auth = auth.WithKey(key)
 			for _, change := range changes {
 				change(cfg)
 			}
 		},
 	})
-	must(t, err)
-	t.Cleanup(func() { must(t, c.nodes.Close()) })
 	c.credential = authtest.File(t, authtest.Authority(t, key), "tester", "*=rw,admin")
 	c.conn, err = client.Dial(t.Context(), client.Config{Remotes: c.nodes.Addrs, Logger: testcluster.Logger(), Credential: c.credential})
 	must(t, err)

@@ -86,9 +86,7 @@ func newClusterWithFormat(t testing.TB, format int) *cluster {
 	if err := unix.Access("/dev/fuse", unix.W_OK); err != nil {
 		t.Skipf("/dev/fuse is not available: %v", err)
 	}
-	nodes, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1})
-	must(t, err)
-	t.Cleanup(func() { must(t, nodes.Close()) })
+	nodes := testcluster.StartInRealTime(t, testcluster.Config{Tables: testcluster.Nodes(1)})
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	c, err := client.Dial(ctx, client.Config{Remotes: nodes.Addrs, Logger: testcluster.Logger()})
