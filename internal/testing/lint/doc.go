@@ -43,6 +43,7 @@ var Rules = []Rule{
 	{"names", Names},
 	{"known kinds of files", KnownKinds},
 	{"files and sockets", Outside},
+	{"simulated time", SimulatedTime},
 	{"architecture symbols", ArchitectureSymbols},
 	{"contributing symbols", ContributingSymbols},
 	{"dependencies have reasons", DependencyReasons},
