@@ -158,6 +158,8 @@ var layers = []layer{
 	{"cmd", 27},
 	{"examples", 27},
 
+	{"internal/testing/memnet", 26},
+	{"internal/testing/bubble", 27},
 	{"internal/testing", 28},
 	{"test", 29},
 }
