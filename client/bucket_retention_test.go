@@ -102,6 +102,8 @@ func TestFirstBucketHistoryRevivesNothing(t *testing.T) {
 // expireHistory lets all history of the bucket expire, and then keeps new history for an hour.
 func expireHistory(t *testing.T, s *client.Session) {
 	t.Helper()
+	time.Sleep(time.Second) // The change must be later than the writes before it, and earlier than those after it.
+	defer time.Sleep(time.Second)
 	checked(s.Client().SetBucketHistory(t.Context(), paper.Bucket, keepFor(0, true)))(t)
 	checked(s.Client().SetBucketHistory(t.Context(), paper.Bucket, keepFor(time.Hour, false)))(t)
 }
