@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/reserved"
@@ -139,8 +140,8 @@ func (d *digests) sum(s secretSlot, text string) []byte {
 	return mac.Sum(nil)
 }
 
-func (p *Plan) digestTable() table.Table[digestSums] {
-	t := table.New[digestSums](p.session, reserved.Bucket, reserved.Declared)
+func digestTable(s *client.Session) table.Table[digestSums] {
+	t := table.New[digestSums](s, reserved.Bucket, reserved.Declared)
 	t.IgnoreDamage = true
 	return t
 }
@@ -150,7 +151,7 @@ func (p *Plan) openDigests(ctx context.Context) error {
 	if p.digests.key != nil {
 		return nil
 	}
-	stored, _, err := p.digestTable().Get(ctx, digestRecord)
+	stored, _, err := digestTable(p.session).Get(ctx, digestRecord)
 	if err != nil {
 		return err
 	}
@@ -181,7 +182,8 @@ func (p *Plan) rememberSecret(ctx context.Context, s secretSlot, text string) (e
 			return err
 		}
 	}
-	return p.digestTable().Update(ctx, digestRecord, func(r *digestSums, _ foci.Version) (table.Action, error) {
+	session := peer.With(p.session, peer.Options{Ordinary: s.isNew()}) // The secret of a new resource revokes nothing.
+	return digestTable(session).Update(ctx, digestRecord, func(r *digestSums, _ foci.Version) (table.Action, error) {
 		if !hmac.Equal(r.Key.Sealed, d.stored.Key.Sealed) || r.Sums == nil {
 			*r = digestSums{d.stored.Key, map[string][]byte{}}
 		}
@@ -198,7 +200,7 @@ func (p *Plan) rememberSecret(ctx context.Context, s secretSlot, text string) (e
 
 // forgetSecrets drops the digests of a resource that a request has removed.
 func (p *Plan) forgetSecrets(ctx context.Context, i id) error {
-	return p.digestTable().Update(ctx, digestRecord, func(r *digestSums, _ foci.Version) (table.Action, error) {
+	return digestTable(p.session).Update(ctx, digestRecord, func(r *digestSums, _ foci.Version) (table.Action, error) {
 		before := len(r.Sums)
 		maps.DeleteFunc(r.Sums, func(key string, _ []byte) bool { return strings.HasPrefix(key, i.noun+"/"+i.name+"/") })
 		if len(r.Sums) == before {
