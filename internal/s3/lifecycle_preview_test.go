@@ -14,7 +14,7 @@ func (s *sandbox) runRulesAsPreviewed(days int, configuration string) {
 	s.t.Helper()
 	rules, err := s3xml.ReadLifecycle(strings.NewReader(configuration))
 	s.check(err)
-	s.day.Add(int64(days))
+	s.advance(days)
 	everything := func() (all []string) {
 		for _, r := range slices.Concat(s.listAll("versions"), s.listAll("uploads")) {
 			all = append(all, r.Key+" "+r.ID+" "+r.Kind)

@@ -92,10 +92,17 @@ func (s *Server) runRules(ctx context.Context, now time.Time) error {
 	return run.Continue(ctx)
 }
 
+// advance moves the calendar. A moment passes even without a day, because a rule with a date spares an object that was
+// written at the start of the run.
+func (s *sandbox) advance(days int) {
+	s.day.Add(int64(days))
+	time.Sleep(time.Millisecond)
+}
+
 // runRulesAfter advances the calendar and runs the lifecycle rules.
 func (s *sandbox) runRulesAfter(days int) {
 	s.t.Helper()
-	s.day.Add(int64(days))
+	s.advance(days)
 	s.check(s.server.runRules(s.server.running, s.now()))
 }
 
