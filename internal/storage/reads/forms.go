@@ -168,7 +168,18 @@ type formScan struct {
 // isOffered reports whether a [Sweep] may select a record. row is the row of the record's object.
 func (s *formScan) isOffered(id *foci.ID, row *index.Summary, at *index.Placed) bool {
 	mayBeHistory := !at.Entry.Shard.IsFull() && at.Entry.Op != record.OpChunk // A freed chunk is never read.
-	return isConvertible(&at.Entry) && (mayBeHistory || s.isLive(id, row, at))
+	return isConvertible(&at.Entry) && (mayBeHistory || s.isLive(id, row, at) || s.mayBeKept(id, row, at))
+}
+
+// mayBeKept reports whether a replaced record becomes a noncurrent version if a Keep fact arrives. The arrival of that
+// fact does not notify the watcher about the record.
+func (s *formScan) mayBeKept(id *foci.ID, row *index.Summary, at *index.Placed) bool {
+	if at.About.IsZero() || !row.Versions.Floor.Less(at.About) {
+		return false
+	}
+	version, err := s.index.SetRow(id, at.About)
+	s.err = cmp.Or(s.err, err)
+	return !version.Erased && version.At.Less(at.Entry.Version)
 }
 
 // eachRecord calls yield once for each record of an object, until yield returns false.

@@ -119,3 +119,19 @@ func TestSweepPassesDamagedHeads(t *testing.T) {
 		closeIt(t, b)
 	}
 }
+
+// A replica that has missed a version learns later that the version before it is a noncurrent version. No record is stored
+// for that older version then, so a sweep that omitted it would leave it as a full copy.
+func TestSweepOffersUndecidedVersions(t *testing.T) {
+	t.Parallel()
+	b := open(t, testOptions(vfs.NewCrashable()))
+	defer closeIt(t, b)
+	undecided := versionAfter(0, 100, codablePayload)
+	versionModel{}.inherit(t, b, undecided, versionAfter(200, 300, nil))
+	if need, _, err := b.NeedOf(undecided.ID, undecided.Version); err != nil || need != NeedUndecided {
+		t.Fatalf("the version has the need %d (%v), want undecided", need, err)
+	}
+	if got := finishSweep(t, sweepOfAll(b, 1)); len(got) != 1 || got[0].Entry.Version != undecided.Version {
+		t.Errorf("the sweep returns %v, want the undecided version", got)
+	}
+}
