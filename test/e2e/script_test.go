@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -27,6 +29,7 @@ import (
 //	crash NODE       ends a node with SIGKILL
 //	serve NODE       starts a killed node again
 //	said TEXT        wants that the nodes have written what matches a regular expression
+//	removed NODE     waits until a node has stored a layout that does not list it
 //	hangup NODE      sends SIGHUP to a node
 //	join NAME [SETTING]  starts a new node, which is in no layout, and sets $NAME to its host:port
 //	fill, whole      store many objects, and get them all
@@ -57,6 +60,7 @@ func TestScripts(t *testing.T) {
 			"soon":     positive(scriptSoon),
 			"golden":   positive(scriptGolden),
 			"goldenup": positive(scriptGoldenUp),
+			"removed":  positive(scriptRemoved),
 			"said":     positive(scriptSaid),
 			"hangup": positive(func(ts *testscript.TestScript, args []string) {
 				ts.Check(scriptCluster(ts).signal(only(ts, args), syscall.SIGHUP))
@@ -164,6 +168,15 @@ func scriptSaid(ts *testscript.TestScript, args []string) {
 	ts.Check(err)
 	testwait.True(scriptTest{ts: ts}, patience, "the nodes say "+want.String(), func() bool {
 		return want.MatchString(scriptCluster(ts).stderr.String())
+	})
+}
+
+func scriptRemoved(ts *testscript.TestScript, args []string) {
+	name := only(ts, args)
+	testwait.True(scriptTest{ts: ts}, patience, name+" stores its removal", func() bool {
+		stored, err := layout.Parse([]byte(ts.ReadFile("cluster/" + name + "/layout.json")))
+		ts.Check(err)
+		return !slices.ContainsFunc(stored.Nodes, func(n layout.Node) bool { return n.Name == name })
 	})
 }
 

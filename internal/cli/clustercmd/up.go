@@ -48,6 +48,8 @@ If a node dies, the command reports it, but restarts it only with --respawn. To 
 yourself, run foci serve --config DIR/NODE/foci.toml. Ctrl-C shuts the nodes down gracefully within
 20 s. A second Ctrl-C exits immediately, and the nodes then stop on their own.
 
+With automatic placement and a key, the command leaves out the nodes that foci node remove has removed.
+
   # Run three nodes
   foci up
   # Run six nodes for erasure coding, with their own directory and ports
@@ -153,7 +155,7 @@ func serveProcess(n localcluster.Node, s3 string) *exec.Cmd {
 		self = os.Args[0]
 	}
 	cmd := exec.Command(self, "serve", "--json", "--stop-at-eof", "--config", filepath.Join(n.Dir, settings.File))
-	if s3 != "" && n.Name == localcluster.First {
+	if s3 != "" && n.IsFirst {
 		cmd.Args = append(cmd.Args, "--s3-if-free", s3)
 	}
 	cmd.Env = append(os.Environ(), gomaxprocs(os.Getenv("GOMAXPROCS")))
@@ -187,13 +189,17 @@ type childEvent struct {
 	Reason string `json:"reason,omitempty"`
 }
 
-// localEvent prints the failure, exit or restart of a node of a local cluster.
+// localEvent prints the failure, removal, exit or restart of a node of a local cluster.
 func localEvent(a *command.App, e localcluster.Event, respawns bool) error {
 	if e.Kind == localcluster.Failed {
 		a.Message("%v", e.Err)
 		return nil
 	}
 	n := e.Nodes[0]
+	if e.Kind == localcluster.Removed {
+		a.Message("node %s has been removed from the cluster, and is not started", n.Name)
+		return nil
+	}
 	line := childEvent{Event: e.Kind, Node: n.Name, PID: n.PID}
 	if e.Kind == localcluster.Exit {
 		line.Reason = localcluster.Reason(e.Err)

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/pelletier/go-toml/v2"
 
@@ -67,6 +68,26 @@ var sharedKey = filepath.Join("..", credential.KeyFile)
 
 // hasDiskLists reports whether the nodes run with a list of disks, which needs a key and automatic placement.
 func (l *Spec) hasDiskLists() bool { return l.Key && l.Groups == 0 }
+
+// storedLayout returns the layout in the node's directory, or nil. The node itself reports a layout that it cannot read.
+func (n *Node) storedLayout() *layout.Layout {
+	text, _ := os.ReadFile(filepath.Join(n.Dir, layoutFile))
+	stored, err := layout.Parse(text)
+	if err != nil {
+		return nil
+	}
+	return stored
+}
+
+// isRemoved reports whether a node would refuse to start, because it has been removed from the cluster. A node without a
+// list of disks starts anyway, and waits for foci node add.
+func (l *Spec) isRemoved(n Node) bool {
+	stored := n.storedLayout()
+	if stored == nil || !l.hasDiskLists() {
+		return false
+	}
+	return !slices.ContainsFunc(stored.Nodes, func(member layout.Node) bool { return member.Name == n.Name })
+}
 
 // settingsOf returns the content of a node's ConfigFile.
 func (l *Spec) settingsOf(n Node) settings.Node {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/base/keyring"
-	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/server/credential"
 )
 
@@ -20,8 +19,7 @@ func (l *Spec) makeMasterKey(nodes []Node) error {
 		return err
 	}
 	for _, n := range nodes {
-		text, _ := os.ReadFile(filepath.Join(n.Dir, layoutFile)) // The node itself reports a layout that it cannot read.
-		if stored, err := layout.Parse(text); err == nil && len(stored.DataKeys) > 0 {
+		if stored := n.storedLayout(); stored != nil && len(stored.DataKeys) > 0 {
 			return nil
 		}
 	}

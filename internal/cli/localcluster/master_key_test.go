@@ -22,7 +22,7 @@ func TestMasterKeyOfALocalCluster(t *testing.T) {
 	}
 	defer release()
 	l := &Spec{Cluster: "c", Nodes: 1, Groups: 1, Port: port, Dir: t.TempDir()}
-	path, nodeDir := filepath.Join(l.Dir, "master.key"), filepath.Join(l.Dir, First)
+	path, nodeDir := filepath.Join(l.Dir, "master.key"), filepath.Join(l.Dir, "n1")
 	start := func() []byte {
 		t.Helper()
 		_, unlock, err := l.prepare()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 )
@@ -33,6 +34,7 @@ const (
 	Exit    = "exit"    // a node's process has ended
 	Respawn = "respawn" // a node was restarted
 	Failed  = "failed"  // a node could not be restarted
+	Removed = "removed" // a node is not started, because it has been removed from the cluster
 )
 
 // Event reports a state change of a local cluster.
@@ -58,6 +60,11 @@ func (r *Runner) Run(ctx context.Context, l *Spec) error {
 		return err
 	}
 	defer func() { _ = release() }() // the process is about to end
+	nodes = slices.DeleteFunc(nodes, func(n Node) bool { return r.skips(l, n) })
+	if len(nodes) == 0 {
+		return invalid("all nodes in %s have been removed from their cluster: choose another directory with --dir", l.Dir)
+	}
+	nodes[0].IsFirst = true
 	r.running = map[string]*child{}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -70,7 +77,7 @@ func (r *Runner) Run(ctx context.Context, l *Spec) error {
 			return err
 		}
 		nodes[i] = c.node
-		watchers.Go(func() { r.watch(ctx, c) })
+		watchers.Go(func() { r.watch(ctx, l, c) })
 	}
 	if err := r.awaitAll(ctx, nodes); err != nil {
 		if ctx.Err() != nil {
@@ -78,7 +85,8 @@ func (r *Runner) Run(ctx context.Context, l *Spec) error {
 		}
 		return err
 	}
-	name, contextErr := l.saveContext(nodes)
+	// The context keeps the removed nodes, so that its name stays, and so that it matches a remote that lists them.
+	name, contextErr := l.saveContext(l.members())
 	if err := r.event(Event{Kind: Ready, Nodes: nodes, Context: name, ContextErr: contextErr}); err != nil {
 		return err
 	}
@@ -109,6 +117,15 @@ func (l *Spec) prepare() (nodes []Node, release func() error, err error) {
 		return nil, nil, errors.Join(err, release())
 	}
 	return nodes, release, nil
+}
+
+// skips reports whether a node must not be started, and sends a Removed event in that case.
+func (r *Runner) skips(l *Spec, n Node) bool {
+	if !l.isRemoved(n) {
+		return false
+	}
+	_ = r.event(Event{Kind: Removed, Nodes: []Node{n}})
+	return true
 }
 
 func (r *Runner) start(n Node) (*child, error) {
@@ -147,14 +164,14 @@ func (r *Runner) stopping() bool {
 const respawnDelay = time.Second
 
 // watch reports when a node exits, and restarts the node if Respawn is set.
-func (r *Runner) watch(ctx context.Context, c *child) {
+func (r *Runner) watch(ctx context.Context, l *Spec, c *child) {
 	for {
 		<-c.ended
 		if ctx.Err() != nil || r.stopping() {
 			return
 		}
 		_ = r.event(Event{Kind: Exit, Nodes: []Node{c.node}, Err: c.err})
-		if !r.Respawn {
+		if !r.Respawn || r.skips(l, c.node) {
 			return
 		}
 		select {

@@ -2,6 +2,7 @@ package localcluster
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -139,6 +140,46 @@ func TestUpAnnouncesDeathsAndStops(t *testing.T) {
 			t.Fatalf("%q", r.lines)
 		}
 	}
+}
+
+func TestUpLeavesOutRemovedNode(t *testing.T) {
+	l := &Spec{Cluster: "c", Nodes: 2, Key: true, Port: testports.Reserve(t, 2), Dir: t.TempDir()}
+	r := start(t, &Runner{Command: playing("serve"), Respawn: true}, l)
+	first := r.next(t)
+	n1 := first.Nodes[0]
+	without, err := layout.Init(l.plan(first.Nodes[1:]), rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text, err := without.Marshal()
+	err = errors.Join(err, os.WriteFile(filepath.Join(n1.Dir, layoutFile), text, 0o644))
+	if err = errors.Join(err, syscall.Kill(n1.PID, syscall.SIGKILL)); err != nil {
+		t.Fatal(err)
+	}
+	want := func(kind, node string) Event {
+		t.Helper()
+		e := r.next(t)
+		if e.Kind != kind || len(e.Nodes) != 1 || e.Nodes[0].Name != node {
+			t.Fatalf("got %+v, want %s for %s", e, kind, node)
+		}
+		return e
+	}
+	stop := func() {
+		r.cancel()
+		if err := <-r.done; err != nil {
+			t.Fatal(err)
+		}
+	}
+	want(Exit, "n1")
+	want(Removed, "n1")
+	stop()
+
+	r = start(t, &Runner{Command: playing("serve")}, l)
+	want(Removed, "n1")
+	if e := want(Ready, "n2"); !e.Nodes[0].IsFirst || e.Context != first.Context {
+		t.Errorf("got %+v, want n2 as the first node, and the context %s", e, first.Context)
+	}
+	stop()
 }
 
 func TestUpSaysWhyANodeDoesNotStart(t *testing.T) {

@@ -33,6 +33,8 @@ type Node struct {
 	MoreGroups []foci.Group `json:"more_groups,omitempty"`
 	Dir        string       `json:"dir"`
 	S3         string       `json:"s3,omitempty"` // IP:port of the node's S3 gateway; set once the node is ready
+	// IsFirst marks the first of the nodes that [Runner.Run] starts.
+	IsFirst bool `json:"-"`
 }
 
 // Disk is one backend of a local node.
@@ -58,9 +60,6 @@ func (l *Spec) flags() string {
 	}
 	return fmt.Sprintf("--cluster %s --nodes %d%s --port %d", l.Cluster, l.Nodes, groups, l.Port)
 }
-
-// First is the name of the first node.
-const First = "n1"
 
 // maxNodes is the maximum size of a local cluster, which is meant for trials on one machine.
 const maxNodes = 64
