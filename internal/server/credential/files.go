@@ -51,7 +51,7 @@ func ForCluster(l *layout.Layout, tls bool, now time.Time) ([]File, error) {
 	}
 	use := `every node: key = "cluster.key" in foci.toml; any process that has this key can join the cluster`
 	if tls {
-		use = `every node, for multicast only: key = "cluster.key" in foci.toml`
+		use = `every node: key = "cluster.key" in foci.toml; this key encrypts the users' secrets, so keep a copy`
 	}
 	files := []File{{KeyFile, use, key.Text(), 0o600}}
 	if !tls {

@@ -69,7 +69,8 @@ type Node struct {
 	// file. The file must not be world-readable, and is reloaded when it changes. The key acts as a
 	// certificate authority: members sign their own certificates with it and trust every member or
 	// client certificate that it signed. During rotation the file holds two keys; the first signs
-	// and both are trusted. With [tls], the key only authenticates multicast.
+	// and both are trusted. With [tls], the key signs no certificates, but it encrypts the users'
+	// secrets and authenticates multicast.
 	Key string `toml:"key,omitempty"`
 
 	// TLS authenticates members and clients with certificates from a separate authority.
