@@ -40,6 +40,9 @@ type Config struct {
 	// BeforeNode, unless it is nil, runs when the settings are complete, and before the node opens its disks. Its context
 	// ends when the server stops. An error ends the start.
 	BeforeNode func(context.Context, *slog.Logger) error
+	// BeforeDrainable, unless it is nil, runs when the node of [StartPod] has opened its disks. From then on, a stop may
+	// have to wait for the pod to drain.
+	BeforeDrainable func()
 }
 
 // given returns the settings that the operator has chosen.
@@ -51,7 +54,31 @@ func (cfg *Config) given() (settings.Node, error) {
 	if err == nil && cfg.Override != nil {
 		err = cfg.Override(&c)
 	}
-	return c, err
+	if err != nil {
+		return c, err
+	}
+	return c, cfg.checkDisks(&c)
+}
+
+// hasDisks reports whether the command line or the settings have a list of disks.
+func (cfg *Config) hasDisks(c *settings.Node) bool { return len(cfg.Disks.Disks)+len(c.Disks) > 0 }
+
+// checkDisks refuses the operator's settings that need a list of disks, or that conflict with such a list. It must run
+// before the start adds its own backends to the settings.
+func (cfg *Config) checkDisks(c *settings.Node) error {
+	if !cfg.hasDisks(c) {
+		if c.AllowSystemDisk {
+			return foci.Errorf(foci.Invalid, "allow_system_disk needs a list of disks: set disks, or remove the setting")
+		}
+		return nil
+	}
+	switch {
+	case len(c.Backends) > 0:
+		return foci.Errorf(foci.Invalid, "a list of disks cannot be combined with --group or [[backend]]")
+	case c.Role != "" && c.Role != foci.RoleData.String(), c.Insecure:
+		return foci.Errorf(foci.Invalid, "a list of disks cannot be combined with --role or --insecure")
+	}
+	return nil
 }
 
 // readSettings returns the complete and validated settings.
@@ -68,8 +95,6 @@ func (s *Server) complete(c settings.Node) (settings.Node, error) {
 	c.Machine, c.Zone = cmp.Or(s.placing.Machine, c.Machine), cmp.Or(s.placing.Zone, c.Zone)
 	if s.prepared != nil {
 		s.prepared.Complete(&c)
-	} else if c.AllowSystemDisk && c.Disks == nil {
-		return c, foci.Errorf(foci.Invalid, "allow_system_disk needs a list of disks: set disks, or remove the setting")
 	}
 	if c.Dir == "" {
 		return c, foci.Errorf(foci.Invalid, "no directory: give --dir, or --config with a configuration file in the node's directory")

@@ -43,6 +43,9 @@ func TestRehearsalAgreesWithStart(t *testing.T) {
 		good + "[encryption]\nmaster_key_file = 'gone'": "the master key file gone",
 		strings.Replace(good, "'token'", "'gone'", 1):   "the metrics token gone",
 		strings.Replace(good, "cluster.key", "gone", 1): "the configuration file foci.toml",
+		"disks = ['disk']\n" + good:                     "the configuration file foci.toml",
+		"disks = ['disk']\ninsecure = true\ndir = '.'":  "the configuration file foci.toml",
+		"disks = []\nallow_system_disk = true\n" + good: "the configuration file foci.toml",
 		"cluster = 'other'\n" + good:                    "the configuration file foci.toml",
 	} {
 		write("foci.toml", []byte(config))
@@ -53,7 +56,7 @@ func TestRehearsalAgreesWithStart(t *testing.T) {
 		if err == nil {
 			err = started.Close()
 		}
-		if (want != "") != regexp.MustCompile("gone|other").MatchString(fmt.Sprint(err)) {
+		if (want != "") != regexp.MustCompile("gone|other|list of disks").MatchString(fmt.Sprint(err)) {
 			t.Errorf("the start ends with %v for:\n%s", err, config)
 		}
 	}

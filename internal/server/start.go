@@ -25,7 +25,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(cfg.Disks.Disks)+len(given.Disks) == 0 {
+	if !cfg.hasDisks(&given) {
 		s.firstRead = &given
 		return s.serve(ctx, nil)
 	}
@@ -134,6 +134,9 @@ func StartPod(ctx context.Context, cfg Config, dir string) (*Server, error) {
 	s := &Server{cfg: cfg, placing: p.Placing}
 	s.cfg.File, p.Reload = p.ConfigFile, s.Reload
 	return s.serve(context.WithoutCancel(ctx), func(running context.Context, n *node.Node, log *slog.Logger) error {
+		if cfg.BeforeDrainable != nil {
+			cfg.BeforeDrainable()
+		}
 		if err := p.Started(ctx, n, log); err != nil {
 			return err
 		}

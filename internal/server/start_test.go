@@ -16,11 +16,13 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/startup"
 	"github.com/foci-store/foci/internal/server"
+	"github.com/foci-store/foci/internal/server/container"
 	"github.com/foci-store/foci/internal/server/credential"
 	"github.com/foci-store/foci/internal/server/hostenv"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testserver"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -37,9 +39,10 @@ func (s site) must(err error) {
 	}
 }
 
-func newSite(t *testing.T) site {
+func newSite(t *testing.T, disks int) site {
 	s := site{t, t.TempDir()}
-	plan, err := layout.ParsePlan([]byte("cluster = 'home'\n[[node]]\nname = 'a'\naddr = ['10.0.0.1:2001:2-0']\n[[node.backend]]"))
+	nodes := "cluster = 'home'\n[[node]]\nname = 'a'\naddr = ['10.0.0.1:2001:2-0']\n"
+	plan, err := layout.ParsePlan([]byte(nodes + strings.Repeat("[[node.backend]]\n", disks)))
 	s.must(err)
 	first, err := layout.Init(plan, rand.Reader)
 	s.must(err)
@@ -67,6 +70,13 @@ func (s site) give(node, file string) {
 
 // start runs a node with a list of one disk. The argument tls holds further lines of the section [tls].
 func (s site) start(node string, port int, join, tls string) (*server.Server, error) {
+	cfg := s.config(node, port, tls)
+	cfg.Disks.Join = join
+	return server.Start(s.t.Context(), cfg)
+}
+
+// config writes the configuration file of [site.start].
+func (s site) config(node string, port int, tls string) server.Config {
 	s.write(node+".toml", fmt.Sprintf(`name = "%[1]s"
 dir = "%[1]s"
 key = "cluster.key"
@@ -78,9 +88,7 @@ cert = "node-%[1]s.pem"
 key = "node-%[1]s.key"
 ca = "ca.pem"
 %[3]s`, node, port, tls))
-	cfg := server.Config{File: s.path(node + ".toml"), Log: io.Discard, Host: s.host(node)}
-	cfg.Disks.Join = join
-	return server.Start(s.t.Context(), cfg)
+	return server.Config{File: s.path(node + ".toml"), Log: io.Discard, Host: s.host(node)}
 }
 
 func (s site) host(name string) hostenv.Host {
@@ -102,7 +110,7 @@ func wantRefusal(t *testing.T, want string) func(*server.Server, error) {
 func TestDisksWithTLS(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		s := newSite(t)
+		s := newSite(t, 1)
 		const issuing, first = `issuing_key = "ca.key"`, "10.0.0.1:2001"
 		wantRefusal(t, "does not create a cluster")(s.start("a", 2001, "", issuing))
 		s.give("a", "layout.json")
@@ -153,11 +161,44 @@ func TestDisksWithTLS(t *testing.T) {
 	})
 }
 
+// Without an issuing key, foci survive asks for the administrator's credential before it asks for confirmation.
+func TestSurviveWithTLS(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		s := newSite(t, 2)
+		s.give("a", "layout.json")
+		cfg := s.config("a", 2001, "")
+		machine := testserver.Start(t, testserver.Config{})
+		s.must(machine.Stop(0)) // The test needs only the machine's file system, which has separate devices.
+		cfg.Host.FS = machine.Host(0).FS
+		cfg.Disks.Disks = []string{machine.AddDisk(0, testserver.DiskSize), machine.AddDisk(0, testserver.DiskSize)}
+		a, err := server.Start(t.Context(), cfg)
+		s.must(err)
+		bubble.Sleep(time.Minute)
+		s.must(a.Close())
+
+		s.must(os.RemoveAll(cfg.Disks.Disks[1]))
+		cfg.Disks.Disks = cfg.Disks.Disks[:1]
+		isConfirmed := false
+		cfg.Disks.Confirm = func(*container.Loss) error {
+			isConfirmed = true
+			return nil
+		}
+		unused := func(why error) { t.Error(why) }
+		err = server.Survive(t.Context(), cfg, unused)
+		if isConfirmed || !strings.Contains(fmt.Sprint(err), "needs this file") {
+			t.Fatalf("got %v (confirmed: %v), want a request for admin.credential", err, isConfirmed)
+		}
+		s.give("a", "admin.credential")
+		s.must(server.Survive(t.Context(), cfg, unused))
+	})
+}
+
 // A new cluster that has stopped for the node of another cluster must not come back by a start without its list of disks.
 func TestStartWithoutDisksHeedsForeignNode(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		s := newSite(t)
+		s := newSite(t, 1)
 		s.give("a", "layout.json")
 		s.write("a/foci.toml", "cluster = 'home'\nname = 'a'\nkey = '../cluster.key'")
 		s.write("a/"+startup.ForeignNodeFile, "10.0.0.18\n")

@@ -30,16 +30,15 @@ type serverProcess struct {
 
 // config returns the parts of a server's configuration that come from the process.
 func (p *serverProcess) config() server.Config {
-	return server.Config{Host: p.app.Host(), Log: p.app.Stderr, BeforeNode: p.adopt}
+	return server.Config{
+		Host: p.app.Host(), Log: p.app.Stderr, BeforeNode: p.adopt,
+		BeforeDrainable: func() { p.app.SetGrace(math.MaxInt64) }, // The kubelet limits the time for draining.
+	}
 }
 
 // adopt prepares the process for a node.
 func (p *serverProcess) adopt(ctx context.Context, log *slog.Logger) error {
-	if p.drains {
-		p.app.SetGrace(math.MaxInt64) // The kubelet limits the time for draining.
-	} else {
-		p.app.SetGrace(command.ServeGrace)
-	}
+	p.app.SetGrace(command.ServeGrace)
 	if !p.app.OwnsProcess {
 		p.hangups = p.app.Hangups
 		return nil

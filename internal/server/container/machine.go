@@ -104,9 +104,10 @@ func (m *machine) configure(p *startup.Plan) error {
 		return err
 	}
 	switch {
-	case p.Action == startup.Ask && m.vol.lacksCredential():
+	case (p.Action == startup.Ask || p.Loss != nil) && m.vol.lacksCredential():
 		return &foci.Error{
-			Kind: foci.Denied, Where: m.vol.path(credential.AdminFile), Msg: "a node with [tls] needs this file to query the other nodes",
+			Kind: foci.Denied, Where: m.vol.path(credential.AdminFile),
+			Msg: "a node with [tls] needs this file to query the other nodes, and to run foci survive",
 			Fix: "copy the file that foci init --tls has created, and remove it when the node serves; or set tls.issuing_key",
 		}
 	case m.joins(p):

@@ -67,6 +67,7 @@ type Flags struct {
 }
 
 // PrepareDisks prepares the node of foci serve DISK. The argument given holds the settings that the operator has chosen.
+// The caller has checked that those settings suit a list of disks.
 func PrepareDisks(ctx context.Context, h hostenv.Host, f *Flags, given settings.Node, log *slog.Logger) (*Node, error) {
 	e := newEnvironment(h.Files())
 	e.hasFlags = true
@@ -78,12 +79,6 @@ func PrepareDisks(ctx context.Context, h hostenv.Host, f *Flags, given settings.
 	e.askSystemDisk, e.allowsSystemDisk = f.AskSystemDisk, f.AllowsSystemDisk || given.AllowSystemDisk
 	if len(f.Disks) == 0 {
 		e.disks, e.isListInFile = given.Disks, true
-	}
-	switch {
-	case len(given.Backends) > 0:
-		return nil, foci.Errorf(foci.Invalid, "a list of disks cannot be combined with --group or [[backend]]")
-	case given.Role != "" && given.Role != foci.RoleData.String(), given.Insecure:
-		return nil, foci.Errorf(foci.Invalid, "a list of disks cannot be combined with --role or --insecure")
 	}
 	return e.prepareDisks(ctx, h, given, log)
 }
@@ -163,7 +158,7 @@ func (n *Node) Complete(c *settings.Node) {
 	}
 	c.S3.LinksToNode = true
 	c.S3.Listen = cmp.Or(c.S3.Listen, net.JoinHostPort(host, "9000"))
-	if c.Console.Listen == "" {
+	if c.Console.Listen == "" && !n.vol.leavesCredential() { // A console signs a certificate for each login.
 		c.Console.Listen = net.JoinHostPort(host, "9001")
 		c.Console.SelfSigned = c.Console.SelfSigned || host == "" && c.Console.Cert == "" && len(c.Console.TrustedProxies) == 0
 	}
