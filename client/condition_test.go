@@ -219,9 +219,11 @@ func TestCounter(t *testing.T) {
 	t.Run("restart", func(t *testing.T) {
 		t.Parallel()
 		bubble.Test(t, func(t *testing.T) {
-			c := newCluster(t, 3)
+			c := newClusterWith(t, 3, withSlowSyncs)
 			count(t, c, 1, func() {
+				time.Sleep(100 * time.Millisecond)
 				c.stop(1)
+				time.Sleep(100 * time.Millisecond)
 				c.start(1)
 			})
 		})
@@ -229,7 +231,7 @@ func TestCounter(t *testing.T) {
 	t.Run("move", func(t *testing.T) {
 		t.Parallel()
 		bubble.Test(t, func(t *testing.T) {
-			c := newManual(t, 4, 3, nil)
+			c := newManual(t, 4, 3, withSlowSyncs)
 			count(t, c, 8, func() {
 				c.change(&layout.Change{Remove: []foci.BackendID{c.Layout.Backends[0].ID}})
 			})
@@ -238,7 +240,7 @@ func TestCounter(t *testing.T) {
 	t.Run("move the only replica", func(t *testing.T) {
 		t.Parallel()
 		bubble.Test(t, func(t *testing.T) {
-			c := newManual(t, 2, 1, nil)
+			c := newManual(t, 2, 1, withSlowSyncs)
 			count(t, c, 8, func() {
 				c.change(&layout.Change{Remove: []foci.BackendID{c.Layout.Backends[0].ID}})
 			})
@@ -281,6 +283,9 @@ func count(t *testing.T, c *cluster, keys int, meanwhile func()) {
 		})
 	}
 	meanwhile()
+	if counted.Load() == 0 {
+		t.Error("no caller has counted during the event")
+	}
 	over.Store(true)
 	wg.Wait()
 	sum := int64(0)

@@ -144,7 +144,7 @@ func TestBackendIsAdded(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := newManual(t, 3, 3, nil)
+		c := newManual(t, 3, 3, withSlowSyncs)
 		s := c.dial(client.SessionOptions{Timeout: patience})
 		all := fill(t, s, testmain.Size(40, 300))
 		stop := work(t, s)

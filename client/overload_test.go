@@ -32,6 +32,11 @@ func beforeLogSync(f func()) vfs.FS {
 	})
 }
 
+// withSlowSyncs makes each write take simulated time, so that a move or a restart overlaps with other requests.
+func withSlowSyncs(_ int, cfg *node.Config) {
+	cfg.FS = beforeLogSync(func() { time.Sleep(10 * time.Millisecond) })
+}
+
 // newStoppableNode starts one node whose disk stands still while the mutex is locked.
 func newStoppableNode(t *testing.T) (*cluster, *wait.RWMutex) {
 	var disk wait.RWMutex
@@ -166,7 +171,7 @@ func TestUpdateWaitsBehindLongWrites(t *testing.T) {
 func TestOverloadOutlastsTheDefaultTimeout(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		if os.Getenv("FOCI_OVERLOAD") == "" {
-			t.Skip("takes a minute and 2 GiB: set FOCI_OVERLOAD=1")
+			t.Skip("needs 2 GiB: set FOCI_OVERLOAD=1")
 		}
 		c := newClusterWith(t, 3, func(_ int, cfg *node.Config) {
 			cfg.FS = beforeLogSync(func() { time.Sleep(time.Second) }) // at most 16 MiB a second

@@ -13,6 +13,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/s3/bucketadmin"
@@ -111,7 +112,7 @@ func (b bucketTest) put(t *testing.T, name foci.Name, content string) {
 func (b bucketTest) has(t *testing.T, want client.Bucket) {
 	t.Helper()
 	got := b.admin.client.Bucket(want.Name)
-	got.Groups, got.Automatic = nil, want.Automatic
+	got.Groups, want.Automatic = nil, peer.Of(b.admin.client).Layout().IsAutomatic()
 	if !reflect.DeepEqual(got, want) {
 		t.Fatalf("got %+v with quota %+v and lock %+v, want %+v", got, got.Quota, got.ObjectLock, want)
 	}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -327,39 +328,37 @@ func TestRelayDribble(t *testing.T) {
 func TestRelayManyAtOnce(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := startChain(t)
-		stop := make(chan struct{})
-		var cutter, workers sync.WaitGroup
-		cutter.Go(func() {
-			for i := 0; ; i++ {
-				select {
-				case <-stop:
-					return
-				case <-time.After(20 * time.Millisecond):
-				}
-				l := c.toVia
-				if i%2 == 0 {
-					l = c.toServer
-				}
-				if list := l.channelList(); len(list) > 0 {
-					list[i%len(list)].Close(foci.Errorf(foci.Unreachable, "cut"))
-				}
+		var sent, cuts atomic.Int64
+		// Requests take no simulated time, so the cuts follow the number of requests.
+		cutSometimes := func() {
+			const requestsPerCut = 10
+			n := int(sent.Add(1))
+			if n%requestsPerCut != 0 {
+				return
 			}
-		})
+			i := n / requestsPerCut
+			if list := []*Link{c.toServer, c.toVia}[i%2].channelList(); len(list) > 0 {
+				list[i%len(list)].Close(foci.Errorf(foci.Unreachable, "cut"))
+				cuts.Add(1)
+			}
+		}
+		var workers sync.WaitGroup
 		for w := range 8 {
 			workers.Go(func() {
 				for i := range testmain.Size(30, 60) {
-					c.oneOfMany(w, i)
+					c.oneOfMany(w, i, cutSometimes)
 				}
 			})
 		}
 		workers.Wait()
-		close(stop)
-		cutter.Wait()
+		if cuts.Load() == 0 {
+			t.Error("no channel was cut")
+		}
 		c.rest()
 	})
 }
 
-func (c *chain) oneOfMany(w, i int) {
+func (c *chain) oneOfMany(w, i int, afterSend func()) {
 	n := []int{0, 100, 20 << 10, 100 << 10, 700 << 10}[(w+i)%5]
 	body := pattern(n).bytes()
 	q := c.request(methodEcho, nil, body)
@@ -372,6 +371,7 @@ func (c *chain) oneOfMany(w, i int) {
 		time.Sleep(time.Millisecond) // it is being dialled again
 		return
 	}
+	afterSend()
 	if i%3 == 2 {
 		q.Cancel()
 	}
