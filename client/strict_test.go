@@ -40,7 +40,7 @@ func served(t *testing.T, c *client.Client, method string) (n uint64) {
 func TestManyCallersOfASession(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const callers, times = 16, 5
-		// The callers that asked before a change began are refused at once, so a change must take time.
+		// A change must take time, because only the callers that sent their requests before it began are refused at once.
 		nodes := newClusterWith(t, 3, func(_ int, cfg *node.Config) {
 			cfg.FS = beforeLogSync(func() { time.Sleep(time.Millisecond) })
 		})

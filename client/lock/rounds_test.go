@@ -50,7 +50,7 @@ func TestRoundTrips(t *testing.T) {
 			once()
 		}
 		after := servedBy(t, requester)
-		// The slowest replica may count its requests of the first time late.
+		// The slowest replica may count the requests of the first call after the baseline was taken.
 		if reads, promises := after["query"]-before["query"], after["prepare"]-before["prepare"]; reads > 3 || promises > 3 {
 			t.Errorf("%d queries and %d prepares for %d times", reads, promises, times)
 		}

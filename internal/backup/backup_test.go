@@ -44,7 +44,7 @@ func startWith(t *testing.T, n int, change func(int, *node.Config)) (*testcluste
 	return startManual(t, n, 0, change)
 }
 
-// startManual starts a cluster whose n nodes are in the groups in turn. Zero groups select automatic placement.
+// startManual starts n nodes, and assigns them to the groups round-robin. If groups is 0, placement is automatic.
 func startManual(t *testing.T, n, groups int, change func(int, *node.Config)) (*testcluster.Cluster, *client.Client) {
 	t.Helper()
 	return startCluster(t, testcluster.Config{Tables: testcluster.Nodes(n), Groups: groups, Change: change})
@@ -52,7 +52,7 @@ func startManual(t *testing.T, n, groups int, change func(int, *node.Config)) (*
 
 func startCluster(t *testing.T, cfg testcluster.Config) (*testcluster.Cluster, *client.Client) {
 	t.Helper()
-	time.Sleep(time.Second) // A new cluster is younger than the backups that it restores.
+	time.Sleep(time.Second) // A new cluster must be younger than the backups that it restores.
 	c := testcluster.Start(t, cfg)
 	return c, dial(t, c, c.Network)
 }

@@ -152,7 +152,7 @@ func TestRestorePartOfVersionedBucket(t *testing.T) {
 				check[client.ObjectVersion](t)(s.DeleteVersion(ctx, key("%s", v.Key), v.ID))
 			}
 		}
-		time.Sleep(time.Second) // The other IDs must lie between the deletions and the present.
+		time.Sleep(time.Second) // The restored versions need new IDs with times between the deletions and the present.
 		restorePart(t, c, from, Request{Selection: books}, 2, 0)
 		restorePart(t, c, from, Request{Selection: books}, 0, 0)
 		if got := versionsOf(t, s, "books"); withoutIDs(got) != withoutIDs(want) {

@@ -35,10 +35,10 @@ func TestRendering(t *testing.T) {
 			return errors.Join(http.NewResponseController(w).Flush(), foci.Corrupt)
 		})
 
-		// An unknown page has the navigation.
+		// The page for an unknown address includes the navigation.
 		f.send(t, "GET", f.url("/nowhere"), nil).want(t, http.StatusNotFound, "no page at this address", `href="`+rt.guard.prefix+`/mesh"`, `href="/static/console.css"`)
 
-		// Names are text.
+		// Names are escaped.
 		r := f.get(t, "/denied")
 		r.want(t, http.StatusOK, "does not allow this", `&lt;script&gt; href=&#34;/x&#34; \u202e\x1b`, `<bdi class="name">&lt;b&gt;a\u202eb\n&lt;/b&gt;</bdi>`)
 		r.wantNot(t, "\u202e", "\x1b", "<b>")

@@ -259,7 +259,7 @@ func (n *Node) decideID(stored foci.NodeID, l *layout.Layout) (foci.NodeID, erro
 	}
 	p := startup.Decide(&f)
 	if p.IsUnlisted {
-		n.log.Warn("the layout does not list this name, so the node joins as a new member and stores nothing until foci node add adds it",
+		n.log.Warn("the layout does not list this name, so the node joins as a new member and stores nothing until you run foci node add",
 			"name", n.cfg.Name, "epoch", l.Epoch)
 	}
 	if p.Action == startup.Refuse || !p.Node.IsZero() {

@@ -46,7 +46,7 @@ type door struct {
 	http    *http.Client
 }
 
-// newDoor starts a cluster of the usual size, and a server of that cluster.
+// newDoor starts a cluster of usualNodes nodes, and an S3 gateway for that cluster.
 func newDoor(t *testing.T, changes ...func(*Config)) *door {
 	t.Helper()
 	return newDoorOn(t, startCluster(t, usualNodes), changes...)

@@ -25,7 +25,7 @@ func TestRevocationsOnFullDisks(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		o, ctx := newOutage(t), t.Context()
-		s := o.s.cfg.Session // An administrator acts with this session. The gateway makes its own view of it ordinary.
+		s := o.s.cfg.Session // This session may use the reserve for revocations. The gateway uses a view with Ordinary set.
 		users, settings := account.Users{Session: s}, catalog.New(s, time.Now)
 		o.bucket("full")
 		o.store("/full/k", "content")

@@ -92,8 +92,8 @@ func (s *Server) runRules(ctx context.Context, now time.Time) error {
 	return run.Continue(ctx)
 }
 
-// advance moves the calendar. A moment passes even without a day, because a rule with a date spares an object that was
-// written at the start of the run.
+// advance moves the calendar forward. It also sleeps briefly, even if days is 0, because a rule with a date skips an
+// object that was written at the instant when the run starts.
 func (s *sandbox) advance(days int) {
 	s.day.Add(int64(days))
 	time.Sleep(time.Millisecond)

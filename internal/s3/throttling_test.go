@@ -30,7 +30,7 @@ func newThrottledDoor(t *testing.T) *throttledDoor {
 	return d
 }
 
-// limit sets a limit, and waits until the caches have expired and all debts are paid.
+// limit sets a limit, and waits until the caches have expired and earlier requests have stopped counting against it.
 func (d *throttledDoor) limit(kind throttle.Kind, name string, l throttle.Limit) {
 	d.t.Helper()
 	d.check(throttle.Store{Session: d.s.s}.Set(d.t.Context(), throttle.Subject{Kind: kind, Name: name}, l))

@@ -21,7 +21,7 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// TestUsersAreKnownWithinASecond: each server refuses or admits what was changed.
+// TestUsersAreKnownWithinASecond checks that each server applies a change to a user once its cache has expired.
 func TestUsersAreKnownWithinASecond(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

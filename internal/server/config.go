@@ -17,14 +17,14 @@ import (
 
 // Config describes the start of a server.
 type Config struct {
-	// Host supplies the network, the files, the clock and the environment. The zero value means those of the process.
+	// Host supplies the network, the files, the clock and the environment. The zero value selects the process's own.
 	Host hostenv.Host
 
 	// File is the path of the configuration file. The default is foci.toml, if that file exists.
 	File string
 	// Override, unless it is nil, changes the settings each time that they are read from File.
 	Override func(*settings.Node) error
-	// Disks holds the list of disks, if there is one, and the choices of a first start.
+	// Disks holds the list of disks, if there is one, and the options for the first start.
 	Disks container.Flags
 	// FallbackS3 is the address of the S3 gateway if the settings have none. The server starts without S3 if
 	// that address is in use.
@@ -90,7 +90,7 @@ func (s *Server) readSettings() (settings.Node, error) {
 	return s.complete(c)
 }
 
-// complete adds the results of the start to the operator's settings, and validates the settings.
+// complete adds the values that the start has determined to the operator's settings, and validates the result.
 func (s *Server) complete(c settings.Node) (settings.Node, error) {
 	c.Machine, c.Zone = cmp.Or(s.placing.Machine, c.Machine), cmp.Or(s.placing.Zone, c.Zone)
 	if s.prepared != nil {

@@ -12,7 +12,7 @@ import (
 func (s *Server) Reload() {
 	select {
 	case s.reloads <- struct{}{}:
-	default: // The waiting request will read the same files.
+	default: // A reload is already pending, and will read the same files.
 	}
 }
 

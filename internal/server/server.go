@@ -30,7 +30,7 @@ type Server struct {
 	stop    context.CancelFunc
 	reloads chan struct{} // reloads holds a request of [Server.Reload] that has not been served.
 
-	settings settings.Node // settings has the values of the start, without those of a reload.
+	settings settings.Node // settings holds the settings at the start. A reload does not change them.
 	log      *slog.Logger
 	levels   *event.Filter
 	audit    *audit.Log
@@ -131,8 +131,9 @@ func (s *Server) newNode(cfg node.Config) (*node.Node, error) {
 	return n, nil
 }
 
-// Done returns a channel that is closed when the server must stop: the context of its start has ended, or its new cluster
-// has taken the address of another cluster's member. The server serves until [Server.Close] is called.
+// Done returns a channel that is closed when the server must stop. That happens when the context of the start ends, or
+// when the server has created a cluster at the address of another cluster's member. The server keeps serving until
+// [Server.Close] is called.
 func (s *Server) Done() <-chan struct{} { return s.ctx.Done() }
 
 // Close stops the server. If the server has closed [Server.Done] by itself, Close returns the reason. Call Close only once.

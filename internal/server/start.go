@@ -12,13 +12,13 @@ import (
 	"github.com/foci-store/foci/internal/transport/interfaces"
 )
 
-// This file has the ways to start a server. They differ in how they prepare the node's directory.
+// This file contains the functions that start a server. They differ in how they prepare the node's directory.
 
-// ErrNotServed is the error of a start whose context has ended while a new cluster waited to serve.
+// ErrNotServed is returned if the context of a start ends while a new cluster is waiting to serve.
 var ErrNotServed = container.ErrNotServed
 
-// Start starts the server of foci serve, and returns when the server serves. The end of ctx cancels the start, and later
-// closes [Server.Done]. The caller must call [Server.Close].
+// Start starts the server of foci serve, and returns once the server is serving. If ctx ends during the start, the start
+// is canceled. If ctx ends later, [Server.Done] is closed. The caller must call [Server.Close].
 func Start(ctx context.Context, cfg Config) (*Server, error) {
 	s := &Server{cfg: cfg}
 	given, err := cfg.given()
@@ -38,8 +38,9 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 	return s, nil
 }
 
-// Survive removes the lost hardware from the cluster of the disks in cfg, after cfg.Disks.Confirm has agreed. It runs the
-// node without listeners, and stops the node before it returns. It passes the reason for each unused disk to unused.
+// Survive removes the lost hardware from the cluster to which the disks in cfg belong, after cfg.Disks.Confirm has
+// agreed. It runs the node without listeners, and stops the node before it returns. For each disk that the node does not
+// use, Survive calls unused with the reason.
 func Survive(ctx context.Context, cfg Config, unused func(why error)) error {
 	s := &Server{cfg: cfg}
 	given, err := cfg.given()
@@ -88,7 +89,8 @@ func checkKeyPair(cert, key string) error {
 	return nil
 }
 
-// abandonDisks forgets the addresses of a start with a list of disks that has failed with err. It returns the error to show.
+// abandonDisks cleans up after a start with a list of disks has failed with err. It makes the node forget the addresses
+// of that start, and returns the error to show to the user.
 func (s *Server) abandonDisks(err error) error {
 	if errors.Is(err, ErrNotServed) {
 		return err
@@ -100,7 +102,7 @@ func (s *Server) abandonDisks(err error) error {
 		}
 	}
 	if forgetErr := s.prepared.ForgetAddresses(); forgetErr != nil {
-		s.log.Warn("the next start needs --addr, because the node cannot forget this address", "err", forgetErr)
+		s.log.Warn("the next start needs --addr, because the saved address could not be removed", "err", forgetErr)
 	}
 	return err
 }

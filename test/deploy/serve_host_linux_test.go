@@ -162,8 +162,9 @@ func (h *host) awaitStatus(texts ...string) (out string) {
 	return out
 }
 
-// awaitSpareMachine waits until the cluster is healthy and would keep serving without any one machine, and until
-// foci status shows the texts. No text can stand for that tolerance, because the row "keeps data" has the same words.
+// awaitSpareMachine waits until the cluster is healthy and would keep serving without any one machine, and until foci
+// status shows the texts. It reads the tolerance from the JSON output, because in the text output the row "keeps data"
+// has the same words.
 func (h *host) awaitSpareMachine(texts ...string) {
 	h.t.Helper()
 	until(h.t, "the cluster tolerates the failure of a machine", func() error {

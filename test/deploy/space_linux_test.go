@@ -66,8 +66,8 @@ func (h *host) room() int64 {
 
 // fill stores objects until the cluster is full, and returns their size.
 func (h *host) fill(user s3User) (stored int64) {
-	// Objects land on random disks, so a disk with n objects fills up early or late by about 1/√n. The objects are
-	// therefore only a little larger than the smallest that a code applies to.
+	// Objects land on random disks, so the time at which a disk with n objects fills up varies by a fraction of about
+	// 1/√n. To keep n high, the objects are only a little larger than the minimum size for erasure coding.
 	data := make([]byte, record.MinCoded*5/4)
 	_, _ = rand.Read(data)
 	put := func() bool {
@@ -82,8 +82,8 @@ func (h *host) fill(user s3User) (stored int64) {
 		if put() {
 			continue
 		}
-		// A nearly full disk compacts a segment, and refuses writes while it holds both the segment and the copy. That
-		// is a tiny part of a real disk, but more than half of these disks.
+		// A nearly full disk compacts a segment, and refuses writes while it holds both the segment and the copy. The two
+		// files take a tiny part of a real disk, but more than half of a disk in this test.
 		h.foci("compact --wait")
 		if !put() {
 			return stored

@@ -49,7 +49,7 @@ func TestJobStore(t *testing.T) {
 		testRules(t, s)
 		testJobRecords(t, s)
 
-		// A confirmed marker is the same bucket.
+		// A bucket does not count as removed after its marker has been confirmed.
 		ctx := t.Context()
 		check(t, c.Stop(2))
 		checked(s.Session.RegisterBucket(ctx, "confirmed"))(t)

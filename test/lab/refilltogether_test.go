@@ -13,7 +13,8 @@ import (
 // TestRecoveryByEqualTables refills an emptied disk by two equally good route tables, each
 // limited to the same rate: both carry their part.
 //
-// Only the full scenario compares the parts, which are equal only if the networks limit the throughput, not the CPU.
+// Only the full scenario compares the parts, because they are equal only if the networks, not the CPU, are the
+// bottleneck.
 func TestRecoveryByEqualTables(t *testing.T) {
 	parallelUnlessFull(t)
 	const objects, size = 64, 1 << 20

@@ -72,7 +72,8 @@ func TestTwoDays(t *testing.T) {
 	})
 }
 
-// objectExpires saves CPU time by storing the rule at a time from which a run, every 23 hours, falls just after the expiry.
+// objectExpires checks that a lifecycle rule deletes an object. The rules run every 23 hours. To save CPU time, the step
+// that stores the rule is timed so that a run falls just after the expiry.
 func (l *timeline) objectExpires() {
 	t := l.t
 	b := makeBucket(t, l.server.S3(0), "logs", minio.MakeBucketOptions{})

@@ -12,7 +12,8 @@ import (
 )
 
 // Deleted data leaves tombstones, emptied chunks and reference records, some of which must stay for over a week. The
-// server runs only briefly each day, as a laptop or a backup machine does. Its days off cost no CPU time.
+// server runs only briefly each day, as a laptop or a backup machine does. The time in which the server is off costs no
+// CPU time.
 func TestDeletedDataLeavesNoRecords(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()

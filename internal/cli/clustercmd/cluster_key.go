@@ -104,7 +104,8 @@ func changeKeys(a *command.App, c *cobra.Command, change func(context.Context, *
 			return err
 		}
 		if len(f.keys) == 1 {
-			// Success must mean that the removed key is refused, and a node uses its cached keys for this long.
+			// A node keeps using its cached keys for this long. Wait, so that success means that the removed key is
+			// refused.
 			time.Sleep(auth.ReloadInterval)
 		}
 		return a.Print(f, func() error { return a.Line("%s", message) })

@@ -95,7 +95,7 @@ func TestGrowthAsAdvised(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
 	bubble.Run(t, "new disk in a group", func(t *testing.T) { endGrowth(t, clitest.StartGroups, growthAdvice) })
-	// The second disk of an automatic cluster holds a second replica, so it must replace the first disk.
+	// A second disk in an automatic cluster would only hold a second replica, so the new disk must replace the first.
 	bubble.Run(t, "larger disk", func(t *testing.T) { endGrowth(t, clitest.StartNodes, replaceAdvice...) })
 	bubble.Run(t, "deletion", func(t *testing.T) { endGrowth(t, clitest.StartNodes, deleteAdvice...) })
 }

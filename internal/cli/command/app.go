@@ -28,8 +28,9 @@ type App struct {
 	// FOCI_REMOTE and HOME. Nil means the environment of the process.
 	Env map[string]string
 
-	// OwnsProcess reports that the command is the whole process. Only then does a server subscribe to SIGHUP, manage the
-	// process's memory and report to systemd. Otherwise each value from Hangups, which may be nil, stands for a SIGHUP.
+	// OwnsProcess reports whether the command has the process to itself. Only then does a server subscribe to SIGHUP,
+	// manage the process's memory and report to systemd. Otherwise the server treats each value from Hangups as a SIGHUP.
+	// Hangups may be nil.
 	OwnsProcess bool
 	Hangups     chan os.Signal
 	// Network opens the command's connections and listeners. Nil means the operating system's network.

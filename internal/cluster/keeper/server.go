@@ -90,7 +90,8 @@ func (s *server) start(heartbeat time.Duration) error {
 		c.LogLevel = "OFF"
 	}
 	st := panicFreeStore{s.store, s.storageFailed}
-	// An idle leader reads its last entry for every message to a follower, and an entry is a whole layout.
+	// Cache the last entry. An idle leader reads that entry for every message to a follower, and each entry holds a
+	// complete layout.
 	entries, err := raft.NewLogCache(1, st)
 	if err != nil {
 		return err

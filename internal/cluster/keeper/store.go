@@ -73,7 +73,8 @@ func openStore(files *vfs.Waiting, dir string, node foci.NodeID, lineage foci.Bi
 		FS: s.files, FormatMajorVersion: format, Cache: cache, MemTableSize: 256 << 10, MaxOpenFiles: 16,
 		CompactionConcurrencyRange: func() (int, int) { return 1, 1 }, Logger: s,
 	}
-	// The default scheduler wakes ten times a second to see whether the allowed concurrency has risen. It never does here.
+	// The default scheduler wakes ten times a second to see whether the allowed concurrency has risen. The keeper's
+	// concurrency is fixed, so those checks would waste CPU time.
 	opts.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
 	err := s.guard(func() (err error) {
 		s.db, err = pebble.Open(dir, opts)

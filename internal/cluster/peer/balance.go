@@ -11,9 +11,10 @@ import (
 	"github.com/foci-store/foci/internal/core/quorum"
 )
 
-// The data shards of a code lie on only some of the disks. While downloads wait for those disks, a read of a complete chunk
-// uses the parity shards on less busy local disks instead. This costs a decoding, but no additional bytes. A parity shard
-// on another node is never preferred, because this process knows too little about the load of that node's disks.
+// The data shards of a code lie on only some of the disks. While downloads wait for those disks, a read of a complete
+// chunk uses the parity shards on less busy local disks instead. Such a read needs decoding, but transfers no extra
+// bytes. A parity shard on another node is never preferred, because this process knows too little about the load of that
+// node's disks.
 
 const (
 	// parityPenalty is added to the reads of a parity shard's disk, so that equally busy disks cause no decoding.
@@ -59,8 +60,8 @@ func (p *Peer) balanceShards(bucket string, id foci.ID) (last []foci.Group, end 
 	return last, func() { p.shardReads.end(disks, positions[:needed]) }
 }
 
-// begin orders the positions of a code by preference, and counts a read for the first needed ones. A parity shard
-// can precede a data shard only if mayPrefer is true at its position.
+// begin returns the shard positions in order of preference, and counts one read on each disk of positions[:needed]. A
+// parity shard can precede a data shard only if mayPrefer is true at the parity shard's position.
 func (r *shardReads) begin(disks []foci.BackendID, needed int, mayPrefer []bool) (positions []int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -16,8 +16,8 @@ const (
 	// chunksPerDisk gives a disk two full batches of shards: one that is being written, and the next.
 	chunksPerDisk = 7
 	maxLoans      = 28
-	// remoteLoans limits the data of borrowed chunks that crosses the network, in chunks. It is the size of one send
-	// window. Further chunks would only wait in that window.
+	// remoteLoans limits how much borrowed data may cross the network, measured in chunks. The limit equals one send
+	// window, because any further chunks would only wait to be sent.
 	remoteLoans = txn.DefaultWindow / foci.MaxPayload
 	// chunkMemory is the memory of one chunk and its shards.
 	chunkMemory = 3 * foci.MaxPayload
@@ -41,8 +41,8 @@ func (p *Peer) UploadLoans() *Loans { return &p.uploadLoans }
 // DownloadLoans returns the loans of all downloads of this process.
 func (p *Peer) DownloadLoans() *Loans { return &p.downloadLoans }
 
-// Limit returns how many chunks may be lent at a time. It grows with the disks of this process, and shrinks with the
-// share of the disks that only the network reaches. It is zero for a process without disks.
+// Limit returns how many chunks may be lent at a time. The limit grows with the number of local disks, and shrinks as the
+// share of disks on other nodes grows. The limit is zero for a process without disks.
 func (s *Loans) Limit() int {
 	l := s.peer.Layout()
 	if l == nil || s.peer.cfg.Mesh.Role != foci.RoleData {
@@ -61,7 +61,7 @@ func (s *Loans) Limit() int {
 	return int(min(loansFor(local, remote), loanLimit()))
 }
 
-// loansFor returns the loans of a node with the given numbers of disks on itself and on other nodes.
+// loansFor returns how many chunks a node may lend, given the numbers of local disks and of disks on other nodes.
 func loansFor(local, remote int64) int64 {
 	if remote == 0 {
 		return local * chunksPerDisk

@@ -9,13 +9,13 @@ import (
 // Options are the options of a client or a session that only Foci's own code may set, because a wrong value can
 // lose data. Set them with [With].
 type Options struct {
-	// Ordinary keeps writes out of the room that a full disk reserves for revocations. Set it for a write that only
-	// adds access, and for the requests of S3 users, so that neither can use up that room.
+	// Ordinary prevents writes from using the space that a full disk reserves for revocations. Set it for writes that
+	// only add access, and for the requests of S3 users, so that neither can use up the reserve.
 	Ordinary bool
 
 	// Witnesses lets a read without a quorum return one replica's record, if the witness confirms that record. Such a
-	// read misses no acknowledged write, but may see an unfinished write that a later read does not see. It may
-	// therefore fill a cache, but must not decide that a change is unnecessary.
+	// read misses no acknowledged write, but may see an unfinished write that a later read does not see. The result may
+	// therefore fill a cache, but must not be used to decide that a change is unnecessary.
 	Witnesses bool
 
 	// AmongNodes declares that only the cluster's nodes compete for the locks of a lock session. The session then

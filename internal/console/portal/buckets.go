@@ -33,7 +33,7 @@ func (v *visit) Buckets() console.Buckets {
 	if v.view.client.Rights.Allows(rights.Admin, "") {
 		return &personBuckets{visit: v, admin: true, native: console.NativeBuckets{Session: v.view.own}}
 	}
-	// A person who is not an administrator must not use up the room for revocations.
+	// A person who is not an administrator must not use up the disk space that is reserved for revocations.
 	ordinary := peer.With(v.users.Session, peer.Options{Ordinary: true})
 	return &personBuckets{visit: v, native: console.NativeBuckets{Session: ordinary}}
 }

@@ -121,7 +121,7 @@ func testExpiry(t *testing.T, s *site) {
 	s.addUser(t, "edith", "")
 	b, left := s.browser(t).login("edith"), s.browser(t).login("edith")
 	left.post("/logout").wantRedirect("/login")
-	// A logout outlasts its session, because a node with a slow clock still needs it.
+	// The record of a logout outlasts its session, because a node with a slow clock still needs the record.
 	logouts, limit := s.portals[0].logouts, time.Now().Add(-logoutMargin)
 	old, recent := &session{ID: "old", Expires: limit}, &session{ID: "recent", Expires: limit.Add(tidyInterval + time.Minute)}
 	must(logouts.add(t.Context(), old))

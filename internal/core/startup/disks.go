@@ -129,9 +129,9 @@ func (d *decision) separate(blank, used []*Dir, lost int) (fresh []*Dir) {
 	return fresh
 }
 
-// createDisks gives the fresh directories to the disks that do not exist, the largest first, unless the layout
-// names a disk's directory. Any other disk without a path stays missing, because creating that disk again would disown
-// a disk that may only be unplugged.
+// createDisks assigns the fresh directories to the disks that do not exist. A disk gets the directory that the layout
+// names for it, and the remaining directories are assigned largest first. Any other disk without a path stays missing,
+// because creating that disk again would disown a disk that may only be unplugged.
 func (d *decision) createDisks(own []Disk, fresh []*Dir) {
 	slices.SortStableFunc(own, func(a, b Disk) int { return cmp.Compare(b.Size, a.Size) })
 	own = append(filter(own, func(disk Disk) bool { return !disk.IsVacant }), filter(own, func(disk Disk) bool { return disk.IsVacant })...)

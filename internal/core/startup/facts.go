@@ -19,8 +19,8 @@ type Facts struct {
 	// Founded is the first layout of a cluster that this node is founding. It is nil until the caller has performed [Found],
 	// or until the pods have agreed on that layout.
 	Founded *Layout
-	// Fallback is the layout in the Secret that the operator has given to the pods, or nil. It serves a cluster that has
-	// never run, so a pod uses it only if no other node responds.
+	// Fallback is the layout in the Secret that the operator has given to the pods, or nil. This layout is meant for a
+	// cluster that has never run, so a pod uses it only if no other node responds.
 	Fallback *Layout
 }
 

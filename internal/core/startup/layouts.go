@@ -208,7 +208,7 @@ func (d *decision) join() error {
 	return nil
 }
 
-// fallback returns nil unless [Facts.Fallback] belongs to the pods' cluster, and lists the pod.
+// fallback returns [Facts.Fallback] if that layout belongs to the pods' cluster and lists this pod, and otherwise nil.
 func (d *decision) fallback() *Layout {
 	if l := d.Fallback; l != nil && l.Origin == d.Request.Origin {
 		if _, isListed := l.nodeNamed(d.plan.Name); isListed {
@@ -235,7 +235,8 @@ func (d *decision) refuseNamesake() error {
 // existing cluster, and the number of disks decides the redundancy.
 func (d *decision) found() error {
 	r, h := &d.Request, &d.Home
-	// A new key separates a new cluster from the former peers of a node that has lost its data. A certificate does not.
+	// If a node loses its data and creates a new cluster, the new key keeps the node's former peers out. A node with
+	// [tls] keeps its certificate, so its former peers would still be accepted.
 	if !r.Certified.IsZero() {
 		return invalid(h.Path, "the disks are empty, and a node with [tls] does not create a cluster by itself",
 			"copy layout.json from foci init --tls into this directory, or join a running cluster with "+r.Terms.Join)

@@ -95,7 +95,7 @@ func (r *rig) write(bucket, key, content string) {
 }
 
 func (r *rig) round() (backupplan.Memo, error) {
-	time.Sleep(time.Second) // Times identify backups and losses.
+	time.Sleep(time.Second) // Backups and losses are identified by their times, so each round needs a new time.
 	env := runner.Env{Job: r.job, Client: r.client, Log: testcluster.Logger(), Progress: r}
 	_, err := runRound(r.t.Context(), env, r.spec, r)
 	return backupplan.ParseMemo(r.memo), err

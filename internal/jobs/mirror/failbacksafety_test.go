@@ -106,7 +106,7 @@ func (d *drill) repeatedNonce() {
 	d.to.put("k", "one")
 	k := d.target.newKey(Work{Key: "k", Full: true})
 	s3Must(d.t, k.load(ctx))
-	time.Sleep(time.Second) // The first copy's second passes.
+	time.Sleep(time.Second) // The next version must fall in a later second than the first copy.
 	id := foci.Version{Time: time.Now().UnixNano(), Nonce: nonceOf(identityOf(&k.Copies[0]))}
 	_, err := d.src.Session.PutVersion(ctx, d.src.Name("k"), strings.NewReader("two"), 3, client.PutVersionOptions{ID: id})
 	s3Must(d.t, err)

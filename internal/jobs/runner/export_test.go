@@ -1,4 +1,4 @@
 package runner
 
-// Grace decides what a test may expect of a takeover.
+// Grace is how long after a takeover the former runner's requests may still arrive.
 const Grace = grace

@@ -193,7 +193,7 @@ func (s Store) latest(ctx context.Context, id string, saved State) (State, error
 	switch {
 	case err == nil && kept.Saved.After(saved.Saved):
 		return kept, nil
-	case !l.HasOneNode(): // With several nodes, a job writes every state, so an old state means that its node is down.
+	case !l.HasOneNode(): // With several nodes, a job saves every state, so an old state means that the job's node is down.
 		return saved, nil
 	}
 	// Return the error, because the old saved state alone would make a running job look stopped.

@@ -37,8 +37,8 @@ type Resealer struct {
 	// opened holds the gateway keys by their public keys, so that the process can repair a record that a
 	// node with a wrong cluster key has written.
 	opened map[string]hpke.PrivateKey
-	// public is the last result of currentKeys, and derivedFrom holds the cluster keys of that result. A derivation
-	// is too expensive to repeat at every check.
+	// public caches the last result of currentKeys, and derivedFrom holds the cluster keys from which that result was
+	// derived. Deriving the keys is too expensive to repeat at every check.
 	public      [][]byte
 	derivedFrom []auth.Key
 }

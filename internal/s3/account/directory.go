@@ -25,7 +25,7 @@ type Directory struct {
 
 	keys  *auth.Keys
 	users Users
-	// reader is like users, but may use witnesses. It must only fill the caches.
+	// reader is like users, but its reads may use witnesses. Use it only to fill the caches.
 	reader Users
 	open   bool // open reports whether the cluster has no key.
 
@@ -70,7 +70,7 @@ func NewDirectory(keys *auth.Keys, users Users) *Directory {
 	}
 }
 
-// withWitnesses returns the value for the field reader of a [Directory].
+// withWitnesses returns a copy of u whose reads may use witnesses. A [Directory] uses the copy as its reader.
 func (u Users) withWitnesses() Users {
 	u.Session = peer.With(u.Session, peer.Options{Witnesses: true})
 	return u

@@ -149,7 +149,7 @@ func (n *Node) Complete(c *settings.Node) {
 	}
 	c.Seeds = append(e.seeds(), c.Seeds...)
 	c.Addresses = e.addresses
-	if e.isListInFile { // The file also decides on S3 and the console.
+	if e.isListInFile { // The configuration file also determines whether S3 and the console are served.
 		return
 	}
 	host := "" // The empty host stands for all interfaces.

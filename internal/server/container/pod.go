@@ -172,7 +172,7 @@ func (p *Pod) fillVolume(ctx context.Context, c *cluster) error {
 	if blank := p.vol.state().Blank; blank != "" && c.Founders[r.Name].Volume == blank {
 		s.facts.Founded = summarize(c.layout)
 	}
-	// An error leaves the running cluster as the only source.
+	// After an error, the pod has no fallback, and can get a layout only from the running cluster.
 	if _, given, _ := p.localSources(); given != nil && len(given.layout.Nodes) > 0 {
 		s.facts.Fallback = summarize(given.layout)
 	}

@@ -15,7 +15,8 @@ type probation struct {
 	plan  *startup.Plan
 	facts *startup.Facts
 	calls chan net.Addr // calls holds the address of a foreign node whose call has not been examined.
-	// ctx is the context of [Node.Begin], and stop ends it. The cause is the error of [Node.End].
+	// ctx is the context that [Node.Begin] returns, and stop cancels it. If the node stops for a foreign node, [Node.End]
+	// returns the cause of that cancellation.
 	ctx  context.Context
 	stop context.CancelCauseFunc
 }
@@ -40,8 +41,8 @@ func (n *Node) Begin(ctx context.Context) context.Context {
 	return n.probation.ctx
 }
 
-// End stops the background tasks of a node that has stopped with err. It returns the reason if the context of
-// [Node.Begin] has ended early, and otherwise err.
+// End stops the background tasks of a node that has stopped with err. If a foreign node made the context of [Node.Begin]
+// end early, End returns that reason. Otherwise it returns err.
 func (n *Node) End(err error) error {
 	n.probation.stop(nil)
 	n.stop()

@@ -235,7 +235,8 @@ func (v *volume) saveUserKeys() error {
 	return v.write(userKeysFile, fmt.Appendf(nil, "access_key %s\nsecret_key %s\n", s.AccessKey, s.SecretKey))
 }
 
-// leavesCredential reports whether the node cannot sign an administrator's credential, and leaves that to the operator.
+// leavesCredential reports whether the operator must supply the administrator's credential, because the node has no key
+// to sign it.
 func (v *volume) leavesCredential() bool { return v.tls != settings.TLS{} && v.tls.IssuingKey == "" }
 
 func (v *volume) lacksCredential() bool {

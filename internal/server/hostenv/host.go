@@ -13,12 +13,12 @@ import (
 	"github.com/foci-store/foci/internal/transport/network"
 )
 
-// Host is a machine, and the user who runs Foci on it. The zero value of each field means that of the process.
+// Host describes a machine, and the user who runs Foci on it. A zero field selects the process's own value.
 type Host struct {
 	// Network opens connections and listeners.
 	Network network.Network
-	// FS holds the node's directory and its disks. It must show the operating system's files, because settings and keys
-	// are read from those.
+	// FS holds the node's directory and its disks. FS must be backed by the operating system's files, because settings
+	// and keys are read directly from the operating system.
 	FS vfs.FS
 	// Now is the node's wall clock, in Unix nanoseconds.
 	Now func() int64

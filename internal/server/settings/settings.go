@@ -39,8 +39,9 @@ type Node struct {
 	// path is resolved against the directory of the configuration file, which is also the default.
 	Dir string `toml:"dir,omitempty"`
 
-	// Disks is a list of disks, as on the command line of foci serve, which replaces it. The paths are relative to the
-	// configuration file. With this list, the node serves S3 and the console only if S3 and Console say so.
+	// Disks is a list of disks, like the arguments of foci serve. A list on the command line takes precedence. The paths
+	// are relative to the configuration file. With this list, the node serves S3 and the console only if the fields S3
+	// and Console enable them.
 	Disks []string `toml:"disks,omitempty"`
 
 	// AllowSystemDisk has the effect of the flag --allow-system-disk. It needs a list of disks.

@@ -24,9 +24,9 @@ const (
 
 // SweepOptions configures a [Sweep].
 type SweepOptions struct {
-	// Want selects records among the live and undecided codable records, and the shards and stubs in an object's history.
-	// The index lacks the bucket of a chunk and of a long name.
-	// Want then gets an empty Bucket, and is called again when the bucket is known.
+	// Want selects records. The candidates are the codable records that are live or [Undecided], and the shards and stubs
+	// in an object's history. The index does not store the bucket of a chunk or of a long name. For such a record, Want
+	// first gets an empty Bucket, and is called again when the bucket is known.
 	Want func(*HeldRecord) bool
 	// Count, unless it is nil, is called for each selected record before the first record is returned.
 	Count func(*HeldRecord)

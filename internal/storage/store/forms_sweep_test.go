@@ -120,8 +120,8 @@ func TestSweepPassesDamagedHeads(t *testing.T) {
 	}
 }
 
-// A replica that has missed a version learns later that the version before it is a noncurrent version. No record is stored
-// for that older version then, so a sweep that omitted it would leave it as a full copy.
+// A replica that has missed a version learns only later that the previous version is noncurrent. The replica stores no
+// new record for the previous version at that point, so that version would stay a full copy if the sweep omitted it.
 func TestSweepOffersUndecidedVersions(t *testing.T) {
 	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))

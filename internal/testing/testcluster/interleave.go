@@ -10,6 +10,6 @@ import (
 // before f has returned. A test can therefore run a write between two reads of one operation.
 func AfterFirstStat[S peer.Scoped[S]](session S, f func()) S {
 	w := &peer.Watch{AfterRead: sync.OnceFunc(f)}
-	w.Seal() // A sealed Watch that has seen nothing leaves the writes as they are.
+	w.Seal() // A sealed Watch that has recorded no reads adds no condition to writes.
 	return peer.With(session, peer.Options{Watch: w})
 }

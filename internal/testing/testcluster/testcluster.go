@@ -38,8 +38,8 @@ var MasterKeys = keyring.Generate(keyring.Default, NamedKey)
 
 // Config describes a cluster. The zero value means three machines with one disk each.
 type Config struct {
-	// Tables lists, for each node, the route tables in which the node has an address. The default is one address for each
-	// element of Disks.
+	// Tables lists, for each node, the route tables in which the node has an address. By default, there is one node for
+	// each element of Disks, and each node has one address.
 	Tables [][]foci.Table
 	// Disks lists the size limits of each node's disks, with 0 for no limit. The default is one disk without a limit.
 	Disks [][]int64
@@ -48,8 +48,8 @@ type Config struct {
 	// Change, unless it is nil, adjusts a node's configuration before the node starts.
 	Change func(i int, cfg *node.Config)
 
-	// Groups, unless it is zero, selects manual placement instead of Disks. It is the number of groups, which are all
-	// default groups. The nodes are assigned to them in turn.
+	// Groups is the number of manual groups, or zero for automatic placement. Set it instead of Disks. All groups are
+	// default groups, and the nodes are assigned to them round-robin.
 	Groups int
 	// Aligned gives the nth node of each group the same token range. The groups must have equal sizes.
 	Aligned bool

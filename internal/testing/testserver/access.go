@@ -14,8 +14,9 @@ import (
 	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
-// This file has the ways in which a test's own host reaches the cluster. The URLs are those of the default settings, so
-// they are known while a machine is down. After a change of those settings, ask Cluster.Servers.
+// This file contains the methods through which a test reaches the cluster from its own host. The URLs follow from the
+// default settings, so they are known while a machine is down. If a test changes those settings, get the URLs from
+// Cluster.Servers.
 
 // Credential returns the path of an administrator's credential.
 func (c *Cluster) Credential() string { return filepath.Join(c.Dir(0), credential.AdminFile) }

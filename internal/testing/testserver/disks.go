@@ -115,7 +115,8 @@ type deviceInfo struct {
 	device uint32
 }
 
-// DeviceID converts a major and a minor number, because Pebble has no constructor for its type.
+// DeviceID builds the ID from a major and a minor number with an unsafe conversion, because Pebble has no constructor for
+// the type.
 func (i deviceInfo) DeviceID() pebblevfs.DeviceID {
 	numbers := [unsafe.Sizeof(pebblevfs.DeviceID{}) / 4]uint32{1, i.device}
 	return *(*pebblevfs.DeviceID)(unsafe.Pointer(&numbers))

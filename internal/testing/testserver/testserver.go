@@ -2,7 +2,8 @@
 // machine, and with --join on the others. The servers have automatic placement, the default settings and timers, the S3
 // gateway, the console with its API, and the jobs. Each machine has its own address, host name, home directory and disks.
 //
-// The packages that package server imports cannot use testserver, and test with package testcluster instead.
+// A package that package server imports cannot use testserver, because the imports would form a cycle. Test such a
+// package with package testcluster.
 //
 // A [Cluster] is not safe for concurrent use. Set FOCI_TEST_LOG to see the servers' logs.
 package testserver

@@ -99,8 +99,9 @@ func (c *Certificates) current() *certSet {
 	return c.cur.Load()
 }
 
-// hasNewKeys reports whether the cluster keys have changed since the last reload; c.mu is held. The keys limit the
-// checks of their file themselves. A second delay here would let a node report keys that its handshakes do not use yet.
+// hasNewKeys reports whether the cluster keys have changed since the last reload; c.mu is held. It has no rate limit,
+// because [Keys] already limits how often the key file is checked. A second delay here would let a node report keys that
+// its handshakes do not use yet.
 func (c *Certificates) hasNewKeys(now time.Time) bool {
 	s, ok := c.source.(*keySource)
 	return ok && !slices.Equal(s.keys.All(now), s.stamped)

@@ -68,7 +68,8 @@ func fast() Timing {
 
 var incarnations atomic.Int64
 
-// nextIncarnation is above all that the test has got before, and not ahead of the test's clock by much.
+// nextIncarnation returns an incarnation that is higher than the test's earlier incarnations, and only slightly ahead of
+// the test's clock.
 func nextIncarnation() foci.Incarnation {
 	return foci.Incarnation(time.Now().UnixMilli() + incarnations.Add(1))
 }

@@ -325,7 +325,7 @@ type callResult struct {
 // Call sends a request and waits for the complete reply, including the body. If ctx ends first, Call
 // returns the context's cause as an error of kind Canceled.
 func Call(ctx context.Context, to Sender, class foci.Class, method wire.Method, head, body []byte) (*Reply, error) {
-	// A channel that carried the result would cost a second allocation.
+	// The channel only signals the end, because a channel that carried the result would cost a second allocation.
 	q := &Request{Class: class, Method: method, Head: head, Body: body, ended: make(chan struct{})}
 	if err := to.Send(q); err != nil {
 		return nil, err
