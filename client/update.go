@@ -76,6 +76,8 @@ func (u *update) run(ctx context.Context, change func([]byte, *Info) ([]byte, er
 	watch := u.s.client.watch()
 	var err error
 	for old := last.take(u.name, u.s.client.peer.Now()); ; old = nil {
+		// A cached snapshot may be stale unless it is newer than this call. A coarse clock can give both the same time.
+		mayBeStale := old != nil && old.validAt <= u.calledAt
 		if old == nil {
 			if old, err = u.read(ctx); err != nil {
 				return Result{}, annotate("update", u.name, err)
@@ -88,8 +90,8 @@ func (u *update) run(ctx context.Context, change func([]byte, *Info) ([]byte, er
 		if !isChanged {
 			next.content, err = change(old.content, &next.info)
 		}
-		if (isChanged || err != nil) && old.validAt < u.calledAt {
-			continue // The cached snapshot predates this call and may be stale.
+		if (isChanged || err != nil) && mayBeStale {
+			continue
 		}
 		if isChanged {
 			err = watch.Conflict()

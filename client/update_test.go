@@ -3,6 +3,7 @@ package client_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -287,6 +288,27 @@ func TestCompetingUpdates(t *testing.T) {
 		n, err := strconv.ParseInt(string(get(t, s, "n", client.GetOptions{})), 10, 64)
 		if err != nil || n < made.Load() || n > made.Load()+unknown.Load() {
 			t.Errorf("%d, %v: %d were made, and %d may have been", n, err, made.Load(), unknown.Load())
+		}
+	})
+}
+
+// Without latency, the cached snapshot has the same time as the call, as it can with a coarse clock.
+func TestUpdateRereadsASnapshotOfTheSameInstant(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		bubble.Host(t).SetLatency(0)
+		s, other := c.dial(client.SessionOptions{}), c.dial(client.SessionOptions{})
+		updated(t, s, "k", add("old"))
+		putPlain(t, other, "k", "new")
+		_, err := s.Update(t.Context(), name("k"), client.UpdateOptions{}, func(old []byte, _ *client.Info) ([]byte, error) {
+			if string(old) != "new" {
+				return nil, fmt.Errorf("the update sees %q", old)
+			}
+			return old, nil
+		})
+		if err != nil {
+			t.Error(err)
 		}
 	})
 }
