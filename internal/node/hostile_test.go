@@ -254,6 +254,7 @@ func TestForwardRefused(t *testing.T) {
 // serves checks that a good put is taken, and found again.
 func serves(t testing.TB, l *layout.Layout, k *mesh.Link) {
 	t.Helper()
+	time.Sleep(time.Millisecond) // The new version must be later than all stored versions.
 	s := store(l, "key", "good")
 	if _, err := call(t, k, s); err != nil {
 		t.Fatal(err)

@@ -3,11 +3,11 @@ package s3
 import (
 	"context"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/testing/bubble"
 )
@@ -26,7 +26,7 @@ func (c watchedContext) Value(key any) any {
 
 // when returns a context that calls action once, at the first step at which reached is true.
 func when(ctx context.Context, reached func() bool, action func()) context.Context {
-	var once sync.Once
+	var once wait.Once
 	return watchedContext{ctx, func() {
 		if reached() {
 			once.Do(action)

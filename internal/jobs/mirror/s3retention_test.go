@@ -4,13 +4,13 @@ import (
 	"maps"
 	"net/http"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/testing/s3fault"
 )
 
@@ -35,15 +35,16 @@ func s3ExtendedMeanwhile(rig func(client.BucketSettings) *s3Rig) {
 		bypass := s.With(client.SessionOptions{BypassGovernance: true})
 		s3Must(t, bypass.SetRetention(ctx, r.src.Name(key), "", c.mode, until.Add(time.Hour)))
 
-		extend := sync.OnceFunc(func() {
+		var once wait.Once
+		extend := func() {
 			o := minio.PutObjectRetentionOptions{Mode: &governance, RetainUntilDate: &extended}
 			if err := r.to.Client.PutObjectRetention(ctx, r.to.name, key, o); err != nil {
 				t.Error(err)
 			}
-		})
+		}
 		r.proxy.Inject(s3fault.Match{}, s3fault.Before(func(req *s3fault.Request) {
 			if req.Key == key && req.URL.Query().Has(c.request) {
-				extend()
+				once.Do(extend)
 			}
 		}))
 		w := Work{Key: key, Updated: []foci.Version{r.currentID(key)}}
@@ -68,7 +69,7 @@ func s3RenewedMeanwhile(rig func(client.BucketSettings) *s3Rig) {
 	renewed := until.Add(time.Hour)
 	s3Must(t, r.src.Session.SetRetention(ctx, r.src.Name("k"), "", client.Compliance, until))
 
-	renew := sync.OnceValue(func() error {
+	renew := wait.OnceValue(func() error {
 		mode := minio.Governance
 		return r.to.Client.PutObjectRetention(ctx, r.to.name, "k", minio.PutObjectRetentionOptions{Mode: &mode, RetainUntilDate: &renewed})
 	})

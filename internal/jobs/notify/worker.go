@@ -3,11 +3,11 @@ package notify
 import (
 	"context"
 	"crypto/rand"
-	"sync"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/jobs/runner"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
@@ -40,7 +40,7 @@ type worker struct {
 	owner   *ownerCheck
 	history history
 
-	mu sync.Mutex
+	mu wait.Mutex
 	// through is the job's saved Through, and throughRead is when the worker read it.
 	through, throughRead time.Time
 }

@@ -6,13 +6,13 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 )
 
@@ -44,7 +44,7 @@ func Check(ctx context.Context, s *client.Session, limit int, now time.Time) (pr
 	gaps, _, gapsErr := c.gaps().Get(ctx, "")
 	buckets = slices.AppendSeq(buckets[:min(len(buckets), limit)], maps.Keys(gaps))
 	slices.Sort(buckets)
-	usages := sync.OnceValues(func() (map[string]client.Usage, error) { return s.Usages(ctx) })
+	usages := wait.OnceValues(func() (map[string]client.Usage, error) { return s.Usages(ctx) })
 	problems, err = gather(slices.Compact(buckets), func(bucket string) (*Problem, error) {
 		r, err := c.read(ctx, bucket)
 		if foci.KindOf(err) == foci.Corrupt {

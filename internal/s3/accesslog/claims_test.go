@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
@@ -39,7 +39,7 @@ func (c steppedContext) Value(key any) any {
 // interleave runs inner at the given step of outer, and reports whether outer has that many steps.
 func interleave(ctx context.Context, step int64, outer, inner func(context.Context)) (reached bool) {
 	var steps atomic.Int64
-	var once sync.Once
+	var once wait.Once
 	outer(steppedContext{ctx, func() {
 		if steps.Add(1) >= step {
 			once.Do(func() {

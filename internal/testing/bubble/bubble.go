@@ -23,6 +23,10 @@ var Start = time.Date(2035, time.January, 1, 12, 0, 0, 0, time.UTC)
 // IP is the address at which other hosts reach the test's own host.
 const IP = "10.0.0.1"
 
+// Latency is the latency of a network that has a cluster. Code takes no simulated time, so without latency, requests
+// that follow each other would have the same timestamp and an arbitrary order.
+const Latency = 10 * time.Microsecond
+
 // hosts maps the name of each running test to its *memnet.Host.
 var hosts sync.Map
 

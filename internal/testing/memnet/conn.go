@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -19,9 +20,12 @@ type pipe struct {
 	mu      sync.Mutex
 	changed sync.Cond
 	data    bytes.Buffer
+	latency *atomic.Int64
+	arrival time.Time // arrival is when the buffered data becomes readable.
 
 	reader, writer end
 	isWriting      bool // isWriting keeps the bytes of concurrent writes apart.
+	isReset        bool // isReset reports that a write has reached the closed reader.
 }
 
 // end is the reading or the writing end of a pipe.
@@ -31,8 +35,8 @@ type end struct {
 	timer    *time.Timer // timer wakes the pipe's goroutines at the deadline.
 }
 
-func newPipe() *pipe {
-	p := new(pipe)
+func newPipe(f *fabric) *pipe {
+	p := &pipe{latency: &f.latency}
 	p.changed.L = &p.mu
 	return p
 }
@@ -49,14 +53,17 @@ func (p *pipe) setDeadline(e *end, t time.Time) {
 	p.update(func() { e.deadline = t })
 }
 
-// wait waits for a change of the pipe, or for the deadline of e. The caller holds the lock.
-func (p *pipe) wait(e *end) {
+// wait waits for a change of the pipe, for the deadline of e, or until a time that may be zero. The caller holds the lock.
+func (p *pipe) wait(e *end, until time.Time) {
+	if until.IsZero() || !e.deadline.IsZero() && e.deadline.Before(until) {
+		until = e.deadline
+	}
 	switch {
-	case e.deadline.IsZero():
+	case until.IsZero():
 	case e.timer == nil:
-		e.timer = time.AfterFunc(time.Until(e.deadline), func() { p.update(func() {}) })
+		e.timer = time.AfterFunc(time.Until(until), func() { p.update(func() {}) })
 	default:
-		e.timer.Reset(time.Until(e.deadline))
+		e.timer.Reset(time.Until(until))
 	}
 	p.changed.Wait()
 }
@@ -79,6 +86,11 @@ func (p *pipe) read(b []byte) (int, error) {
 		if err := p.reader.check(); err != nil {
 			return 0, err
 		}
+		// A full pipe is readable at once. Its writer may hold a sync.Mutex, as in crypto/tls, and must not wait for the clock.
+		if n := p.data.Len(); n > 0 && n < window && time.Now().Before(p.arrival) {
+			p.wait(&p.reader, p.arrival)
+			continue
+		}
 		if p.data.Len() > 0 || len(b) == 0 {
 			p.changed.Broadcast()
 			return p.data.Read(b)
@@ -86,7 +98,7 @@ func (p *pipe) read(b []byte) (int, error) {
 		if p.writer.isClosed {
 			return 0, io.EOF
 		}
-		p.wait(&p.reader)
+		p.wait(&p.reader, time.Time{})
 	}
 }
 
@@ -106,7 +118,16 @@ func (p *pipe) write(b []byte) (n int, err error) {
 			return n, err
 		}
 		if p.reader.isClosed {
+			// As in TCP, only the reply to a write reveals that the other end is closed. A client that sends a request
+			// can therefore still read a refusal that the server has sent before it closed the connection.
+			if !p.isReset && n == 0 {
+				p.isReset = true
+				return len(b), nil
+			}
 			return n, os.NewSyscallError("write", syscall.EPIPE)
+		}
+		if p.data.Len() == 0 && n == 0 {
+			p.arrival = time.Now().Add(time.Duration(p.latency.Load()))
 		}
 		fits := min(len(b)-n, window-p.data.Len())
 		p.data.Write(b[n : n+fits])
@@ -117,7 +138,7 @@ func (p *pipe) write(b []byte) (n int, err error) {
 		if fits > 0 {
 			p.changed.Broadcast()
 		}
-		p.wait(&p.writer)
+		p.wait(&p.writer, time.Time{})
 	}
 }
 
@@ -129,7 +150,7 @@ type conn struct {
 }
 
 func newConns(f *fabric, from, to netip.AddrPort) (near, far *conn) {
-	near = &conn{fabric: f, in: newPipe(), out: newPipe(), local: net.TCPAddrFromAddrPort(from), remote: net.TCPAddrFromAddrPort(to)}
+	near = &conn{fabric: f, in: newPipe(f), out: newPipe(f), local: net.TCPAddrFromAddrPort(from), remote: net.TCPAddrFromAddrPort(to)}
 	return near, &conn{fabric: f, in: near.out, out: near.in, local: near.remote, remote: near.local}
 }
 

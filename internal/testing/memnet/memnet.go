@@ -1,7 +1,7 @@
 // Package memnet is an in-memory TCP network for tests in simulated time. A goroutine that waits for a real socket stops
 // the clock of testing/synctest, but a goroutine that waits for a connection of this package does not.
 //
-// The network has no latency and loses nothing. It starts no goroutine. One lock guards the hosts and the listeners of a
+// The network loses nothing, and has no latency unless a test sets one. It starts no goroutine. One lock guards the hosts and the listeners of a
 // network, and each direction of a connection has its own lock, which is taken last.
 package memnet
 
@@ -15,7 +15,9 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/foci-store/foci/internal/base/errno"
 )
@@ -27,6 +29,8 @@ const (
 
 // fabric joins hosts.
 type fabric struct {
+	latency atomic.Int64
+
 	mu     sync.Mutex
 	hosts  []*Host
 	names  map[string]netip.Addr
@@ -72,6 +76,9 @@ func (h *Host) AddName(name, ip string) {
 	defer h.fabric.mu.Unlock()
 	h.fabric.names[strings.ToLower(name)] = netip.MustParseAddr(ip)
 }
+
+// SetLatency sets the time that data takes to cross an idle connection of the network.
+func (h *Host) SetLatency(d time.Duration) { h.fabric.latency.Store(int64(d)) }
 
 // Close closes all listeners and connections of the network, and makes later calls fail.
 func (h *Host) Close() {

@@ -2,9 +2,13 @@ package memnet
 
 import (
 	"errors"
+	"io"
 	"net"
+	"net/netip"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"golang.org/x/net/nettest"
 
@@ -54,4 +58,27 @@ func TestHostsHaveTheirOwnAddresses(t *testing.T) {
 			t.Errorf("the connection to %s comes from %q, want %q", to, got, from)
 		}
 	}
+}
+
+// A server refuses a connection and closes it. The client sends its request, and must still get the refusal.
+func TestRefusalArrivesAfterTheLatency(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := New()
+		h.SetLatency(time.Second)
+		client, server := newConns(h.fabric, netip.AddrPort{}, netip.AddrPort{})
+		began := time.Now()
+		_, err := server.Write([]byte("no"))
+		if err = errors.Join(err, server.Close()); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := client.Write([]byte("hello")); err != nil {
+			t.Errorf("the first write: %v", err)
+		}
+		if _, err := client.Write([]byte("hello")); !errors.Is(err, syscall.EPIPE) {
+			t.Errorf("the second write: %v, want a broken pipe", err)
+		}
+		if got, err := io.ReadAll(client); string(got) != "no" || err != nil || time.Since(began) != time.Second {
+			t.Errorf("the client reads %q and %v after %v", got, err, time.Since(began))
+		}
+	})
 }

@@ -81,6 +81,7 @@ func Start(t testing.TB, cfg Config) *Cluster {
 	if bubble.Host(t) == nil {
 		t.Fatal("the cluster needs simulated time: run the test in bubble.Test")
 	}
+	bubble.Host(t).SetLatency(bubble.Latency)
 	cfg.network = bubble.Host(t)
 	return StartInRealTime(t, cfg)
 }

@@ -80,6 +80,7 @@ func Start(t testing.TB, cfg Config) *Cluster {
 	if bubble.Host(t) == nil {
 		t.Fatal("testserver needs simulated time: run the test in bubble.Test")
 	}
+	bubble.Host(t).SetLatency(bubble.Latency)
 	if cfg.Disks == nil {
 		cfg.Disks = Machines(1, 1)
 	}
