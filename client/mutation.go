@@ -304,7 +304,8 @@ func (m *mutation) machine(cfg quorum.Config, rec *record.Record, proposes bool)
 func (m *mutation) Ended() {
 	w := m.active
 	if plain, ok := w.(*quorum.Write); ok && m.guess == 0 {
-		if m.sentLabel = plain.Encryption(); plain.Outbid() && m.resolveOutbid(plain.Version()) {
+		m.sentLabel = plain.Encryption()
+		if plain.Outbid() && m.resolveOutbid(plain.Version()) {
 			return
 		}
 	}

@@ -62,7 +62,8 @@ func (ls *layoutService) planHistoryLimit(ctx context.Context, l *layout.Snapsho
 		}
 		p.From, p.Inherited, p.Uneven = nodes.longest, true, nodes.uneven
 	}
-	if p.To = p.From; q.Versions != nil {
+	p.To = p.From
+	if q.Versions != nil {
 		p.To.Versions = *q.Versions
 	}
 	if q.Age != nil {

@@ -139,7 +139,8 @@ func (src *Sources) openSource() (*Source, error) {
 // ChooseEncryption selects the encryption of a copy. If neither the request nor the bucket chooses one,
 // the copy keeps the master key of its source, so that a copy never stores such content in plain text.
 func (src *Sources) ChooseEncryption(a *objmeta.Attributes, from *Source) {
-	if src.SSE.Label = cmp.Or(src.SSE.Label, src.Catalog.DefaultEncryption(src.Req.Bucket)); src.SSE.Label.IsZero() && from.encryption.Key != "" {
+	src.SSE.Label = cmp.Or(src.SSE.Label, src.Catalog.DefaultEncryption(src.Req.Bucket))
+	if src.SSE.Label.IsZero() && from.encryption.Key != "" {
 		src.SSE.Label, a.KMS = from.encryption, from.Attributes.KMS
 	}
 }

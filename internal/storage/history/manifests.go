@@ -127,7 +127,8 @@ func (t *ManifestTracker) change(id *foci.ID) {
 	if t.changed == nil {
 		t.changed = map[foci.ID]struct{}{}
 	}
-	if t.overflow = t.overflow || len(t.changed) >= maxChanged; !t.overflow {
+	t.overflow = t.overflow || len(t.changed) >= maxChanged
+	if !t.overflow {
 		t.changed[*id] = struct{}{}
 	}
 }

@@ -68,7 +68,8 @@ func readHeader(r *codec.Reader, rec *segment.Record) {
 	} else {
 		rec.Op = record.Op(r.U8())
 	}
-	if rec.Encrypted = flags&headerEncrypted != 0; rec.Encrypted {
+	rec.Encrypted = flags&headerEncrypted != 0
+	if rec.Encrypted {
 		rec.Extension = envelope.PadBlockTags(r.Bytes(segment.MaxExtension), &rec.Entry)
 	}
 	length := r.Uvarint()

@@ -182,7 +182,8 @@ func (c *client) freeChunk(ch *chunk) {
 // readChunk reads a range of an acknowledged chunk, and checks the result. Only a complete read can detect a wrong shard.
 func (c *client) readChunk(ch *chunk, cfg quorum.Config, then func(error)) {
 	w := coded.Want{Subject: c.subjectOf(&ch.Record), Length: ch.Length}
-	if w.Hash = (record.Hash{}); ch.flipped < 0 && c.Chance(0.5) { // A manifest record does not list the hashes of its chunks.
+	w.Hash = record.Hash{}
+	if ch.flipped < 0 && c.Chance(0.5) { // A manifest record does not list the hashes of its chunks.
 		w.Offset = c.Rand.Uint32N(w.Length)
 		w.Length = 1 + c.Rand.Uint32N(w.Length-w.Offset)
 	}

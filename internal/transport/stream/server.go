@@ -161,7 +161,8 @@ func (s *Server) deliver(b *Body, failed error) {
 	case failed != nil:
 		in.Fail(failed)
 	default:
-		if in.Header = b.header; b.size > 0 {
+		in.Header = b.header
+		if b.size > 0 {
 			in.stream = b
 		}
 		s.cfg.Handler.Serve(in)
