@@ -1,0 +1,25 @@
+package topology
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/inspect"
+)
+
+func TestPresentGuestsOmitsOnlyRemovedMachines(t *testing.T) {
+	t.Parallel()
+	var names []string
+	for _, n := range PresentGuests([]inspect.NodeStatus{
+		{Name: "removed", Role: foci.RoleData},
+		{Name: "joining", Role: foci.RoleData, Up: true},
+		{Name: "wrong clock", Role: foci.RoleData, ClockRefused: true},
+		{Name: "stopped gateway", Role: foci.RoleClient},
+	}) {
+		names = append(names, n.Name)
+	}
+	if want := []string{"joining", "wrong clock", "stopped gateway"}; !slices.Equal(names, want) {
+		t.Errorf("got %q, want %q", names, want)
+	}
+}
