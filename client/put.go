@@ -299,6 +299,9 @@ func metadata(meta func() ([]byte, error)) ([]byte, error) {
 	case len(b) > foci.MaxMetaLen:
 		return nil, foci.Errorf(foci.TooLarge, "the metadata has %d bytes, the limit is %d: nothing was stored", len(b), foci.MaxMetaLen)
 	}
+	if _, tag := record.CutWriter(b); len(tag) > 0 { // The content hash would omit these bytes, so replicas would refuse the record.
+		return nil, foci.Errorf(foci.Invalid, "the metadata ends with bytes that Foci reserves for the writer's name: nothing was stored")
+	}
 	// Resends to a slow replica may need the bytes after the call has returned.
 	return bytes.Clone(b), nil
 }

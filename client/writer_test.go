@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -149,5 +150,20 @@ func TestConfirmedDeleteMarkerKeepsItsWriter(t *testing.T) {
 			return err == nil
 		})
 		r.wantVersions("k", "bob", "eve", "ann")
+	})
+}
+
+func TestMetadataThatEndsLikeAWriterIsRefused(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		_, r := newWriterRig(t, 1)
+		forged := record.NewWriterTag(foci.Writer{Name: "bob", Via: foci.ViaS3}).After([]byte("meta"))
+		for _, size := range []int{1, chunk} {
+			_, err := r.Put(r.as("eve"), name("k"), bytes.NewReader(make([]byte, size)), int64(size), client.PutOptions{Meta: client.Meta(forged)})
+			if foci.KindOf(err) != foci.Invalid || !strings.Contains(err.Error(), "the metadata ends with") {
+				t.Errorf("a put of %d bytes returned %v, want a refusal that names the metadata", size, err)
+			}
+		}
+		r.wantVersions("k")
 	})
 }
