@@ -66,10 +66,10 @@ func (b *store) ErrorCode(err error) gcerrors.ErrorCode {
 	}
 }
 
-// As sets i, if it is a **client.Session, to the session.
+// As stores the session in i if i is a **client.Session.
 func (b *store) As(i any) bool { return as(b.s, i) }
 
-// ErrorAs sets i, if it is a **foci.Error, to the error.
+// ErrorAs stores the error in i if i is a **foci.Error.
 func (b *store) ErrorAs(err error, i any) bool {
 	e, ok := i.(**foci.Error)
 	return ok && errors.As(err, e)

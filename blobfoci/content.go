@@ -107,7 +107,7 @@ func (r *reader) Read(p []byte) (int, error) {
 // Attributes implements driver.Reader.
 func (r *reader) Attributes() *driver.ReaderAttributes { return &r.attributes }
 
-// As sets i, if it is a **client.Reader, to the reader.
+// As stores the reader in i if i is a **client.Reader.
 func (r *reader) As(i any) bool { return as(r.Reader, i) }
 
 // Download implements driver.Downloader.

@@ -18,7 +18,8 @@ import (
 // cluster does not inherit the record.
 var ancestorRecord = foci.Name{Bucket: job.Bucket, Key: "ancestor"}
 
-// noteAncestor records the backup from which the cluster was restored, unless the cluster has got only a part of the original.
+// noteAncestor records the backup from which the cluster was restored, unless the cluster received only part of the
+// original's data.
 func (r *restoring) noteAncestor(ctx context.Context) error {
 	from, ok := r.from.(*stored)
 	if !ok || len(from.m.Buckets) > 0 || r.failures.total() > 0 {
@@ -32,10 +33,11 @@ func (r *restoring) noteAncestor(ctx context.Context) error {
 	return err
 }
 
-// confirmedAncestor returns the ancestor of a cluster in which nothing waits for a confirmation, or nil. A trial restore
-// leaves its jobs held, and so has no ancestor.
+// confirmedAncestor returns the cluster's ancestor. It returns nil if there is none, or if a restored item still waits
+// for confirmation. A trial restore leaves its jobs held, and so has no ancestor.
 //
-// An error must not fail the backup. Without the ancestor, [Choose] only asks for the ID of a backup.
+// An error must not fail the backup. The only effect of a missing ancestor is that [Choose] asks the user for a backup
+// ID.
 func confirmedAncestor(ctx context.Context, s *client.Session) *archive.Ancestor {
 	var a archive.Ancestor
 	record, _, err := held.Read(ctx, s, ancestorRecord)
@@ -51,8 +53,8 @@ func confirmedAncestor(ctx context.Context, s *client.Session) *archive.Ancestor
 // succeeds reports whether a cluster has taken the place of the original. Each argument holds all backups of one cluster,
 // oldest first.
 //
-// The original must have made no backup after the restored backup, because the successor would lack that data. It must also
-// have made none after the successor's first backup, because both clusters would then be alive.
+// The original must have made no backup after the restored backup, because the successor would lack that data. The
+// original must also have made no backup after the successor's first backup, because both clusters would then be alive.
 func succeeds(successor, original []*repo.Manifest) bool {
 	i := slices.IndexFunc(successor, func(m *repo.Manifest) bool { return m.Ancestor != nil })
 	if i < 0 {

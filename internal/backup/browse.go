@@ -99,7 +99,7 @@ func (b *Browser) named(ctx context.Context, sel Selection, visit func(foci.Name
 		case sel.has(name):
 			err = visit(name, o)
 		}
-		if isDamage(err) { // A source continues after its own damage, but must not pass over an error of the visitor.
+		if isDamage(err) { // A source continues after its own damage, but must stop at an error from the visitor.
 			return &stopError{err}
 		}
 		return err
@@ -176,8 +176,8 @@ func (b *Browser) Buckets(ctx context.Context) ([]BucketSummary, error) {
 
 // countUnit passes the totals of a unit's buckets to add, in any number of calls. Zero totals stand for a bucket's marker.
 //
-// A catalog has the totals for each bucket tag, so one object of each tag is read for its bucket's name. The records of the
-// reserved bucket are all read, because only its marker shows an empty bucket.
+// A catalog has the totals for each bucket tag, so one object of each tag is read to learn the bucket's name. The
+// records of the reserved bucket are all read, because an empty bucket is visible only through its marker there.
 func (b *Browser) countUnit(ctx context.Context, unit int, add func(BucketSummary)) error {
 	totals := map[uint32]*BucketSummary{}
 	want := func(e *repo.Entry) bool {

@@ -28,7 +28,8 @@ type Difference struct {
 // Diff notes the damage of both backups in the report of newer.
 func Diff(ctx context.Context, older, newer *Browser, l Listing, visit func(Difference) error) error {
 	l.Recursive, older.failures = true, newer.failures
-	// An item of the older backup counts as removed until the same item of the newer backup follows it.
+	// Each item of the older backup is entered as Removed. If the newer backup has the same item, that entry sorts
+	// right after it.
 	items := &sorter[Difference]{compare: func(a, b Difference) int {
 		return cmp.Or(compareItems(a.Item, b.Item), cmp.Compare(b.Change, a.Change))
 	}}
@@ -101,7 +102,8 @@ func (b *Browser) listForDiff(ctx context.Context, l Listing, other *Browser, ad
 	return b.listObjects(ctx, l, other.from, add)
 }
 
-// requireMatch fails if the backup has nothing that the listing selects, so that a mistyped name does not look unchanged.
+// requireMatch fails if the backup has nothing that the listing selects, so that a mistyped name does not produce an
+// empty diff.
 func (b *Browser) requireMatch(ctx context.Context, l Listing) error {
 	stop := func(Item) error { return errFound }
 	list := func() error { return b.listObjects(ctx, l, nil, stop) }

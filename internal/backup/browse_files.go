@@ -20,7 +20,8 @@ import (
 // File is a file or a directory of a file system in a backup.
 type File struct {
 	FS *focifs.FS
-	// Path is the file's path in FS. Below is the rest of that path below the selected path, and "." for the selected path.
+	// Path is the file's path in FS. Below is the same path relative to the selected path, or "." for the selected path
+	// itself.
 	Path, Below string
 	Info        fs.FileInfo
 }
@@ -132,8 +133,8 @@ func (l *fileLister) Visit(f *File) (err error) {
 	}
 	stat, _ := f.Info.Sys().(*focifs.Stat)
 	item := Item{Bucket: l.Bucket, Key: f.Path, Type: TypeSpecial, Modified: f.Info.ModTime().UTC(), Mode: f.Info.Mode().String()}
-	// A program can set the modification time back, but not the change time. The times of a directory only repeat the changes
-	// of its entries.
+	// A program can set the modification time back, but not the change time. A directory's times are ignored, because
+	// they only reflect changes of its entries.
 	state := fmt.Append(nil, stat.Ino, stat.Ctime.UnixNano(), f.Info.ModTime().UnixNano(), f.Info.Size())
 	switch f.Info.Mode().Type() {
 	case 0:

@@ -237,7 +237,7 @@ func (v *savedVersion) modified() time.Time { return time.Unix(0, v.Written.Time
 
 // versionID returns the ID under which clients know the version.
 func (b *Browser) versionID(v *savedVersion) client.VersionID {
-	if !b.m.ObjectModel { // The gateways of those releases kept the ID in the metadata.
+	if !b.m.ObjectModel { // In releases without the object model, the gateways kept the ID in the metadata.
 		return cmp.Or(client.VersionID(objmeta.Decode(v.meta).Version), client.NullVersion)
 	}
 	if v.Null {

@@ -81,7 +81,7 @@ func (c *cluster) describe(ctx context.Context, m *archive.Description, selected
 		if !b.Removed {
 			s.HistoryLimit, s.LowRedundancyAccepted = (*archive.HistoryLimit)(b.HistoryLimit), b.LowRedundancyAccepted
 			s.Implicit = b.Implicit
-			s.Listed = !b.FileSystem && s == archive.BucketSettings{} // Any other setting lists the bucket too.
+			s.Listed = !b.FileSystem && s == archive.BucketSettings{} // A bucket with any other setting is in the layout anyway.
 		}
 		if s != (archive.BucketSettings{}) {
 			m.Settings[name] = s
@@ -90,8 +90,9 @@ func (c *cluster) describe(ctx context.Context, m *archive.Description, selected
 	return nil
 }
 
-// entriesOf returns the entries that describe the buckets of a backup. If the defaults give a bucket without settings a code or
-// compression, each such bucket gets an implicit entry, so that a cluster with other defaults can restore it unchanged.
+// entriesOf returns the entries that describe the buckets of a backup. If the defaults give a bucket without settings
+// an erasure code or compression, each such bucket gets an implicit entry, so that a cluster with other defaults can
+// restore it unchanged.
 func entriesOf(ctx context.Context, s *client.Session, l *layout.Snapshot, selected []string) (layout.Buckets, error) {
 	entries, needsNames := layout.Buckets{}, l.HasDefaultBucket() || l.DefaultCompression.IsOn()
 	for name, b := range l.Buckets {
@@ -134,7 +135,7 @@ func (c *cluster) pausedJobs(ctx context.Context, s *client.Session, began time.
 	if noted, err := (job.Store{Session: s}).NoteArrivals(ctx, text, began); err == nil {
 		return noted, nil
 	}
-	return text, nil // Without those times, a failback after the restore only deletes less.
+	return text, nil // Ignore the error. Without the arrival times, a failback after the restore merely deletes less.
 }
 
 // pausedNames returns the value of [archive.Description.PausedJobs].
@@ -167,9 +168,9 @@ func (r *restoring) restoreJobs(ctx context.Context) error {
 	return err
 }
 
-// placement returns the options that give a new bucket the replicas or the code of a bucket in the backup. They are zero
-// if that bucket had neither, or if the cluster has too few groups. As an exception, a bucket that had neither gets
-// the cluster's default code if that code is wide.
+// placement returns the options that give a new bucket the replica count or the erasure code of a bucket in the backup.
+// The options are zero if the saved bucket had neither setting, or if the cluster has too few groups. As an exception,
+// a bucket that had neither setting gets the cluster's default code if that code is wide.
 func (r *restoring) placement(bucket string) client.BucketOptions {
 	code, old, l := r.m.Settings[bucket].Erasure, r.m.Groups[bucket], r.peer.Layout()
 	if d := l.DefaultErasure; code == "" && r.m.Settings[bucket].Replicas == 0 && d != nil && d.Code.IsWide() {
@@ -209,7 +210,7 @@ func (r *restoring) createPlaced(ctx context.Context, from, name string) error {
 	saved, hasSettings := r.m.Settings[from]
 	present := r.peer.Layout().TargetOf(name)
 	if saved.Implicit && saved.ErasureMinSize == 0 && present.Erasure() == cmp.Or(saved.Erasure, client.ErasureOff) {
-		return nil // The bucket gets its redundancy without an entry.
+		return nil // The cluster's defaults give the bucket the saved redundancy, so it needs no layout entry.
 	}
 	o := r.placement(from)
 	plain := client.BucketOptions{Erasure: client.ErasureOff}
@@ -245,7 +246,8 @@ func (r *restoring) createPlain(ctx context.Context, name string, o client.Bucke
 	return nil
 }
 
-// refusesPlacement reports whether a bucket with its own replicas or code could not be created, but the default may work.
+// refusesPlacement reports whether the cluster has refused a bucket's own replica count or erasure code, in which case
+// the default may still work.
 func (r *restoring) refusesPlacement(name string, o *client.BucketOptions, err error) bool {
 	refused := (o.Erasure != "" || o.Replicas != 0) && err != nil && foci.KindOf(err) == foci.Invalid
 	if refused {
@@ -281,7 +283,7 @@ func (r *restoring) applySettings(ctx context.Context) error {
 		if s.Encryption != "" && has.Encryption == "" { // otherwise the operator has chosen a key for the new cluster
 			change.Encryption = &s.Encryption
 		}
-		if s.LowRedundancyAccepted && len(r.peer.Layout().GroupsOf(name)) >= len(r.m.Groups[name]) { // Fewer groups are a risk that nobody has accepted.
+		if s.LowRedundancyAccepted && len(r.peer.Layout().GroupsOf(name)) >= len(r.m.Groups[name]) { // The operator has not accepted the risk of even fewer groups.
 			change.LowRedundancyAccepted = &s.LowRedundancyAccepted
 		}
 		if *change == (layout.BucketChange{Name: name}) {

@@ -156,11 +156,12 @@ func byCluster(all []repo.Backup) (clusters [][]*repo.Manifest) {
 	return clusters
 }
 
-// damageAfter returns the damage of a manifest that is newer than the given backup, and could have been the right choice.
+// damageAfter returns the error of a damaged manifest whose backup is newer than the given backup and could have been
+// the right choice.
 func (c *Choice) damageAfter(all []repo.Backup, id string) error {
 	for _, b := range slices.Backward(all) {
 		stamp, _, _ := strings.Cut(b.ID, "-")
-		began, _ := time.Parse("20060102T150405Z", stamp) // An invalid time is not too late.
+		began, _ := time.Parse("20060102T150405Z", stamp) // An invalid time parses as zero, which is never too late.
 		if b.Manifest == nil && b.ID > id && !c.isTooLate(began) {
 			return b.Err
 		}

@@ -140,5 +140,6 @@ func (c *cluster) fetch(ctx context.Context, bucket string, scope wire.Scope, f 
 	return reply, body, err
 }
 
-// errDropped reports that some replicas still list a record of a coded bucket, but that the others have reclaimed their shards.
+// errDropped reports that some replicas still list a record of an erasure-coded bucket, but the other replicas have
+// reclaimed their shards.
 var errDropped error = &foci.Error{Kind: foci.NotFound, Msg: "too few shards of the record are left"}

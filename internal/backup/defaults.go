@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/manage"
 )
 
-// The new cluster gets the settings of the old cluster, except where its operator has already chosen otherwise. Other disks
-// may not fit the old redundancy, so a refusal is only a warning.
+// The new cluster gets the settings of the old cluster, except where its operator has already chosen otherwise. The new
+// disks may not support the old redundancy, so a refused setting is only a warning.
 
 // usualReplicas is the number of replicas that a cluster has unless its operator chooses another number.
 const usualReplicas = 3
@@ -42,8 +42,8 @@ func (r *restoring) restoreReplicas(ctx context.Context) error {
 	if saved == has {
 		return nil
 	}
-	// A single replica suited the old disks, such as a RAID array. The new disks must keep their redundancy unless the operator
-	// chooses otherwise.
+	// A single replica suited the old disks, such as a RAID array. The new cluster keeps its own replica count unless
+	// the operator chooses otherwise.
 	if has != usualReplicas || saved == 1 || l.DefaultErasure != nil && saved < has {
 		r.warn("the new cluster keeps its %d replicas, whereas the old cluster had %d; see foci redundancy", has, saved)
 		return nil

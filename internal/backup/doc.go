@@ -11,9 +11,8 @@
 //
 // # How a range is read
 //
-// A bucket on n groups has a quorum of q = n/2+1. An acknowledged write is on q groups, so any
-// n−q+1 owners of its token range include one that has it. SaveTo takes the union of that many
-// owners:
+// A bucket on n groups has a quorum of q = n/2+1. An acknowledged write is on q groups, so any n−q+1 owners of its
+// token range include an owner that has the write. SaveTo takes the union of that many owners:
 //
 //  1. It lists the objects of each owner.
 //  2. It reads the object logs from one owner.
@@ -29,7 +28,7 @@
 // A repository's catalog has the digest sum of every object and chunk in the cluster, even if the backup omits the object.
 // For each token range, SaveTo takes these steps with the same n−q+1 owners:
 //
-//  1. It adds up the catalog's sums for each leaf of the owners' digest trees, and compares the results with the leaves.
+//  1. For each leaf of the owners' digest trees, it adds up the catalog's sums and compares the total with the leaf.
 //  2. It lists the objects in the leaves that differ, with their sums.
 //  3. It reads each object whose sum differs, and deletes the entries of the objects that no owner lists.
 //

@@ -119,7 +119,7 @@ func (p *partial) requireObjectBucket() error {
 
 // previewVersion is the dry run of [objectRestore.putVersion].
 func (r *objectRestore) previewVersion(v *savedVersion, id foci.Version) error {
-	if r.inPlace && id == v.ID { // The object had this version, and so has lost it to a permanent delete.
+	if r.inPlace && id == v.ID { // The object once had this version, so the version was permanently deleted.
 		return foci.Gone
 	}
 	r.stored(v)

@@ -141,7 +141,8 @@ func (w *entryWriter) finish(key repo.Key, sum record.Sum) repo.Entry {
 		e.Pieces[0].Tag = repo.Key{}
 	}
 	if w.hasReplacedContent() {
-		// The expiry of history does not change the object's sum. The intervals double, because history may be kept forever.
+		// The expiry of history does not change the object's sum, so a later backup must read the object again. The
+		// intervals between those reads double, because history may be kept forever.
 		now := w.part.backup.began
 		e.Recheck = hoursOf(now.Add(max(minRecheck, now.Sub(time.Unix(0, w.state.Base.Time)))))
 	}

@@ -8,7 +8,8 @@ import (
 )
 
 // expiry selects the expired records that a backup omits from an unversioned object. Compaction may have dropped some
-// of the expired appends, so a cluster with a higher history limit would serve the rest as content that never existed.
+// of the expired appends, so a cluster with a higher history limit would assemble the remaining records into content
+// that never existed.
 type expiry struct {
 	since foci.Version // since is the version below which the history has expired.
 	ended bool         // ended reports that expired content was saved. Omitting a later record would then leave a gap.

@@ -16,8 +16,8 @@ import (
 // An export's S3 settings are ordinary records. A restore stores those records first, and the confirmation turns the empty
 // bucket into the export, so that no file is visible without the policy that restricts it.
 
-// restoreExports holds the exports of the restored file systems. It removes the settings of the other exports, which
-// would look like empty buckets.
+// restoreExports stores the exports of the restored file systems as held items. It removes the settings of the other
+// exports, which would look like empty buckets.
 func (r *restoring) restoreExports(ctx context.Context) error {
 	for _, name := range slices.Sorted(maps.Keys(r.m.Exports)) {
 		e := r.m.Exports[name]
@@ -85,7 +85,7 @@ func (p *partial) restoreExport(ctx context.Context) error {
 		return err
 	}
 	p.warn(confirmationNeeded)
-	return holdExport(ctx, p.session, p.ToBucket, e) // The record of the creation stays, so that the command can be repeated.
+	return holdExport(ctx, p.session, p.ToBucket, e) // The bucket's creation record stays, so that the command can be repeated.
 }
 
 // reserveExport creates the empty bucket that becomes the export, unless an earlier run has created it.

@@ -31,8 +31,8 @@ func (r *restoring) createFileSystems(ctx context.Context) error {
 	return nil
 }
 
-// createFileSystem creates the bucket with the given name for a file system of the backup. The bucket stays without
-// the flag of [volume.Mark], so that the nodes check whether the restored file system needs an upgrade.
+// createFileSystem creates the bucket with the given name for a file system of the backup. The bucket does not get the
+// flag that [volume.Mark] sets, so that the nodes check whether the restored file system needs an upgrade.
 func (r *restoring) createFileSystem(ctx context.Context, s *archive.FileSystem, name string) error {
 	return r.retry(ctx, func() string { return "bucket " + name }, func(int) error {
 		ctx, cancel := context.WithTimeout(ctx, r.patience)
@@ -126,7 +126,8 @@ func (r *restoring) loadFileSystem(ctx context.Context, unit int, bucket string)
 	return cmp.Or(eg.Wait(), err)
 }
 
-// holdSchedule returns the catalog to store, which lacks a schedule that must wait for a confirmation.
+// holdSchedule returns the catalog to store. If the snapshot schedule must wait for a confirmation, the returned
+// catalog lacks the schedule.
 func (r *restoring) holdSchedule(ctx context.Context, unit int, bucket string, saved []byte) (catalog []byte, err error) {
 	s, super := r.client.Session(client.SessionOptions{}), r.m.FileSystem(r.units[unit].fileSystem).Superblock
 	err = r.retry(ctx, held.Name(held.SnapshotSchedule, bucket).String, func(int) (err error) {
@@ -149,8 +150,8 @@ func (r *restoring) exists(ctx context.Context, n foci.Name) (found bool, err er
 	return found, err
 }
 
-// requireMountable fails with Corrupt if damage has cost a file system an object that every mount needs. The loss of any
-// other object makes only the calls on some files fail.
+// requireMountable fails with Corrupt if damage has destroyed an object that every mount of the file system needs. The
+// loss of any other object makes only the calls on some files fail.
 func (r *restoring) requireMountable(ctx context.Context, s *archive.FileSystem, bucket string) error {
 	if _, salvaged := r.salvaged.Load(bucket); !salvaged {
 		return nil
@@ -204,9 +205,9 @@ func (r *restoring) put(ctx context.Context, n foci.Name, data []byte, o client.
 	})
 }
 
-// writeSuperblocks makes the file systems mountable. Call it only after the marker records that all their
-// other objects are stored. Otherwise a repeated run could store those objects again, and overwrite the
-// changes of a mount.
+// writeSuperblocks makes the file systems mountable. Call it only after the restore's marker object shows that all
+// their other objects are stored. Otherwise a repeated run could store those objects again, and overwrite the changes
+// of a mount.
 func (r *restoring) writeSuperblocks(ctx context.Context) error {
 	for i := range r.m.FileSystems {
 		s := &r.m.FileSystems[i]

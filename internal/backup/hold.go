@@ -60,7 +60,7 @@ func (g *gate) store(ctx context.Context, rec *record.Record) error {
 	return nil
 }
 
-// flush holds the collected object, or loads it if it grants and deletes nothing.
+// flush stores the collected object as a held record, or loads it if it grants and deletes nothing.
 func (g *gate) flush(ctx context.Context) error {
 	o := g.object
 	if g.object = nil; len(o) == 0 {
@@ -121,8 +121,8 @@ func writtenVersion(base *record.Record) foci.Version {
 	return base.Version
 }
 
-// holdOwnUsers holds the users that the new cluster has declared, because they get the backup's roles, named keys and grants
-// by their names. An administrator is not held, so that the owner can log in.
+// holdOwnUsers marks the users that the new cluster has declared as held, because they inherit the roles, named keys
+// and grants of the backup's users with the same names. An administrator is not held, so that the owner can log in.
 func (r *restoring) holdOwnUsers(ctx context.Context) error {
 	users := account.Users{Session: r.done.s}
 	for _, key := range r.done.Own {

@@ -40,13 +40,13 @@ const numRanges = 16
 const batchSize = 256
 
 const (
-	// A catalog is held in memory. A full backup gives each part at most partEntries entries, and a backup is
-	// full again once the parts have grown by the factor maxGrowth.
+	// A catalog is held in memory. A full backup gives each part at most partEntries entries, and another full backup
+	// is made once the parts have grown by the factor maxGrowth.
 	partEntries = 1 << 17
 	maxGrowth   = 4
 
 	maxListedNodes = 16
-	// lastCheckpoint limits the attempt to store the progress of a backup that has failed.
+	// lastCheckpoint is the timeout for storing the progress of a backup that has failed.
 	lastCheckpoint = 5 * time.Second
 )
 
@@ -83,7 +83,7 @@ func SaveTo(ctx context.Context, c *client.Client, store repo.Store, p Plan, o O
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastCheckpoint)
 		defer cancel()
 		b.draft.Update(func(m *repo.Manifest) { m.Abandoned = m.Schedule != "" })
-		_ = b.draft.Checkpoint(last) // Without it, the next run only reads more.
+		_ = b.draft.Checkpoint(last) // Without the checkpoint, the next run merely reads more.
 		return Report{}, orCanceled(ctx, err)
 	}
 	m, err := b.draft.Commit(ctx)
@@ -199,7 +199,7 @@ func (b *updating) covers(bucket string) bool {
 	return found || len(b.buckets) == 0
 }
 
-// omitter returns the function that says which objects the parts of the ring leave out.
+// omitter returns a function that reports whether the scan of the ring leaves out an object.
 func (b *updating) omitter() func(foci.Name) bool {
 	locks := map[string]bool{}
 	for _, name := range b.buckets {
@@ -247,7 +247,7 @@ func (b *updating) saveAll(ctx context.Context, store repo.Store, sealsKeys bool
 	if err := b.describe(ctx, &m.Description, b.buckets); err != nil {
 		return err
 	}
-	for _, k := range inherited { // The shared packs need their keys, even if the cluster does not.
+	for _, k := range inherited { // The shared packs need their data keys, even if the cluster has dropped those keys.
 		if !slices.ContainsFunc(m.DataKeys, func(d keyring.DataKey) bool { return d.ID == k.ID }) {
 			m.DataKeys = append(slices.Clip(m.DataKeys), k)
 		}
@@ -298,7 +298,7 @@ type partEditor struct {
 	find   func(*repo.Manifest) *repo.Part
 }
 
-// edit opens the part that find returns. If retire is set, the caller must save the pieces that are not usable again. A
+// edit opens the part that find returns. If retire is set, the caller must store new copies of the unusable pieces. A
 // damaged catalog is then replaced by an empty one.
 func (b *updating) edit(ctx context.Context, retire bool, find func(*repo.Manifest) *repo.Part) (*partEditor, error) {
 	var p repo.Part

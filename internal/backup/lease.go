@@ -26,7 +26,7 @@ func WithLease(ctx context.Context, from Source, warn func(error), read func() e
 	}
 	err = read()
 	isRefused := errors.Is(err, foci.Invalid) || errors.Is(err, foci.NotFound) || errors.Is(err, foci.Denied)
-	isDeclined := errors.Is(err, foci.Canceled) && ctx.Err() == nil // The user has answered a question with no.
+	isDeclined := errors.Is(err, foci.Canceled) && ctx.Err() == nil // The user has declined a prompt.
 	end(err == nil || isRefused || isDeclined || errors.Is(err, ErrIncomplete))
 	return err
 }

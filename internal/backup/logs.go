@@ -17,8 +17,8 @@ type log struct {
 	complete bool         // the log is complete, and no other queried owner has more
 }
 
-// logs reads the logs of a prefix of ids, and returns at least one log. The ids must be ascending.
-// The log of a chunk is empty.
+// logs reads the logs of the first few IDs in ids, and returns at least one log. The ids must be ascending. The log of
+// a chunk is empty.
 func (r *reader) logs(ctx context.Context, ids []foci.ID) ([]log, error) {
 	o := r.owners(ids[0].Prefix())
 	if n := slices.IndexFunc(ids, func(id foci.ID) bool { return id.Prefix() > o.tokenRange.Last }); n > 0 {
@@ -92,8 +92,8 @@ func (r *reader) compare(ctx context.Context, at wire.Target, all []log) error {
 	return nil
 }
 
-// outlines reads the logs of a prefix of ids from one owner, without payloads. If the first object has a record whose
-// header is damaged, the owner describes that record from its index.
+// outlines reads the logs of the first few IDs in ids from one owner, without payloads. If the first object has a
+// record whose header is damaged, the owner describes that record from its index.
 func (r *reader) outlines(ctx context.Context, at wire.Target, from foci.Version, ids []foci.ID) (*wire.Pulled, error) {
 	q := wire.Pull{Target: at, From: from, IDs: ids, Part: wire.PullOutline}
 	m, _, err := ask[wire.Pulled](ctx, r, &q)

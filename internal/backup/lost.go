@@ -66,8 +66,8 @@ func (c *cluster) retryUnlessLost(ctx context.Context, describe func() string, r
 	})
 }
 
-// isLost asks each group for its stored form of a record. It reports whether all groups have responded, and together
-// have neither a full copy nor enough shards.
+// isLost asks each group for its stored form of a record. It reports true if all groups have responded and, between
+// them, have neither a full copy nor enough shards.
 func (c *cluster) isLost(ctx context.Context, r storedRecord) bool {
 	groups := c.peer.Layout().GroupsOf(r.bucket)
 	f := wire.Fetch{ID: r.id, From: r.version, To: r.version, Limit: 1, MaxBytes: foci.MaxPayload, Mode: wire.FetchStored}
@@ -97,7 +97,8 @@ func (c *cluster) isLost(ctx context.Context, r storedRecord) bool {
 func (s *saver) skipLost(ctx context.Context, id foci.ID, n foci.Name, e *outlineEntry, now *record.ReplicaState) error {
 	isCurrent := !e.Version.Less(now.Base)
 	if !isCurrent && !now.BaseOp.IsVersioned() {
-		// Only warn, so that overwriting or deleting a lost object makes backups complete before its history expires.
+		// Only warn, so that backups are complete again as soon as a lost object is overwritten or deleted, and not
+		// just after its history expires.
 		s.warn("the history of %v lacks the replaced version %v, because no replica has an intact copy", n, e.Version)
 		return nil
 	}
@@ -157,7 +158,7 @@ func (c *cluster) omitLosses() {
 	}
 	for _, bucket := range slices.Sorted(maps.Keys(unlisted)) {
 		rest := unlisted[bucket]
-		sum := sha256.Sum256([]byte(strings.Join(rest, "\n"))) // The hash lets retention distinguish two sets of the same size.
+		sum := sha256.Sum256([]byte(strings.Join(rest, "\n"))) // With the hash, retention can tell apart two equally long lists of losses.
 		c.omit("", unlistedFormat+"%d unlisted versions, because no replica has an intact copy (list %x)", bucket, len(rest), sum[:8])
 	}
 }

@@ -21,7 +21,8 @@ import (
 //
 //   - A lost bucket policy is replaced by a policy that denies everything.
 //   - A lost public access block is replaced by a complete block.
-//   - The name of a lost user counts as removed, because the record overrides the derived key pairs of that name.
+//   - A lost user counts as removed, because the lost record overrode the key pairs that are derived from the user's
+//     name.
 //   - A provider is left out if it grants a lost role, whose policies could have limited a person's other roles. The same
 //     applies if a person's record of withdrawn roles is lost.
 //
@@ -34,7 +35,7 @@ const fullBlock = "<PublicAccessBlockConfiguration><BlockPublicAcls>true</BlockP
 type lostSettings struct {
 	mu    sync.Mutex
 	keys  []string
-	units []unit // units have lost objects whose names are unknown.
+	units []unit // units holds the units that have lost objects with unknown names.
 }
 
 // add notes that an object of a unit has lost its content. The name is zero if it is unknown.
@@ -93,7 +94,7 @@ func (r *restoring) replaceLostRestrictions(ctx context.Context) error {
 		}
 		buckets = append(buckets, b.Name)
 	}
-	for _, key := range r.lost.keys { // A bucket whose marker and objects are lost too can come back from another backup.
+	for _, key := range r.lost.keys { // Include buckets that are lost entirely, because another backup can bring them back.
 		if prefix, bucket, _ := strings.Cut(key, "/"); prefix+"/" == reserved.Policy || prefix+"/" == reserved.PublicAccessBlock {
 			buckets = append(buckets, bucket)
 		}

@@ -39,9 +39,9 @@ type outlineEntry struct {
 // saved yet, and the backup would hold only part of the old content. In that case the new content
 // is saved too.
 //
-// A versioned object's pass reads to the end of the log, so its last page is a consistent state. The
-// backup must not continue after that page. The Keep fact of the page's last version would lie in the
-// part that was already saved, and without that fact a restore would lose the version.
+// A versioned object's pass reads to the end of the log, so its last page is a consistent state. The backup must not
+// continue after that page. If it did, it would miss the Keep fact of the page's last version, because that fact would
+// lie in the part of the log that was already saved. Without the fact, a restore would lose the version.
 func (s *saver) object(ctx context.Context, id foci.ID, from foci.Version) error {
 	for {
 		p := pass{id: id, from: from}
@@ -302,8 +302,8 @@ func (s *saver) records(ctx context.Context, p *pass, o *outline) (next foci.Ver
 	return next, nil
 }
 
-// skipUnreadable makes the pass skip a record and the appends that follow it. The record must be lost, or must have been
-// replaced and had its content freed; otherwise skipUnreadable returns cause. Replicas list a freed record until
+// skipUnreadable makes the pass skip a record and the appends that follow it. It skips only a lost record, or a
+// replaced record whose content was freed. For any other record, it returns cause. Replicas list a freed record until
 // compaction drops it.
 func (s *saver) skipUnreadable(ctx context.Context, p *pass, n foci.Name, e *outlineEntry, cause error) error {
 	isFreed := errors.Is(cause, errFreed) || errors.Is(cause, errDropped)

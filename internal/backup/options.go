@@ -27,7 +27,7 @@ type Options struct {
 	DryRun bool
 	// Masters lets a [Browser] or a dry run decrypt the backup without the nodes. It may be nil.
 	Masters *keyring.Masters
-	// OldKeys takes part in [RestoreFrom] if the caller has the keys of the original cluster. It may be nil.
+	// OldKeys is called by [RestoreFrom]. Set it if the keys of the original cluster are available. It may be nil.
 	OldKeys OldKeys
 
 	fs vfs.FS // replaced in tests; nil means the operating system's file system
@@ -39,7 +39,8 @@ type Options struct {
 // OldKeys uses the keys of the original cluster during a restore, so that this package never holds those keys. Both methods
 // must be safe to repeat. An error ends the restore, which can then be resumed.
 type OldKeys interface {
-	// Prepare gives the nodes the master keys of the backup's data keys. It runs only if the cluster may be restored into.
+	// Prepare gives the nodes the master keys of the backup's data keys. It runs only if the cluster is a valid target
+	// for the restore.
 	Prepare(ctx context.Context, needed []keyring.DataKey) error
 	// Finish makes the restored secrets usable. It runs when all records are loaded.
 	Finish(ctx context.Context) error

@@ -99,9 +99,9 @@ func (p *progress) adoptUsers(ctx context.Context, replaced replacedUsers) error
 	return nil
 }
 
-// adoptKeys gives each declared user the named keys of the backup's user of the same name. An administrator's secret and
-// keys go into a held record, unless the backup comes from an unconfirmed cluster and already has a held record with older
-// ones.
+// adoptKeys gives each declared user the named keys of the backup's user of the same name. An administrator's secret
+// and keys go into a held record, unless the backup comes from an unconfirmed cluster and already has such a record,
+// with an older secret and keys.
 func (p *progress) adoptKeys(ctx context.Context) error {
 	for name, content := range p.ReplacedAdmins {
 		if err := held.Create(ctx, p.s, held.Name(held.Secret, name), held.Record{Data: content}); err != nil {

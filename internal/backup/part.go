@@ -45,7 +45,8 @@ type change struct {
 	old *repo.Entry // old is nil for a new object.
 }
 
-// saveRanges lists ascending token ranges and saves their changes. The entries may also lie between the ranges.
+// saveRanges lists ascending token ranges and saves their changes. The argument entries may include entries outside
+// those ranges.
 func (s *partSaver) saveRanges(ctx context.Context, ranges []ring.TokenRange, entries []repo.Entry) error {
 	for after := (foci.ID{}); len(ranges) > 0; {
 		var p statePage

@@ -67,7 +67,8 @@ const (
 	// objectsAtOnce is how many objects of one unit are restored concurrently. Each object needs several round
 	// trips, and the nodes flush the writes of concurrent objects together.
 	objectsAtOnce = 32
-	// largeContent is the size from which a version counts against Options.Parallel, because it needs several buffers.
+	// largeContent is the minimum size of a version that counts against Options.Parallel. Such a version needs several
+	// buffers.
 	largeContent = 1 << 20
 )
 

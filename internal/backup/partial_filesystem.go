@@ -58,8 +58,8 @@ func (p *partial) restoreFileSystem(ctx context.Context) error {
 	return err
 }
 
-// skipSessions raises the session counter by a random amount. The original has used more session IDs after the backup, and
-// its former mounts and mirrors may still know blocks by those IDs.
+// skipSessions raises the session counter by a random amount. The original file system has used more session IDs since
+// the backup, and its former mounts and mirrors may still identify blocks by those IDs.
 func (p *partial) skipSessions(ctx context.Context) error {
 	n := foci.Name{Bucket: p.ToBucket, Key: fsformat.CounterKey}
 	o, err := fscopy.GetObject(ctx, p.session, n)

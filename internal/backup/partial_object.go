@@ -23,11 +23,11 @@ import (
 //
 //  1. If both sides are versioned, each missing version is stored under its ID. A permanently deleted ID cannot be used
 //     again, so such a version gets a substitute ID nearby, whose nonce is derived from the original ID.
-//  2. If the backup's current content is not current yet, it is written again. That needs the target to have no
-//     current content, or Request.Overwrite.
+//  2. If the backup's current content is not current yet, it is written again. This step runs only if the target has no
+//     current content, or if Request.Overwrite is set.
 //
-// Without Request.Overwrite, step 1 never lets a version hide content that the backup does not know. A restored delete marker
-// never hides such content, and never hides an object that a client has undeleted.
+// Without Request.Overwrite, step 1 never lets a restored version hide content that is not in the backup. A restored
+// delete marker never hides such content, and never hides an object that a client has undeleted.
 
 // objectRestore restores one object.
 type objectRestore struct {
@@ -41,7 +41,7 @@ type objectRestore struct {
 	conflict bool
 	unread   error // unread is an error of reading the backup, which no retry of the write can cure.
 
-	// currentLost reports that the backup has lost the current version, so that all of versions are noncurrent.
+	// currentLost reports that the backup has lost the current version, so every entry in versions is noncurrent.
 	currentLost bool
 	inserted    foci.Version // inserted is the highest ID under which a version was stored.
 }
@@ -196,13 +196,13 @@ func (p *presentVersions) find(id foci.Version) foci.Version {
 	return p.byNonce[substituteNonce(id)]
 }
 
-// insertVersions stores the missing versions. It reports whether it has stored all versions of a target that had none.
+// insertVersions stores the missing versions. It reports true if the target had no versions, and now has all of them.
 func (r *objectRestore) insertVersions(ctx context.Context) (done bool, err error) {
 	present, err := r.listPresent(ctx, r.name)
 	if err != nil {
 		return false, err
 	}
-	var content, foreign foci.Version // These are the current version if it has content, and if the backup lacks it too.
+	var content, foreign foci.Version // content is the current version unless that is a delete marker. foreign is content if the backup lacks that version.
 	if len(present.ids) > 0 && !present.current.DeleteMarker {
 		content, foreign = present.current.Cursor, present.current.Cursor
 	}

@@ -23,7 +23,7 @@ import (
 
 const (
 	// Kubernetes counts a pod as updated if its generationLabel equals the DaemonSet's generationAnnotation. The label
-	// controller-revision-hash keeps naming the pod's real template.
+	// controller-revision-hash still identifies the template that the pod was created from.
 	generationLabel      = "pod-template-generation"
 	generationAnnotation = "deprecated.daemonset.template.generation"
 	// protocolLabel holds the protocol of a mounter's image. Charts before 0.9.0 do not set the label.
@@ -82,8 +82,9 @@ type daemonSet struct {
 // keepMounters labels the pods of a DaemonSet with the generation of its present template. Helm 4 waits until all pods of
 // a DaemonSet count as updated, even if the strategy is OnDelete.
 //
-// It deletes a pod of another protocol instead. That pod's mounts store their changes and end, which they could not do
-// once the Foci cluster is upgraded. The node service mounts the volumes again when the cluster speaks the new protocol.
+// If a pod speaks another protocol than the template's image, keepMounters deletes the pod instead. The pod's mounts
+// then store their changes and exit, which would be impossible after the Foci cluster is upgraded. The node service
+// mounts the volumes again when the cluster speaks the new protocol.
 func keepMounters(ctx context.Context, api *kubeapi.Client, namespace, name string) error {
 	var set daemonSet
 	if err := api.Do(ctx, http.MethodGet, "/apis/apps/v1/namespaces/"+namespace+"/daemonsets/"+name, nil, &set); err != nil {

@@ -8,8 +8,8 @@ import (
 )
 
 // attachments remembers the grants that this process has issued, because the specification refuses a second attachment
-// with other rights. A restart may forget the grants, since each grant has only the rights that its own request names.
-// The zero value is ready for use.
+// with other rights. Forgetting the grants in a restart is safe, because each grant has only the rights that its own
+// request asked for. The zero value is ready for use.
 type attachments struct {
 	mu       sync.Mutex
 	readOnly map[attachment]bool

@@ -23,9 +23,9 @@ var errUnbindable = errors.New("the kubelet must mount the path again")
 // moveMountBeneath is the flag MOVE_MOUNT_BENEATH of Linux 6.5.
 const moveMountBeneath = 0x200
 
-// bind mounts a path of the staged volume at mountPoint, on top of any mount that is there. The mount has its attributes
-// before it is attached. Changing them afterwards would leave a writable mount after a crash, and would not propagate
-// to the kubelet.
+// bind mounts a path of the staged volume at mountPoint, on top of any mount that is there. bind sets the mount's
+// attributes before it attaches the mount. Changing them afterwards would leave a writable mount after a crash, and
+// would not propagate to the kubelet.
 func (p *publication) bind(path, mountPoint string) error {
 	source, err := p.openStaged(path)
 	if err != nil {
@@ -61,8 +61,9 @@ func (p *publication) bind(path, mountPoint string) error {
 	return nil
 }
 
-// replaceFromBeneath attaches tree beneath the dead mount of a subPath, and then removes the dead mount. Linux refuses a
-// mount on top of a path that it considers deleted, and one failed lookup in the dead mount has that effect.
+// replaceFromBeneath attaches tree beneath the dead mount of a subPath, and then removes the dead mount. Linux refuses
+// a mount on top of a path that it considers deleted, and a single failed lookup in the dead mount makes Linux consider
+// the path deleted.
 func replaceFromBeneath(tree int, mountPoint string) error {
 	if err := unix.MoveMount(tree, "", unix.AT_FDCWD, mountPoint, unix.MOVE_MOUNT_F_EMPTY_PATH|moveMountBeneath); err != nil {
 		return fmt.Errorf("%w: %w", errUnbindable, err)
@@ -70,7 +71,8 @@ func replaceFromBeneath(tree int, mountPoint string) error {
 	return mounter.RemoveIfDead(mountPoint)
 }
 
-// openStaged opens a path of the staged volume. Pods control the volume's content, so it follows no link.
+// openStaged opens a path of the staged volume. Pods control the volume's content, so openStaged follows no symbolic
+// link.
 func (p *publication) openStaged(path string) (int, error) {
 	root, err := unix.Open(p.dir, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	var st unix.Statfs_t
@@ -108,7 +110,8 @@ func canCover(published *mountinfo.Info) bool { return hasOption(published.Optio
 // cover mounts the staged volume on top of a pod's dead mounts. Each path keeps at least one mount, so that the
 // directory on the node's own disk is never visible to a starting container.
 //
-// The target comes last, so that a crash leaves it dead and the next repair completes the work.
+// The target path is covered last. After a crash, its mount is therefore still dead, and the next repair completes the
+// work.
 func (p *publication) cover(table mounter.Table) error {
 	if err := p.checkFollowers(table); err != nil {
 		return err
@@ -129,8 +132,8 @@ func (p *publication) cover(table mounter.Table) error {
 }
 
 // coverAt mounts a path of the volume at mountPoint if the mount there is dead. The mounts of one pod propagate to each
-// other, so an earlier call may have done the work. It never covers a live mount, because the kubelet would write an
-// empty file through the lower mount when it renews a subPath.
+// other, so an earlier call may have done the work. coverAt never covers a live mount, because the kubelet would write
+// an empty file through the lower mount when it renews a subPath.
 func (p *publication) coverAt(path, mountPoint string) error {
 	mounted, table, err := mountAt(p.request.VolumeId, mountPoint)
 	if err != nil || mounted == nil {
@@ -149,7 +152,7 @@ func (p *publication) coverAt(path, mountPoint string) error {
 	return nil
 }
 
-// removeUpperDead removes a dead mount if it covers another mount, which limits a path to two mounts.
+// removeUpperDead removes a dead mount if it covers another mount, so that a path never has more than two mounts.
 func removeUpperDead(table mounter.Table, mountPoint string) error {
 	if !table.IsStacked(mountPoint) {
 		return nil

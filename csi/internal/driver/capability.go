@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/filesys/volume"
 )
 
-// The bounds of the options cache_size and max_dirty, which are those of foci mount.
+// The bounds of the options cache_size and max_dirty. They match the bounds that foci mount enforces.
 const (
 	minMountMemory display.Size = 4 << 20
 	maxMountMemory display.Size = 1 << 40
@@ -25,7 +25,7 @@ const (
 	readOnlyKey = "readOnly"
 )
 
-// mountOptions holds the meaning of a volume capability.
+// mountOptions is a parsed volume capability.
 type mountOptions struct {
 	readOnly, noExec bool
 	// values holds the options for the mount process, by the name of their flag.
@@ -93,7 +93,7 @@ func (o *mountOptions) set(option string) error {
 	case slices.Contains([]string{"nosuid", "nodev", "noatime", "nodiratime", "allow_other"}, option): // These are always in effect.
 	case option == "write_back":
 		o.values["write-back"] = "true"
-	case option == "sync_close": // This is the default. Kubernetes keeps the options of a class in its volumes.
+	case option == "sync_close": // This is the default. Existing volumes may have the option, because Kubernetes copies it from their storage class.
 		delete(o.values, "write-back")
 	case hasValue && name == "attr_timeout":
 		timeout, err := display.ParseDuration(value)
@@ -132,7 +132,7 @@ func (o *mountOptions) processFlags() (flags []string) {
 	return flags
 }
 
-// applies reports whether a flag suits the mount. One class can serve writable and read-only claims.
+// applies reports whether a flag suits the mount. One storage class can serve writable and read-only claims.
 func (o *mountOptions) applies(flag string) bool {
 	switch flag {
 	case "write-back", "max-dirty":

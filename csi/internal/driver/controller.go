@@ -91,7 +91,7 @@ func (c *Controller) DeleteVolume(ctx context.Context, q *csi.DeleteVolumeReques
 	return &csi.DeleteVolumeResponse{}, c.Store.Delete(ctx, q.VolumeId)
 }
 
-// ControllerExpandVolume raises the quota. Running mounts follow without a call on their nodes.
+// ControllerExpandVolume raises the quota. Running mounts pick up the new quota, so the nodes need no CSI call.
 func (c *Controller) ControllerExpandVolume(ctx context.Context, q *csi.ControllerExpandVolumeRequest) (*csi.ControllerExpandVolumeResponse, error) {
 	if err := cmp.Or(required("volume ID", q.VolumeId), checkCapacityRange(q.CapacityRange)); err != nil {
 		return nil, err

@@ -16,8 +16,9 @@ import (
 
 const publicationSuffix = ".request"
 
-// Publications is the directory with the kubelet's request for each published volume, which a repair repeats. A request
-// has its credential only in encrypted form. A file alone never causes a mount: its target must have a dead mount.
+// Publications is the directory that stores the kubelet's request for each published volume, so that a repair can
+// repeat the request. A request has its credential only in encrypted form. A file alone never causes a mount: its
+// target must have a dead mount.
 type Publications string
 
 func (d Publications) path(target string) string {

@@ -133,8 +133,8 @@ func flushAndDetach(target string, readOnly bool) error {
 	return mounter.Detach(target)
 }
 
-// flush waits until all changes of a mount are durable. The pod's programs have exited, so the kernel has passed on
-// their mapped pages. An fsync covers all earlier operations of the mount process.
+// flush waits until all changes of a mount are durable. The pod's programs have exited, so the kernel has already
+// written their memory-mapped pages to the mount process. An fsync covers all earlier operations of the mount process.
 func flush(dir string) error {
 	root, err := os.Open(dir)
 	if err != nil {

@@ -39,8 +39,8 @@ var repairBackoff = backoff.Policy{First: time.Second, Max: 30 * time.Second}
 //
 // A repair maintains these invariants:
 //
-//  1. A path that the kubelet mounts into a container always has a mount of the volume, dead or alive. If a step fails, containers
-//     therefore fail too, and cannot write to the node's own disk.
+//  1. A path that the kubelet mounts into a container always has a mount of the volume, dead or alive. If a step fails,
+//     the containers therefore get errors instead of writing to the node's own disk.
 //  2. A repair mounts only where a dead mount is. After a reboot, only the kubelet decides which volumes the node uses.
 //  3. A repair gives no container more access than the container had; see publication.checkFollowers.
 func (n *Node) KeepRepairing(ctx context.Context) {
@@ -103,7 +103,7 @@ func (n *Node) listVolumes() (map[string]*volumeMounts, error) {
 	return volumes, err
 }
 
-// repair holds the state of one volume's checks. The goroutine that has set running owns the fields after it.
+// repair holds the state of one volume's checks. The fields after running belong to the goroutine that has set running.
 type repair struct {
 	node    *Node
 	source  string
@@ -177,10 +177,11 @@ func (r *repair) forgetIfRemoved(target string) error {
 	return nil
 }
 
-// leftovers holds the time since which each subPath mount has been dead although the pod's volume is alive. Either the
-// path has left the volume, or the kubelet has removed the covering mount. Covering the mount again would keep the
-// kubelet from cleaning up. The kubelet makes a new mount once the dead mount is gone, but an immediate removal could
-// uncover the node's own disk for a container that is already starting.
+// leftovers tracks the subPath mounts that are dead although the pod's volume is alive, with the time when each was
+// first seen dead. Either the path no longer exists in the volume, or the kubelet has removed the mount that covered
+// the dead mount. Covering the mount again would keep the kubelet from cleaning up. The kubelet makes a new mount once
+// the dead mount is gone, but an immediate removal could uncover the node's own disk for a container that is already
+// starting.
 type leftovers map[string]time.Time
 
 // overdue records the mounts that are dead now, and returns the mounts that no starting container can still use.

@@ -99,7 +99,7 @@ func ParseNodeID(id string) (Node, error) {
 	return Node{public}, nil
 }
 
-// ClientName returns the name in the node's credential for a bucket, which foci revocation add takes.
+// ClientName returns the client name in the node's credential for a bucket. foci revocation add takes this name.
 func (n Node) ClientName(bucket string) string {
 	nodeSum, bucketSum := sha256.Sum256(n.public), sha256.Sum256([]byte(bucket))
 	return fmt.Sprintf("csi.%x.%x", nodeSum[:6], bucketSum[:8])

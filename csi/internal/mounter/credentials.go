@@ -23,8 +23,8 @@ const (
 // credentialDir is the directory with the mounts' credential files.
 //
 // A mount renews its certificate and replaces the file, but the grant in the VolumeAttachment never changes. A file is
-// therefore named after its original content, and outlasts its mount. After a reboot, the next mount finds the renewed
-// certificate although the original certificate has expired.
+// therefore named after its original content, and outlasts its mount. After a reboot, the next mount thus finds the
+// renewed certificate, and works even if the original certificate has expired.
 type credentialDir string
 
 // store returns the path of the file for a credential, and creates the file if necessary.

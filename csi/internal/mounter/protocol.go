@@ -33,7 +33,7 @@ type Mount struct {
 	Credential []byte   `json:"credential"`
 }
 
-// request asks for a mount at Dir. If Mount is nil, it asks for the end of that mount.
+// request asks for a mount at Dir. If Mount is nil, it asks to unmount Dir.
 type request struct {
 	Dir   string `json:"dir"`
 	Mount *Mount `json:"mount,omitempty"`

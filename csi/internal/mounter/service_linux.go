@@ -46,7 +46,7 @@ func (s *Service) Serve(ctx context.Context, l net.Listener) error {
 			return s.stopAll()
 		case err != nil:
 			slog.Warn("cannot accept a connection", "err", err.Error())
-			time.Sleep(time.Second) // The process is short of file descriptors, and must not end its mounts.
+			time.Sleep(time.Second) // The process is short of file descriptors. Exiting would end its mounts, so wait.
 		default:
 			go s.handle(ctx, conn)
 		}
@@ -61,7 +61,7 @@ func (s *Service) handle(ctx context.Context, conn net.Conn) {
 		defer cancel()
 		go func() {
 			defer cancel()
-			for buffer := make([]byte, 16); ; { // Only the request's newline arrives before the driver hangs up.
+			for buffer := make([]byte, 16); ; { // Wait for the driver to hang up. It sends nothing more than the request's newline.
 				if _, err := conn.Read(buffer); err != nil {
 					return
 				}

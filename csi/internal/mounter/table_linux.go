@@ -67,7 +67,7 @@ func Probe(dir string) error {
 }
 
 // RemoveIfDead removes the mount at dir if its process has ended. It holds the mount open between the test and the
-// removal, so that it cannot remove a successor that another process has just started.
+// removal, so that it cannot remove a new mount that another process has just made at dir.
 func RemoveIfDead(dir string) error {
 	fd, err := unix.Open(dir, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err == unix.ENOENT {

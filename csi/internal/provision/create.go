@@ -27,7 +27,8 @@ type Request struct {
 	Source          Source
 }
 
-// Create creates a volume, or returns the compatible volume that has the name. It returns only a complete volume.
+// Create creates a volume, or returns the existing volume of that name if it is compatible. It returns only a complete
+// volume.
 func (s *Store) Create(ctx context.Context, r Request) (Volume, error) {
 	options, err := ParseParameters(r.Parameters)
 	if err != nil {
@@ -138,7 +139,7 @@ func (s *Store) fill(ctx context.Context, v *Volume, o volume.CreateOptions) err
 	return err
 }
 
-// unlessComplete ignores the error of a creation if the check has found a complete file system.
+// unlessComplete returns nil instead of a creation's error if the check has found a complete file system.
 func unlessComplete(failure, check error) error {
 	if is(foci.NotFound, check) {
 		return failure

@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// sessionPatience limits a change of snapshots, in addition to the wait for silent and slow mounts.
+	// sessionPatience is the timeout for a change of snapshots, in addition to the time spent waiting for unresponsive
+	// and slow mounts.
 	sessionPatience = 2 * time.Minute
 	// sessionEndTimeout limits the attempt to end a session. If the attempt fails, the session expires.
 	sessionEndTimeout = 5 * time.Second
@@ -51,7 +52,7 @@ func (s *Store) CreateSnapshot(ctx context.Context, name, volumeID string) (Snap
 		if isTemporary(failure) {
 			return Snapshot{}, unfinished(failure)
 		}
-		// As for a volume, Kubernetes assumes after this error that no snapshot exists.
+		// After a permanent error, Kubernetes assumes that no snapshot exists, just as it does for a volume.
 		current, err := s.snapshots.edit(ctx, snapshot.ID, func(s *Snapshot) {
 			if s.State == creating {
 				s.State = deleting
@@ -137,8 +138,8 @@ func (s *Store) takeSnapshot(ctx context.Context, snapshot Snapshot) (Snapshot, 
 	return snapshot, err
 }
 
-// DeleteSnapshot deletes a snapshot, and the bucket of a deleted volume together with its last snapshot. It succeeds if
-// the snapshot does not exist.
+// DeleteSnapshot deletes a snapshot. With the last snapshot of a deleted volume, it also deletes the volume's bucket.
+// It succeeds if the snapshot does not exist.
 func (s *Store) DeleteSnapshot(ctx context.Context, id string) error {
 	return s.runner.Do(ctx, "snapshot "+keyOfID(id), func(ctx context.Context) error {
 		snapshot, err := s.snapshots.edit(ctx, id, func(s *Snapshot) { s.State = deleting })

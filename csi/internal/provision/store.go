@@ -78,7 +78,7 @@ type Store struct {
 	copies    chan struct{} // copies is a semaphore with MaxCopies slots.
 }
 
-// ErrCapacity reports that no allowed capacity is possible.
+// ErrCapacity reports that the volume cannot have a capacity within the requested bounds.
 var ErrCapacity = errors.New("the capacity is out of range")
 
 // New returns a store. The client needs all rights.

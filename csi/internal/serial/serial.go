@@ -37,7 +37,7 @@ func Do[T any](ctx context.Context, r *Runner, key string, op func(context.Conte
 	go func() {
 		var res result
 		defer func() {
-			if cause := recover(); cause != nil { // A crash of the mount service would end all mounts of the node.
+			if cause := recover(); cause != nil { // Recover, because a crash of the mount service would end all mounts of the node.
 				slog.Error("an operation has panicked", "key", key, "stack", string(debug.Stack()))
 				res.err = fmt.Errorf("%s: internal error: %v", key, cause)
 			}

@@ -10,7 +10,8 @@ import (
 
 const (
 	attachmentsPath = "/apis/storage.k8s.io/v1/volumeattachments"
-	// nodeIDAnnotation keeps the node's ID for the detachment, when the driver may have left the node.
+	// nodeIDAnnotation saves the node's ID for detaching the volume, because the driver may be gone from the node by
+	// then.
 	nodeIDAnnotation = "csi.alpha.kubernetes.io/node-id"
 )
 

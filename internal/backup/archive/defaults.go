@@ -5,7 +5,7 @@ import "time"
 // Defaults holds the cluster-wide settings that are stored in the layout.
 type Defaults struct {
 	Replicas      int      `json:"replicas,omitempty"`    // Replicas is 0 in a cluster with manual groups.
-	Erasure       string   `json:"erasure,omitempty"`     // Erasure is the code of new buckets.
+	Erasure       string   `json:"erasure,omitempty"`     // Erasure is the erasure code of new buckets.
 	Compression   string   `json:"compression,omitempty"` // Compression is the compression of new buckets.
 	Healing       *Healing `json:"healing,omitempty"`     // Healing is nil unless an operator has set a policy.
 	AcceptedRisks []string `json:"accepted_risks,omitempty"`

@@ -68,8 +68,9 @@ func IndexFileSystem(file io.ReaderAt, size int64, unwrap UnwrapFunc) (*FileSyst
 	}
 }
 
-// add notes an object, given the beginning of its last frame. If damage has split an object in two, the first part stays
-// in the index and fails its checksum. The second part is ignored, because it would look like the complete object.
+// add enters an object in the index, given the beginning of its last frame. If damage has split an object in two, the
+// first part stays in the index and fails its checksum. The second part is ignored, because it would look like the
+// complete object.
 func (x *FileSystemIndex) add(key string, frame []byte, o indexedObject) {
 	var sealed sealedObjectHeader
 	if header, _ := splitFrame(frame); frame[0] == frameSealedObject && decodeExact(header, &sealed) == nil {

@@ -135,7 +135,7 @@ type BucketSettings struct {
 	// HistoryLimit is nil if each node applies its own setting.
 	HistoryLimit          *HistoryLimit `json:"retention,omitempty"`
 	LowRedundancyAccepted bool          `json:"low_redundancy_accepted,omitempty"`
-	// Listed reports that the layout keeps the bucket in existence, even without a marker or an object.
+	// Listed reports that the bucket exists because the layout lists it, even if it has no marker and no object.
 	Listed bool `json:"listed,omitempty"`
 	// Implicit reports that the bucket has no settings of its own. The other fields hold the defaults that apply to it.
 	Implicit bool `json:"implicit,omitempty"`

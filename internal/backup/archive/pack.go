@@ -86,7 +86,7 @@ func (u *Unpacker) Record(frame []byte) (*record.Record, error) {
 	return (&Reader{keys: keys, size: int64(len(frame))}).sealedRecord(header, slices.Clone(payload))
 }
 
-// keysWith returns the pack's keys, among which the key with the given number is unwrapped.
+// keysWith unwraps the key with the given number, and returns all keys of the pack.
 func (u *Unpacker) keysWith(number uint32) ([]fileKey, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()

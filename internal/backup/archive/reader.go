@@ -91,8 +91,8 @@ func (r *Reader) Next(reuse bool) (*record.Record, error) {
 // Position returns the offset and the length of the last record's frame, for an [Unpacker].
 func (r *Reader) Position() (offset, length int64) { return r.start, r.size - r.start }
 
-// decodeRecord decodes and validates a record. It does not decompress the payload, because one forged block
-// from any writer would then make a whole backup file count as damaged.
+// decodeRecord decodes and validates a record. It does not decompress the payload, because any client could otherwise
+// make a whole backup file count as damaged by writing one malformed compressed block.
 func decodeRecord(header, payload []byte) (*record.Record, error) {
 	rec := new(record.Record)
 	if err := decodeExact(header, rec); err != nil {

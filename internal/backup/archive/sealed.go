@@ -13,8 +13,8 @@ import (
 
 // A file encrypts the records and objects that the cluster encrypts:
 //
-//  1. For each master key name that it needs, the file has its own random file key. A node creates that
-//     key and wraps it, and a key frame stores the wrapped key.
+//  1. The file has one random file key for each master key that its records use. A node creates that key and wraps it,
+//     and a key frame stores the wrapped key.
 //  2. A sealed frame holds one record, or one fragment of an object, encrypted with AES-256-GCM.
 //  3. The frame's header stays readable and is authenticated. It has the names, versions and sizes that a
 //     reader needs to verify the file without any key.

@@ -27,10 +27,11 @@ const (
 // IsBadSector reports whether a read failed because the disk cannot read the data.
 func IsBadSector(err error) bool { return errors.Is(err, syscall.EIO) }
 
-// stretch is an intact frame, or a gap between two intact frames.
+// stretch is a section of a file: an intact frame, or a gap between two intact frames.
 type stretch struct {
 	offset, length int64
-	// frame holds the frame. In a gap, it holds the bytes that the first frame claims, and may be empty.
+	// frame holds the frame. In a gap, it holds the first frame as far as that frame's length fields reach, and may be
+	// empty.
 	frame []byte
 	// damage describes a gap. It is nil for an intact frame.
 	damage error
@@ -146,7 +147,7 @@ func splitFrame(frame []byte) (header, payload []byte) {
 	return frame[frameStart:end:end], frame[end:min(int64(len(frame)), length-4)]
 }
 
-// frameAt returns the bytes that the frame at an offset claims, and reports whether they match their checksum.
+// frameAt reads the frame at an offset, trusting its length fields, and reports whether the frame matches its checksum.
 func (w *walker) frameAt(offset int64) (frame []byte, intact bool) {
 	length := frameLength(w.read(offset, frameStart))
 	if length == 0 {

@@ -12,9 +12,9 @@
 // The header, the files in keys/ and the repository's marker are stored as they are. All other files are encrypted with a key
 // that derives from the repository's key and the file's name, so a file does not open under another name.
 //
-// The files in keys/ are never deleted, because a node may lose a key that the stored data still needs. There is one for each
-// rotation. The file backups/ID.keys accompanies the second copy of the manifest: it is written, verified and deleted with that
-// copy.
+// The files in keys/ are never deleted, because a node may lose a key that the stored data still needs. Each key
+// rotation adds one file. The file backups/ID.keys accompanies the second copy of the manifest: it is written, verified
+// and deleted with that copy.
 //
 // The package starts no goroutines and has no locks.
 package cryptrepo

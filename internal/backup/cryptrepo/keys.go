@@ -18,8 +18,8 @@ import (
 type Keys struct {
 	// Cluster holds the keys that the nodes trusted when the backup ended. The first key was the signing key.
 	Cluster []auth.Key
-	// Older holds the other cluster keys that the repository has seen. They may have been retired after a theft, so they must
-	// only open secrets.
+	// Older holds the other cluster keys that the repository has seen. They may have been retired after a theft, so
+	// they must be used only to decrypt secrets.
 	Older []auth.Key
 	// Masters holds all generations of the master keys, beginning with those of the backup. It may be nil.
 	Masters *keyring.Masters
@@ -70,7 +70,7 @@ func (r *Repository) Keys(ctx context.Context, backup string) (*Keys, error) {
 	keys := &Keys{key: r.key}
 	if sealed != nil {
 		own, err := r.key.Unseal(sealed.Age)
-		keys.IsOfOtherKey = err != nil // The repository's key has authenticated the file, so it is not damaged.
+		keys.IsOfOtherKey = err != nil // The repository's key has authenticated the file, so damage cannot be the cause.
 		if err == nil {
 			bundles = slices.Insert(bundles, 0, own)
 		}

@@ -194,7 +194,7 @@ func OpenForBackup(ctx context.Context, raw repo.Store, cl *client.Client, want 
 	if err != nil {
 		return nil, err
 	}
-	if r.Kind != Encrypted { // The store has answered differently the second time.
+	if r.Kind != Encrypted { // The store's response has changed since the first check.
 		return nil, errForeign(raw)
 	}
 	return r, recovery.Require(cl) // The backup would otherwise fail only at its end.

@@ -32,8 +32,8 @@ func setPrefix(sealed *recoverykey.Sealed) string {
 	return fmt.Sprintf("%s/%x-", keysDir, sealed.Fingerprint)
 }
 
-// nameOf returns the name for a file with a set of keys. The name authenticates the content, because a run cannot decrypt
-// the file to verify it.
+// nameOf returns the name for a file with a set of keys. The name authenticates the content, because a backup run
+// cannot decrypt the file to verify it.
 func (s *keyed) nameOf(sealed *recoverykey.Sealed, content []byte) string {
 	return fmt.Sprintf("%s%x%s", setPrefix(sealed), s.derive("foci sealed keys " + setPrefix(sealed) + string(content))[:16], ageSuffix)
 }
@@ -81,7 +81,7 @@ func (s *keyed) readSealed(ctx context.Context, backup string) (*recoverykey.Sea
 	return sealed, err
 }
 
-// seal asks a node for its present keys.
+// seal asks a node for a sealed copy of its current keys.
 func (s *keyed) seal(ctx context.Context) (*recoverykey.Sealed, error) {
 	if s.client == nil {
 		return nil, foci.Errorf(foci.Invalid, "only the cluster that owns %v can store keys in it", s)
@@ -184,8 +184,8 @@ func (s *keyed) checkKeys(ctx context.Context, backup string) error {
 	return nil
 }
 
-// Put stores a backup's keys before its manifest, so no complete backup lacks them. The nodes seal at the end of the backup,
-// because a rotation during the backup changes the master key that the manifest names.
+// Put stores a backup's keys before its manifest, so no complete backup lacks them. The nodes seal the keys at the end
+// of the backup, because a rotation during the backup changes the master key that the manifest names.
 func (s *keyed) Put(ctx context.Context, name string, data []byte) error {
 	if backup := repo.CopyOf(name); backup != "" {
 		if err := s.storeKeys(ctx, backup); err != nil {

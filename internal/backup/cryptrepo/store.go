@@ -19,8 +19,9 @@ import (
 // An encrypted file is a stream in the format DARE 2.0, which consists of authenticated packages. A *block* is one package
 // followed by its CRC-32C. The CRC only locates a flipped bit, and the package's tag confirms the correction.
 //
-// DARE decrypts each package by itself, so a range needs one request, and damage stays within its block. In age's format, a
-// range also needs the file's size, its header and its last chunk, and damage to either loses the whole file.
+// DARE decrypts each package by itself, so reading a range needs one request, and damage stays within its block. In
+// age's format, a range also needs the file's size, its header and its last chunk, and damage to the header or the last
+// chunk loses the whole file.
 const (
 	payloadSize = 64 << 10
 	packageSize = 16 + payloadSize + 16 // header, payload and tag

@@ -85,7 +85,7 @@ func (c *Choice) check(ctx context.Context, s *client.Session, name string, item
 	}
 }
 
-// revokedMarker names the empty record that says that an item was revoked.
+// revokedMarker names the empty record that marks an item as revoked.
 func revokedMarker(item string) foci.Name { return reserved.Name(Prefix+"revoked/", item) }
 
 func (c *Choice) action(it Item) Action {

@@ -1,8 +1,9 @@
 // Package held keeps restored access, rules and jobs switched off until an administrator confirms them.
 //
-// A backup does not know what was revoked after it was made. A restore therefore never stores a record that grants access or
-// deletes data. It stores the content in a *held* record, which has no effect, and [Confirm] moves the content to its place.
-// The gateways need no notification, so restored access cannot work before the confirmation, even for a moment.
+// A backup does not know what was revoked after it was made. A restore therefore never stores a record that grants
+// access or deletes data. It stores the content in a *held* record, which has no effect, and [Confirm] moves the
+// content to its *place*, the record in which it takes effect. The gateways need no notification, so restored access
+// cannot work before the confirmation, even for a moment.
 //
 // A held record has the key held/KIND/NAME in the reserved bucket, so a backup of an unconfirmed cluster includes it. Some
 // items have a *stand-in* in their place meanwhile:

@@ -37,7 +37,7 @@ const (
 	ClusterKey Kind = "cluster-key" // ClusterKey stands for the credentials that the old cluster key has signed.
 	Provider   Kind = "provider"
 	Token      Kind = "token"
-	Secret     Kind = "secret" // Secret is the backup's record of an administrator whom the new cluster has created too.
+	Secret     Kind = "secret" // Secret is the backup's record of an administrator who also exists in the new cluster.
 	User       Kind = "user"
 	UserGroup  Kind = "user-group"
 	Logging    Kind = "logging"
@@ -76,8 +76,8 @@ func MayHold(n foci.Name) bool {
 	return n.Bucket == reserved.Bucket && (n.Key == reserved.Tokens || k == User || k == UserGroup || k == Provider || slices.Contains(settings, k))
 }
 
-// Store holds a record of a backup, and stores its stand-in. If the record grants and deletes nothing, Store reports false,
-// and the caller must store the record itself. Store can be repeated.
+// Store saves a record of a backup as a held record, and stores its stand-in. If the record grants and deletes nothing,
+// Store reports false, and the caller must store the record itself. Store can be repeated.
 func Store(ctx context.Context, s *client.Session, n foci.Name, r Record) (isHeld bool, err error) {
 	if !MayHold(n) {
 		return false, nil

@@ -21,7 +21,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
-// Item is access, a rule or a job that waits for a confirmation.
+// Item is an access grant, a rule or a job that waits for a confirmation.
 type Item struct {
 	Kind Kind   `json:"kind"`
 	Name string `json:"name"`

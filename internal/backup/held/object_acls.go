@@ -14,8 +14,8 @@ import (
 	"github.com/foci-store/foci/internal/s3/iam"
 )
 
-// In a new bucket, the held ownership setting keeps the ACLs of all objects off. An existing bucket keeps its settings, so
-// an object is restored there without its grants, and a held record has the ACL.
+// In a new bucket, the ACLs of all objects stay disabled while the ownership setting is held. An existing bucket keeps
+// its settings, so an object is restored there without its grants, and a held record has the ACL.
 
 // ACLField is the field of an object's metadata that holds the object's own ACL.
 const ACLField = "s3_acl"
@@ -41,7 +41,8 @@ type objectACL struct {
 	Private []byte           `json:"private"` // Private is the SHA-256 hash of the restored metadata.
 }
 
-// PutObjectACL holds the ACL in meta, for a version that was stored with the result of [WithoutGrants].
+// PutObjectACL saves the ACL from meta as a held record. The version must have been stored with the result of
+// [WithoutGrants].
 func PutObjectACL(ctx context.Context, s *client.Session, n foci.Name, id client.VersionID, meta []byte) error {
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal(meta, &fields); err != nil {
