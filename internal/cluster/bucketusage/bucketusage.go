@@ -1,11 +1,11 @@
 // Package bucketusage adds up the counters that backends keep for each bucket.
 //
-// Every group of a bucket counts every record with its full size, so the usage of a bucket is the sum over the
-// backends of one group. A group is exact if all of its owners have responded and none of them is receiving a
-// token range. If no group is exact, the result is extrapolated from the backends of all groups that hold
-// complete token ranges, which works because object IDs are hashes. Each range then counts if any owner responds.
-// If those responses do not cover every range, the backends that are receiving further ranges count too, which makes
-// the estimate too low.
+// Every group of a bucket counts every record with its full size, so the usage of a bucket is the sum over the backends
+// of one group. A group is exact if all of its owners have responded and none of them is receiving a token range. If no
+// group is exact, the result is extrapolated from the backends of all groups that hold complete token ranges, which
+// works because object IDs are hashes. A range is then covered as soon as any of its owners responds. If some range
+// remains uncovered, the estimate also uses the backends that are still receiving ranges. Their data is incomplete, so
+// the estimate is then too low.
 //
 // [Measure] uses the same requests to estimate the free space of a bucket's groups, and [TakeInventory] uses
 // them to find a bucket's real size on the disks and the number of failures that it survives.
@@ -101,7 +101,7 @@ func Collect(ctx context.Context, q Request) *Round {
 			r.groups[b.Group] = &groupSum{buckets: map[string]record.Usage{}}
 		}
 		r.groups[b.Group].missing++
-		if l.MoveTo(b.ID) != nil { // the target of a move has an unknown part of its ranges
+		if l.MoveTo(b.ID) != nil { // The target of a move has received an unknown part of its data.
 			r.groups[b.Group].moving = true
 			receiving = append(receiving, b)
 		} else {
@@ -135,7 +135,7 @@ func Collect(ctx context.Context, q Request) *Round {
 	return r
 }
 
-// covers reports whether, in each set, an owner of every token range has responded.
+// covers reports whether, in each set of groups, every token range has an owner that has responded.
 func (r *Round) covers(sets [][]foci.Group) bool {
 	coverage := func(b foci.BackendID) ring.Coverage {
 		if r.replies[b] == nil {
@@ -257,7 +257,7 @@ func (r *Round) Of(bucket string) (Sum, error) {
 	return Sum{Usage: total.Scaled(1 / covered)}, nil
 }
 
-// noCounters returns the error for a bucket of which no backend has responded.
+// noCounters returns the error for a bucket when none of its backends has responded.
 func noCounters(cause error) error {
 	if foci.KindOf(cause) == foci.Denied {
 		return cause
@@ -285,7 +285,7 @@ func (r *Round) Names() (names []string) {
 	return slices.Compact(names)
 }
 
-// CheckSelection fails unless one request for counters can name the buckets.
+// CheckSelection fails unless the bucket names can all be sent in one request for counters.
 func CheckSelection(buckets []string) error {
 	if len(buckets) > wire.MaxBuckets {
 		return foci.Errorf(foci.Invalid, "%d buckets are selected, want at most %d: select none to get all buckets", len(buckets), wire.MaxBuckets)

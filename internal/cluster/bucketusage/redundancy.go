@@ -173,7 +173,8 @@ func (inv *Inventory) sharesOf(g foci.Group) []ownerShare {
 	return inv.shares[g]
 }
 
-// toleranceOf calls [layout.Snapshot.BucketTolerance]. The health must depend only on the bucket's groups.
+// toleranceOf calls [layout.Snapshot.BucketTolerance]. The result is cached for all buckets on the same groups, so the
+// health argument must depend only on those groups.
 func (inv *Inventory) toleranceOf(bucket string, health layout.Health, incomplete []foci.BackendID) layout.Tolerance {
 	l := inv.layout
 	slices.SortFunc(incomplete, func(a, b foci.BackendID) int { return bytes.Compare(a[:], b[:]) })

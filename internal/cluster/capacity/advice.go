@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	worthwhile = 1.15 // worthwhile is the least factor of space for which a conversion is advised.
+	worthwhile = 1.15 // worthwhile is the factor by which a conversion must increase the space to be advised.
 	noise      = 1.03 // noise is the factor by which two equally good placements can differ.
-	shardCost  = 0.02 // shardCost is the part of the space that a code must gain for each further shard.
-	maxTrials  = 3    // maxTrials limits the complete plans for one piece of advice.
+	shardCost  = 0.02 // shardCost is the fraction of space that a code must gain to justify each additional shard.
+	maxTrials  = 3    // maxTrials limits how many candidates the planner evaluates in full for one piece of advice.
 )
 
 // Advice is a redundancy that suits the disks better than the present default.
@@ -23,7 +23,7 @@ type Advice struct {
 	Benefit string // Benefit completes "run the command to".
 }
 
-// String names the command, unless the conversion would be refused.
+// String describes the advice. It includes the command to run, unless the conversion would be refused.
 func (a *Advice) String() string {
 	figures := fmt.Sprintf("%v usable instead of %v", display.Size(a.Usable), display.Size(a.Before))
 	if a.Lacks > 0 {
@@ -52,7 +52,7 @@ func (c *Cluster) Advise() *Advice {
 	return a
 }
 
-// Safer returns a usual redundancy that survives the failure of a machine, if the default does not.
+// Safer returns one of the usual redundancies that survives the failure of a machine, if the default does not.
 func (c *Cluster) Safer() *Advice {
 	now, err := c.Present()
 	if err != nil || !c.IsMeasured() || c.Outage != "" || now.Tolerance.Machines > 0 || len(c.newBuckets().Groups) < usualReplicas {
@@ -74,8 +74,8 @@ func (c *Cluster) Safer() *Advice {
 	return nil
 }
 
-// best returns the candidate with the most space above a minimum, among those with the wanted tolerance. It prefers a
-// conversion that fits.
+// best returns the candidate with the most usable space, among those that have the wanted tolerance and exceed a
+// minimum of space. It prefers a candidate whose conversion fits on the disks.
 func (c *Cluster) best(now Choice, candidates []Redundancy, want layout.Tolerance, least float64) (best *Advice) {
 	trials, ideals := c.promising(now, candidates, want, least)
 	for _, t := range trials[:min(len(trials), maxTrials)] {
@@ -93,8 +93,8 @@ func (c *Cluster) best(now Choice, candidates []Redundancy, want layout.Toleranc
 	return best
 }
 
-// promising omits the candidates that cannot win, and sorts the others by their ideal space. Each shard counts as a
-// small loss, because a wider code costs seeks.
+// promising omits the candidates that cannot win, and sorts the others by their ideal space. Each shard lowers a
+// candidate's rank slightly, because a wider code needs more seeks.
 func (c *Cluster) promising(now Choice, candidates []Redundancy, want layout.Tolerance, least float64) (trials []*trial, ideals map[*trial]float64) {
 	m, err := c.model()
 	if err != nil {
@@ -122,7 +122,8 @@ func (c *Cluster) promising(now Choice, candidates []Redundancy, want layout.Tol
 	return trials, ideals
 }
 
-// mayReach reports whether a redundancy would have a tolerance if it were spread as evenly as the disks allow.
+// mayReach reports whether r would reach the wanted tolerance if its replicas or shards were spread as evenly as the
+// disks allow.
 func mayReach(m *layout.Model, r Redundancy, want layout.Tolerance) bool {
 	n := cmp.Or(r.Code.Shards(), r.Replicas)
 	survives := func(domainOf func(d int) int, serving, keeping int) bool {
@@ -153,7 +154,8 @@ func mayReach(m *layout.Model, r Redundancy, want layout.Tolerance) bool {
 
 func isBelow(t, than layout.Tolerance) bool { return t.Below(than) || t.BelowInPlaces(than) }
 
-// benefitOf describes the first tolerance that rises, or returns "". It skips the given number of kinds of domain.
+// benefitOf describes the first tolerance that rises, or returns "". It checks disks, machines, zones and nodes in that
+// order, and ignores the first skip of these kinds.
 func benefitOf(before, after layout.Tolerance, skip int) string {
 	for _, kind := range []struct {
 		unit                              string

@@ -14,9 +14,9 @@ import (
 // Choice is the result of giving all data one redundancy.
 type Choice struct {
 	Redundancy
-	Usable    int64 // Usable is the size of the large objects that fit in a cluster without data.
+	Usable    int64 // Usable is the total size of the large objects that would fit if the cluster were empty.
 	Tolerance layout.Tolerance
-	// Lacks is the space that the fullest disk lacks for the conversion. It is 0 if the conversion fits.
+	// Lacks is how much more space the fullest disk needs for the conversion. It is 0 if the conversion fits.
 	Lacks int64
 }
 
@@ -48,7 +48,7 @@ func (c *Cluster) Try(r Redundancy) (Choice, error) {
 // trial is a change of redundancy for which the planner has yet to run.
 type trial struct {
 	Redundancy
-	now, start       *layout.Model // start has only the placements that remain.
+	now, start       *layout.Model // start has only the placements that remain after the change.
 	defaults, target layout.Placement
 }
 

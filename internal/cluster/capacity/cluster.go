@@ -12,7 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/core/placement"
 )
 
-// notable is the part of a disk or of all disks below which a loss of space is not worth naming.
+// notable is the smallest loss of space that is worth reporting, as a fraction of one disk or of all disks.
 const notable = 0.05
 
 // Cluster describes an automatic cluster.
@@ -33,7 +33,7 @@ type Disk struct {
 	Device, Hardware uint64
 }
 
-// Content is the size of one copy of a bucket. Small is the part that a code does not divide.
+// Content is the size of one copy of a bucket. Small is the part that an erasure code does not split into shards.
 type Content struct{ Bytes, Small float64 }
 
 // perGroup returns the bytes in each group of a placement.
@@ -102,7 +102,7 @@ func (c *Cluster) groupSize(m *layout.Model, p layout.Placement) (bytes float64,
 	return bytes, first
 }
 
-// usable returns the size of the large objects that fit in a cluster without data.
+// usable returns the total size of the large objects that would fit if the cluster were empty.
 func (c *Cluster) usable(m *layout.Model, p layout.Placement) float64 {
 	bytes, _ := c.groupSize(m, p)
 	return layout.ContentShare * bytes * float64(max(1, p.Code.Data))
@@ -131,7 +131,8 @@ func (c *Cluster) stored() (bytes float64) {
 	return bytes * float64(max(1, p.Code.Data)) / float64(len(p.Groups))
 }
 
-// HasRoomToSpread reports whether the planner would raise a tolerance that leaves the given usable space.
+// HasRoomToSpread reports whether the stored data fits into the given usable space with enough margin that the planner
+// would accept that space in exchange for a higher tolerance.
 func (c *Cluster) HasRoomToSpread(usable int64) bool {
 	return c.stored() < placement.MaxFull*float64(usable)
 }

@@ -182,7 +182,8 @@ func (c *Cluster) MoreReplicas() *Proposal {
 	return nil
 }
 
-// MoreMachines returns the fewest machines with which healing comes to tolerate the outage of one, or nil.
+// MoreMachines returns the fewest machines with which healing can make the cluster tolerate the outage of one machine,
+// or nil.
 func (c *Cluster) MoreMachines() *Proposal {
 	m, err := c.model()
 	p, defaults := c.newBuckets(), c.Layout.TargetOf("")

@@ -17,7 +17,8 @@ type Limit struct {
 	Remedy   string // Remedy is empty if only more hardware helps.
 }
 
-// fullness returns the part of each disk that is taken when the first disk is full, and that disk.
+// fullness returns the used fraction of each disk at the moment when the first disk fills up. It also returns that
+// first disk.
 func (c *Cluster) fullness(m *layout.Model) (parts []float64, first int) {
 	bytes, first := c.groupSize(m, c.newBuckets())
 	parts = loads(m, c.newBuckets().Groups)
@@ -63,7 +64,8 @@ func (c *Cluster) Limit() Limit {
 	return limit
 }
 
-// largeDomains returns the widest kind of domain of which some have no limiting disk, and the names of those domains.
+// largeDomains returns the failure domains that contain no limiting disk, and their kind. It tries zones, then
+// machines, then disks, and stops at the first kind that has such domains.
 func (c *Cluster) largeDomains(m *layout.Model, parts []float64) (kind string, names []string) {
 	for i, name := range []func(*layout.Model, int) string{c.zoneName, c.machineName, c.diskName} {
 		limits := map[string]bool{}

@@ -23,7 +23,8 @@ type Redundancy struct {
 	Replicas int
 }
 
-// Coded returns the redundancy in which the users and the settings survive as many failures as the code.
+// Coded returns the redundancy for code c, with enough replicas for the users and the settings to survive as many
+// failures as the coded data.
 func Coded(c record.Code) Redundancy {
 	return Redundancy{c, max(usualReplicas, layout.ReplicasFor(c))}
 }
@@ -77,8 +78,8 @@ func (r Redundancy) efficiency() float64 {
 	return 1 / float64(r.Replicas)
 }
 
-// Usual returns the redundancies among which Foci chooses for a new server, the most economical first. They keep the
-// data through two failed disks.
+// Usual returns the redundancies among which Foci chooses for a new server, the most economical first. Each of them
+// loses no data when two disks fail.
 func Usual() (all []Redundancy) {
 	for data := uint8(4); data >= 2; data-- {
 		all = append(all, Coded(record.Code{Data: data, Parity: 2}))

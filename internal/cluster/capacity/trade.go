@@ -16,7 +16,8 @@ type Trade struct {
 	Fits          bool   // Fits reports that the planner would find room for the present data.
 }
 
-// Trade returns nil unless the baselines hold back a higher tolerance.
+// Trade returns the higher tolerance that healing could reach if the baselines did not forbid it, or nil if there is
+// none.
 func (c *Cluster) Trade() *Trade {
 	l := c.Layout
 	present := l.TargetOf("")
@@ -25,7 +26,7 @@ func (c *Cluster) Trade() *Trade {
 		return nil
 	}
 	isSilent := func(b layout.Backend) bool { _, reports := c.Disks[b.ID]; return b.IsMain() && !reports }
-	if c.Disks != nil && slices.ContainsFunc(l.Backends, isSilent) { // A silent disk would seem to share no device.
+	if c.Disks != nil && slices.ContainsFunc(l.Backends, isSilent) { // A disk without a report would seem to have a device of its own.
 		return nil
 	}
 	defaults := layout.Placement{Groups: groups}
@@ -51,7 +52,7 @@ func (c *Cluster) tradeFor(m *layout.Model, defaults layout.Placement) *Trade {
 	if err != nil || isBelow(c.tolerance(final, defaults, defaults), c.tolerance(m, present, present)) { // Four replicas can be weaker than three.
 		return nil
 	}
-	if m, err = m.Outcome(before...); err != nil { // The baselines may allow a part of the rise.
+	if m, err = m.Outcome(before...); err != nil { // The baselines may already allow part of the increase in tolerance.
 		return nil
 	}
 	t, loss := new(Trade), 1.0
@@ -64,7 +65,7 @@ func (c *Cluster) tradeFor(m *layout.Model, defaults layout.Placement) *Trade {
 			t.Before, t.After, loss = int64(was), int64(is), was/is
 		}
 	}
-	if len(defaults.Groups) > len(present.Groups) { // Replicas on one device raise no tolerance.
+	if len(defaults.Groups) > len(present.Groups) { // More replicas are a benefit even if they share a device and raise no tolerance.
 		t.Benefit = cmp.Or(t.Benefit, "keep "+display.Plural(len(defaults.Groups), "replica"))
 	}
 	if t.Benefit == "" || loss == 1 {

@@ -68,7 +68,7 @@ func (d *Decider) Step(now time.Duration, l *layout.Snapshot, o *Observation) De
 	return Decision{Decision: decision, Next: p.next, BytesLeft: p.bytesLeft()}
 }
 
-// withAllPlanned hands all backends to the planner, for a mutant.
+// withAllPlanned marks all backends as planned. It is used only for mutation testing.
 func withAllPlanned(l *layout.Snapshot) *layout.Snapshot {
 	all := l.Clone()
 	all.Automatic = cmp.Or(l.Automatic, &layout.Automatic{Replicas: len(l.DefaultGroups)})

@@ -18,10 +18,10 @@ type evacuation struct {
 	base      *layout.Layout // base is the present layout without the moves that the plan preempts.
 	model     *layout.Model
 	moves     []placement.Move
-	// obstacles holds the reason for each backend that cannot give up all of these slots.
+	// obstacles says, for each backend that cannot give up all of its slots, why it cannot.
 	obstacles map[foci.BackendID]*healing.Obstacle
 	isMoving  map[foci.BackendID]bool // isMoving holds the old owners in the moves.
-	isCut     bool                    // isCut means that the check has rejected moves of the planner.
+	isCut     bool                    // isCut means that safeMoves has rejected some of the planner's moves.
 }
 
 // planDiskDrain rebuilds or retires planned backends. It moves as many slots as it can, because each slot adds redundancy.
@@ -70,8 +70,8 @@ func failureOf(f healing.Failure) layout.Failure {
 }
 
 // evacuate plans moves for the slots of a batch that are not moving yet. For Abandon, it plans moves for the slots that
-// the batch is refilling. The plan preempts the less urgent moves, but only those from owners that serve: the target of
-// any other move may have copied the last replica.
+// the batch is refilling. The plan preempts less urgent moves, but only if their old owner still serves. Otherwise the
+// move's target may hold the last replica.
 func (p *planner) evacuate(a *healing.Action, batch []healing.Subject) *evacuation {
 	e := &evacuation{obstacles: make(map[foci.BackendID]*healing.Obstacle), isMoving: make(map[foci.BackendID]bool)}
 	e.isInBatch = make(map[foci.BackendID]bool)
@@ -112,7 +112,7 @@ func (p *planner) evacuate(a *healing.Action, batch []healing.Subject) *evacuati
 		o = diskObstacle(cmp.Or(err, placement.ErrTooFewDisks))
 	}
 	for id, tokens := range left {
-		if tokens != 0 || !e.isMoving[id] { // The number of tokens in the whole ring wraps to 0.
+		if tokens != 0 || !e.isMoving[id] { // A count of 0 can also mean the whole ring, because the count overflows.
 			e.obstacles[id] = cmp.Or(e.obstacles[id], o)
 		}
 	}

@@ -21,7 +21,8 @@ type Gap struct {
 	Excess float64
 }
 
-// turnBudget, divided by the number of backends, is how many disks of each group a forecast checks in rotation.
+// turnBudget limits the work of a forecast. In each group, a forecast checks the next turnBudget/n disks in rotation,
+// where n is the number of backends.
 const turnBudget = 200
 
 // Forecaster finds the disks that healing could not rebuild. It lets one disk at a time fail in a copy of the observation,
@@ -140,7 +141,8 @@ func (p *planner) findGap(candidates []*healing.Backend, former *Gap) *Gap {
 // rehearse plans the rebuilds of all backends on the disk of b, as if that disk had failed and every other disk had
 // extra free bytes. It returns nil if the rebuilds in b's group can start.
 //
-// Other groups on the disk come first, because they compete for the room. They report their own obstacles.
+// The rebuilds of other groups on the disk are planned first, because they compete for the same room. Their obstacles
+// are left to the forecasts of those groups.
 func (p *planner) rehearse(b *healing.Backend, extra int64) *Gap {
 	seen, failed := *p.seen, []*healing.Backend{b}
 	seen.Disks = maps.Clone(seen.Disks)

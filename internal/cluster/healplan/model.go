@@ -18,7 +18,8 @@ const (
 	// sizeBand is the fraction by which the size of a disk must change before the layout records the change.
 	// The size of some file systems, such as ZFS, changes with the usage of their pool.
 	sizeBand = 0.1
-	// sizeDelay is how long a changed size must last. A report can be older than the disk's limit.
+	// sizeDelay is how long a changed size must last before it is recorded, because a report can predate a change of
+	// the disk's limit.
 	sizeDelay = 3 * time.Second
 	// limitSlack is how far the size of a limited disk lies below its limit, because the node keeps a reserve.
 	limitSlack = 64 << 20
@@ -142,12 +143,12 @@ func (p *planner) measureGroups(m *layout.Model) {
 			sum, shares = sum+share*p.sizeOf(m.GroupIDs[g]), shares+share
 		}
 		for _, g := range class {
-			m.Groups[g].Bytes = max(sum/shares, 1) // A disk without room must not even get an empty range.
+			m.Groups[g].Bytes = max(sum/shares, 1) // At least one byte, so that a full disk does not get even an empty range.
 		}
 	}
 }
 
-// sharers returns how many disks divide the file system of each disk. A disk with a limit has its own space.
+// sharers returns, for each disk, how many disks share its file system. A disk with a limit has its own space.
 func (p *planner) sharers() map[foci.BackendID]int {
 	onDevice, sharers := make(map[uint64]int), make(map[foci.BackendID]int)
 	for i := range p.now.Backends {
@@ -238,7 +239,7 @@ func (p *planner) addUpdates() {
 		case f.Place == n.Place || f.Place.Machine == "":
 		case n.Place.Machine == "":
 			add(f, 0, "")
-		case isRenamed: // One key records the new names together, so the nodes of a machine never seem to be apart.
+		case isRenamed: // All renames share one key and are recorded together, so a machine never appears to be split.
 			p.facts = append(p.facts, f)
 			p.cluster.Updates = append(p.cluster.Updates, healing.Update{Key: "new names", After: delay})
 		default:
@@ -247,7 +248,7 @@ func (p *planner) addUpdates() {
 	}
 }
 
-// keepsDomains reports whether the same nodes share machines and zones according to the layout and to the reports.
+// keepsDomains reports whether the layout and the reports agree on which nodes share a machine or a zone.
 func (p *planner) keepsDomains() bool {
 	numbered := func(places layout.Places) (all []int) {
 		machines, zones := make(map[layout.Domain]int), make(map[layout.Domain]int)

@@ -11,9 +11,11 @@ import (
 
 // These constants say when a refused action is planned again, if neither the layout nor the state of a disk has changed.
 const (
-	// retriesPerDelay is the number of plans within one disk delay, if more free space may remove the obstacle.
+	// retriesPerDelay is how often an action is planned again within one disk delay, if more free space may remove its
+	// obstacle.
 	retriesPerDelay = 20
-	// longestRefusal is the longest time between two plans. The other obstacles are kept for a disk delay, up to this limit.
+	// longestRefusal is the longest time between two plans. An obstacle that does not depend on free space is cached
+	// for one disk delay, up to this limit.
 	longestRefusal = 10 * time.Minute
 )
 
@@ -33,7 +35,7 @@ type refusal struct {
 	until    time.Duration
 }
 
-// diskState holds the facts about a disk whose change empties the cache at once.
+// diskState holds the facts about a disk that the cache depends on. A change in any of them empties the cache.
 type diskState struct {
 	state                  healing.State
 	isFailing, lacksShards bool

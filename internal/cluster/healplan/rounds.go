@@ -57,8 +57,8 @@ func (p *planner) renewTask() {
 	}
 }
 
-// planPlacement returns the layout for the action of [planner.NextTask]. The free space of an earlier step is outdated, so
-// it plans a cached action again.
+// planPlacement returns the layout for the action of [planner.NextTask]. If the action comes from the cache,
+// planPlacement plans it again, because the free space has changed since.
 func (p *planner) planPlacement(a *healing.Action) (*layout.Layout, *healing.Obstacle) {
 	if p.placed == nil {
 		p.renewTask()
@@ -148,7 +148,8 @@ func awaitsRoom(m *layout.Model) bool {
 func (p *planner) planReplicas(modelOf func(...layout.Placement) (*layout.Model, error)) (task healing.Task, next *layout.Layout) {
 	have := len(p.now.DefaultGroups)
 	for target := p.now.NextDefaultGroups(); len(target) > 0 && len(target) != have; {
-		// The operator has accepted fewer replicas on working disks. A further failure could now cost the quorum.
+		// The operator accepted fewer replicas while the remaining disks worked. If one of them has failed since, the
+		// reduction could cost the quorum.
 		if len(target) < have && slices.ContainsFunc(p.cluster.Backends, func(b *healing.Backend) bool {
 			isReplaceable := b.IsBeingRemoved && len(target) > 1 // Healing cannot rebuild a part of the only group.
 			return b.HasRanges && slices.Contains(target, b.Group) && !isReplaceable && b.Disk.State != healing.Serving
@@ -199,7 +200,7 @@ func (p *planner) checkGrowth(m *layout.Model, target []foci.Group) error {
 	}
 	for g, id := range m.GroupIDs {
 		if slices.Contains(target, id) && !slices.Contains(p.now.DefaultGroups, id) {
-			gains[g] = max(bytes-m.Groups[g].Bytes, 0) // The group may already hold the shards that a default group holds.
+			gains[g] = max(bytes-m.Groups[g].Bytes, 0) // The joining group may already hold as many bytes of shards as a default group.
 			m.Groups[g].Bytes += gains[g]
 		}
 	}

@@ -37,7 +37,8 @@ func (p *planner) checked(next *layout.Layout, g foci.Group) (*layout.Layout, *h
 		}
 		switch old := p.now.MoveTo(m.To); {
 		case old != nil && old.Switched == 0 && m.Switched == 0:
-			// A copying move that gains ranges is held instead of refused, so that its earlier ranges do not block the new ranges.
+			// A copying move that gains ranges is held instead of refused, so that a missing quorum in its earlier
+			// ranges does not prevent the copying of the new ranges.
 			m.Held = m.Healing && (m.Held || !p.keepsQuorum(s, m))
 		case !m.Healing && m.Switched == 0 && !p.HasSpareGroup(g):
 			// This change only retargets an operator's removal. Waiting for a quorum would block the old target's
@@ -112,10 +113,10 @@ func (p *planner) allPlacements() []layout.Placement {
 type need struct {
 	groups   []foci.Group
 	owners   int
-	isShards bool // isShards means that the old owner in the move's own group is enough, and that other owners must have all their shards.
+	isShards bool // isShards marks a need for shards. The old owner in the move's own group then suffices alone, and other owners count only if they lack no shards.
 }
 
-// needsOf returns what the buckets of group g need for a complete merge.
+// needsOf returns the old owners that a move in group g needs in order to get all data of the group's buckets.
 func (p *planner) needsOf(g foci.Group) []need {
 	needs, isKnown := p.needs[g]
 	if isKnown {

@@ -47,7 +47,7 @@ const addDiskCommand, addNodeCommand remedy.Command = "foci disk add NODE --dir 
 var addDisk = remedy.Do("replace any failed disk, or add a disk with %v or a machine with %v", addDiskCommand, addNodeCommand)
 
 // safeMoves returns the planner's moves that may start in a layout, and the obstacle of the first rejected move. The
-// argument isRefill means that the moves start at their merge.
+// argument isRefill means that the moves skip the copy phase and start as switched moves.
 func (p *planner) safeMoves(l *layout.Layout, m *layout.Model, moves []placement.Move, isRefill bool) (safe []placement.Move, o *healing.Obstacle) {
 	busy := make(map[placement.Slot]foci.BackendID)
 	for i := range l.Backends {
@@ -154,7 +154,7 @@ func (p *planner) checkSlots(r *ring.Ring, m *layout.Move, disk foci.BackendID) 
 	return nil
 }
 
-// mayRegain reports whether a disk gets another slot of a fragment back if a switch is undone.
+// mayRegain reports whether undoing a switched move in another group would return a slot of fragment f to the disk.
 func (p *planner) mayRegain(disk foci.BackendID, g foci.Group, pl layout.Placement, f ring.Fragment) bool {
 	for _, o := range f.Owners {
 		m := p.now.MoveTo(o.Backend)
@@ -173,8 +173,9 @@ func (p *planner) mayRegain(disk foci.BackendID, g foci.Group, pl layout.Placeme
 	return false
 }
 
-// keepsTolerance reports whether a disk may replace the owner of a range in group g. The range may become as weak as the
-// weakest range of the placement, which is given by its index. Backends that do not serve count as lost.
+// keepsTolerance reports whether a disk may replace the owner of a range in group g. The range's tolerance may fall to
+// that of the placement's weakest range. The placement argument is an index into allPlacements. Backends that do not
+// serve count as lost.
 func (p *planner) keepsTolerance(placement int, owners []ring.Member, g foci.Group, disk foci.BackendID) bool {
 	pl, mayLower := p.allPlacements()[placement], false
 	live, devices := p.liveHealth(), make(map[foci.BackendID]uint64)

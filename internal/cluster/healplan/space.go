@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// headroom is the factor by which a move may turn out larger than estimated without reaching the margin.
+	// headroom is a safety factor. A move may exceed its estimated size by this factor and still leave the margin free.
 	headroom = 1.05
 	// unlimited is the room of a backend that has space for the whole ring in addition to its running move.
 	unlimited = 2.0
@@ -153,8 +153,9 @@ func (p *planner) measureMerging(g foci.Group) (size float64) {
 	return size
 }
 
-// measure extrapolates the size of group g from its serving backends. It uses the targets of moves only if there are no
-// others, because their data does not match their share. It also returns the fraction of the ring that it has measured.
+// measure extrapolates the size of group g from its serving backends. It uses the targets of moves only if no other
+// backend serves, because a target's data does not match its share of the ring. It also returns the fraction of the
+// ring that it has measured.
 func (p *planner) measure(g foci.Group) (size, measured float64) {
 	var stored, share [2]float64 // The second elements count the targets of moves.
 	for owner, fraction := range p.now.Ring.Shares(g) {

@@ -84,8 +84,8 @@ func linksOf(c peer.Owner) map[foci.NodeID]*report.LinkStatus {
 	return links
 }
 
-// measureTime is the longest time that Measure waits. It can be short because a ping is sent as soon
-// as a path is open.
+// measureTime is the longest time that Measure waits. The wait can be short, because a ping is sent as soon as a path
+// is open.
 const measureTime = time.Second
 
 // Measure waits until a ping has been answered on each of the client's paths, for at most one

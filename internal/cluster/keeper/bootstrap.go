@@ -61,7 +61,7 @@ func (k *Keeper) bootstrap(s *server, current *layout.Snapshot) (waitingFor stri
 			unreachable = append(unreachable, nodeName(current, v.node))
 		case v.epoch > current.Epoch:
 			return "node " + nodeName(current, v.node) + " has a newer layout, which this node has to adopt first", nil
-		case v.lostEpoch > current.Epoch: // New keepers would commit other layouts with the lost epochs.
+		case v.lostEpoch > current.Epoch: // A new Raft cluster would reuse the lost epochs for different layouts.
 			return "the disks of node " + nodeName(current, v.node) + " have used a newer layout; see foci doctor", nil
 		case keeper:
 			servers.Servers = append(servers.Servers, serverID{v.node, v.generation}.voter())

@@ -18,7 +18,7 @@ import (
 // within the last 32 KiB, which hold the most important entries. The store therefore numbers its batches:
 //
 //  1. Batch n sets the key batch/n, and deletes the key batch/n-1. If batches in the middle are lost, two keys remain.
-//  2. After batch n is synced, a marker file gets n as a part of its name. If the last batches are lost, the marker is
+//  2. After batch n is synced, n is recorded in the name of a marker file. If the last batches are lost, the marker is
 //     ahead of the key. After a crash, the marker can lag behind the key, but is never ahead.
 
 // batchMarker names the marker file.

@@ -17,7 +17,7 @@ const (
 	outcomeCommitted = 1 + iota
 	outcomeRefused
 	outcomeNoLeader // the node is not the leader; nothing changed
-	outcomeWait     // other proposals have the turn; nothing changed
+	outcomeWait     // the leader is busy with other proposals; nothing changed
 	outcomeUnknown  // leadership was lost or the commit timed out
 )
 
@@ -27,7 +27,7 @@ type proposalResult struct {
 	kind          foci.Kind // kind, msg and fix describe the error if the outcome is outcomeRefused
 	msg, fix      string
 	currentLayout []byte // the current layout, if the proposal was based on an older one
-	hasLost       bool   // hasLost reports that another proposal has the proposed epoch, so that no attempt was committed.
+	hasLost       bool   // hasLost reports that another proposal has taken the proposed epoch, so no attempt of this proposal was committed.
 }
 
 const maxText = 512 // maximum length of an error text, in bytes

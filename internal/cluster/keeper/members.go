@@ -25,7 +25,7 @@ func (k *Keeper) reconcileMembers(s *server, r *raft.Raft) time.Duration {
 	}
 	current := s.state.current()
 	if current == nil {
-		return 0 // A server of 0.5.0 has sent only the membership of a new Raft cluster. Keeper.check refuses proposals.
+		return 0 // A 0.5.0 server has sent a new Raft cluster's membership, but no layout. Keeper.check refuses proposals.
 	}
 	l, err := k.parsed.layoutOf(current)
 	if err != nil {
@@ -120,7 +120,7 @@ func nextMemberChange(members raft.Configuration, keepers []foci.NodeID, views [
 		own := serversOf(members, v.node)
 		for _, s := range own {
 			if old, _ := parseServerID(s.ID); old != server {
-				return stepRemove, old // the server's directory is lost, so the server only makes the required majority larger
+				return stepRemove, old // the server has lost its directory, so it cannot vote but still counts toward the majority's size
 			}
 		}
 		switch {

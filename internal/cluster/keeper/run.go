@@ -64,7 +64,7 @@ func (k *Keeper) step() time.Duration {
 		k.server.Store(s)
 	}
 	if current.Ends(s.lineage) > 0 {
-		// A recovery of the keepers has ended the lineage of the layouts in this server's log, so the
+		// A recovery of the keepers has started a new lineage. This server's log belongs to the old lineage, so the
 		// server must not commit any more layouts.
 		return max(k.removeServer(s), time.Millisecond)
 	}

@@ -35,5 +35,5 @@ func (t *turns) take(ctx context.Context, insists bool, timeout time.Duration) b
 
 func (t *turns) release() { <-t.taken }
 
-// reserve replaces the reservation with one of the given length, which may be zero.
+// reserve reserves the next turn for the given duration, which may be zero. It replaces any earlier reservation.
 func (t *turns) reserve(d time.Duration) { t.reservedUntil.Store(new(time.Now().Add(d))) }

@@ -73,7 +73,7 @@ func (v *view) Decode(r *codec.Reader) {
 }
 
 // willVote reports whether the node is a voter, or will be one as soon as a voter has sent it the log. The keepers of a
-// new Raft cluster are in the second state until the first keeper has won the election.
+// new Raft cluster wait for the log until the first keeper has won the election.
 func (v *view) willVote(all []view) bool {
 	self := serverID{v.node, v.generation}.voter()
 	return v.isVoter || v.awaitsLog && slices.ContainsFunc(all, func(other view) bool {

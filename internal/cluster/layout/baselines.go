@@ -10,13 +10,13 @@ import (
 	"github.com/foci-store/foci/internal/core/placement"
 )
 
-// Baselines, which the stored layout calls "marks", keep new hardware from taking space away; see
+// Baselines, which the stored layout calls "marks", prevent added hardware from reducing the usable space; see
 // docs/internals/placement.md. Healing records them whenever the placement is final, and the planner obeys them.
 
 const (
 	defaultBaseline = "default" // defaultBaseline names the baseline of the default groups, whose number can change.
-	maxBaselines    = 256       // maxBaselines exceeds the number of codes and numbers of replicas.
-	baselineBand    = 0.01      // baselineBand is the least gain of space that is worth a new layout.
+	maxBaselines    = 256       // maxBaselines exceeds the number of possible redundancies (codes and replica counts).
+	baselineBand    = 0.01      // baselineBand is the smallest relative gain in usable space that is worth a new layout.
 )
 
 // Baseline holds the highest usable space and tolerances that a redundancy has reached.
@@ -67,7 +67,8 @@ func (l *Layout) setBaselines(baselines Baselines) {
 	}
 }
 
-// forgetSpace lets the space after an operator's change become the new baseline. The tolerances stay as they are.
+// forgetSpace clears the usable space in the baselines, so that the space that results from an operator's change
+// becomes the new baseline. The tolerances stay as they are.
 func (next draft) forgetSpace() {
 	baselines := slices.Clone(next.baselines())
 	for i := range baselines {
@@ -128,7 +129,8 @@ func (ed GroupEditor) AcceptBestTolerance(changed *Layout, devices map[foci.Back
 	return next.validated()
 }
 
-// raised returns a list in which a baseline is at least as high as a placement of the model.
+// raised returns a copy of the list in which the named baseline is at least as high as the space, the replicas and the
+// tolerances that placement p has in the model.
 func (ms Baselines) raised(name string, m *Model, p Placement) Baselines {
 	if ms = slices.Clone(ms); name == "" {
 		return ms

@@ -48,8 +48,8 @@ type Bucket struct {
 	// ObjectLock stays enabled until the bucket is removed.
 	ObjectLock record.BucketLock `json:"object_lock,omitzero"`
 
-	// ProtectedBy names the user who has set all of the bucket's versioning, object lock and default encryption. It is empty
-	// if an administrator or several users have had a part in those settings.
+	// ProtectedBy names the user who has set all of the bucket's versioning, object lock and default encryption. It is
+	// empty if an administrator has set any of them, or if different users have set them.
 	ProtectedBy string `json:"protected_by,omitempty"`
 
 	// Erasure is nil in a replicated bucket.
@@ -71,7 +71,8 @@ type Bucket struct {
 	// Implicit reports that the entry only keeps the bucket on the placement of an earlier default. Like a bucket without
 	// an entry, the bucket exists only while it has a marker or objects. Its first setting clears the field.
 	Implicit bool `json:"implicit,omitempty"`
-	// Outdated, in the entry [DefaultBucket], reports that the default has changed without a conversion.
+	// Outdated, in the entry [DefaultBucket], reports that the default for new buckets has changed, but the existing
+	// buckets were not converted.
 	Outdated bool `json:"outdated,omitempty"`
 }
 

@@ -41,7 +41,7 @@ type BucketChange struct {
 	// ObjectLock enables object lock and replaces the default retention. No change disables object lock.
 	ObjectLock *record.BucketLock `json:"object_lock,omitempty"`
 
-	// By limits the change if it is made for a user.
+	// By restricts what the change may do if it is made on behalf of a user.
 	By Requester `json:"by,omitzero"`
 
 	// FileSystemFormat raises [Bucket.FileSystemFormat].

@@ -149,9 +149,9 @@ func (bs Buckets) placedLike(bucket string) string {
 	return bs.SubjectOf(owner)
 }
 
-// ownerOf returns the bucket on whose groups a bucket is stored. Reference records are stored on the groups
-// of the chunks that they describe, and lock records on the groups of their versions. If their bucket's name has only a hash,
-// and no entry matches it, the result is [DefaultBucket].
+// ownerOf returns the bucket on whose groups a bucket is stored. Reference records are stored on the groups of the
+// chunks that they describe, and lock records on the groups of their versions. The name of a bucket with such records
+// may contain only a hash of the owner's name. If no entry matches that hash, the result is [DefaultBucket].
 func (bs Buckets) ownerOf(bucket string) string {
 	name, isKnown := namedOwner(bucket)
 	if isKnown {

@@ -67,8 +67,9 @@ func (cat *Catalog) configuredGroups(bucket string) []foci.Group {
 	return cat.DefaultGroups
 }
 
-// SourcesOf returns n groups of which any n−q+1 together hold every acknowledged write of a bucket. Code that relies
-// on that rule must not use [Catalog.GroupsOf], which lacks the property during a change of groups.
+// SourcesOf returns the groups that hold a bucket's data. With n groups and a quorum of q, any n−q+1 of them together
+// hold every acknowledged write. Code that relies on that rule must not use [Catalog.GroupsOf], which lacks the
+// property during a change of groups.
 func (cat *Catalog) SourcesOf(bucket string) []foci.Group {
 	if r := cat.RegroupOf(bucket); r != nil {
 		return r.Sources()
@@ -76,8 +77,9 @@ func (cat *Catalog) SourcesOf(bucket string) []foci.Group {
 	return cat.configuredGroups(bucket)
 }
 
-// Retains reports whether group g keeps the records of a bucket that it stored before the epoch [Catalog.Regrouped].
-// If not, those records remain from an earlier membership, and the group's backends must drop them.
+// Retains reports whether group g keeps the records of a bucket that it stored before the epoch [Catalog.Regrouped]. If
+// not, those records are left over from an earlier time when the group stored the bucket, and the group's backends must
+// drop them.
 func (cat *Catalog) Retains(g foci.Group, bucket string) bool {
 	return slices.Contains(cat.configuredGroups(bucket), g)
 }

@@ -19,13 +19,15 @@ type Regroup struct {
 	Since foci.Epoch `json:"since"`
 	// Done lists the backends that have done the work of the current stage.
 	Done []foci.BackendID `json:"done,omitempty"`
-	// Down, unless it is empty, limits the absent groups to the token ranges of these backends. It is immutable.
+	// Down lists failed backends. If it is not empty, a group counts as absent (down) only in the token ranges of these
+	// backends. It is immutable.
 	Down []foci.BackendID `json:"down,omitempty"`
 	// FlippedFixed reports that the request for this change has inverted [Bucket.FixedReplicas], so that a cancellation
 	// must invert that field again.
 	FlippedFixed bool `json:"flipped_fixed,omitempty"`
-	// FormerDefault, in a change of [DefaultBucket] that began while the default was outdated, is the placement that new buckets
-	// got until then. A cancellation restores that default. The value is immutable.
+	// FormerDefault is the placement that new buckets got before this change. It is set only in a change of
+	// [DefaultBucket] that began while the default was outdated. A cancellation restores that default. The value is
+	// immutable.
 	FormerDefault *Placement `json:"former_default,omitempty"`
 }
 

@@ -41,7 +41,7 @@ func (c Compression) UnknownError() error {
 	return &foci.Error{Kind: foci.Invalid, Msg: fmt.Sprintf("unknown compression setting %.40q", string(c)), Fix: "use on, off or all"}
 }
 
-// changedTo returns the state after a request. An empty request changes nothing.
+// changedTo returns the state that results from a requested setting. An empty request changes nothing.
 func (c Compression) changedTo(requested Compression) Compression {
 	if requested == NeverCompressed || requested == CompressNothing && c == NeverCompressed {
 		return c

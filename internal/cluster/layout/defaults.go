@@ -18,7 +18,8 @@ import (
 //
 //  1. A follower's reference records and lock records are on the follower's groups, and are never coded.
 //  2. A bucket with data becomes a follower, or stops being one, only if its placement stays exactly the same.
-//  3. That happens only while the shared entry is not changing, because the backends report their work for the entry as a whole.
+//  3. A bucket becomes or stops being a follower only while the shared entry is not changing, because the backends
+//     report their work for the entry as a whole.
 //  4. The shared entry gets another placement without a conversion only while it has no follower with data; see defaults_renewal.go.
 //  5. An entry for an existing bucket gets no new [Bucket.Since], which would make backends drop the bucket's objects.
 
@@ -74,8 +75,8 @@ func (cat *Catalog) NewPlacement() Placement {
 	return *cmp.Or(cat.DefaultErasure, new(cat.TargetOf("")))
 }
 
-// InheritsPlacement reports whether an earlier bucket of this name has left an entry with another placement than a
-// new bucket should get.
+// InheritsPlacement reports whether an earlier bucket of this name has left an entry whose placement differs from the
+// placement for new buckets.
 func (cat *Catalog) InheritsPlacement(bucket string) bool {
 	b, isListed := cat.Buckets[bucket]
 	return isListed && !b.hasOwnSettings() && !cat.TargetOf(bucket).Equal(cat.NewPlacement())
@@ -88,8 +89,9 @@ func (cat *Catalog) DefaultGroupsSeeFollowers() bool {
 	return !cat.HasDefaultBucket() || cat.Regroup == nil && overlaps
 }
 
-// WouldMoveWith is like [Catalog.MovesWith] for a change that may not have begun. Its start takes a follower out of
-// [DefaultBucket] if the follower is the subject, and adds all equal buckets to DefaultBucket if that entry is the subject.
+// WouldMoveWith is like [Catalog.MovesWith] for a change that may not have begun. It allows for what the start of the
+// change does: if the subject is a follower, that bucket stops following [DefaultBucket], and if the subject is
+// DefaultBucket, all buckets with the same placement become followers.
 func (cat *Catalog) WouldMoveWith(bucket, subject string) bool {
 	switch owner := cat.ownerOf(bucket); subject {
 	case "":
@@ -102,8 +104,8 @@ func (cat *Catalog) WouldMoveWith(bucket, subject string) bool {
 	}
 }
 
-// mayJoinDefault reports whether a bucket with its own placement should take part in the next conversion of the default.
-// A file system never does, because its minimum size must not fall with a wide code.
+// mayJoinDefault reports whether a bucket with its own placement should take part in the next conversion of the
+// default. A file system never takes part, because a wide code must not lower its minimum size for erasure coding.
 func (cat *Catalog) mayJoinDefault(bucket string) bool {
 	b := cat.Buckets[bucket]
 	if rights.IsReserved(bucket) || b.FollowsDefault || b.FixedReplicas || b.FileSystem || b.Export != nil || b.Creating != nil {
@@ -112,8 +114,8 @@ func (cat *Catalog) mayJoinDefault(bucket string) bool {
 	return !cat.IsChanging(DefaultBucket) && (cat.isPlacedLikeDefault(bucket) || mutant.On(mutant.UnlikeJoins))
 }
 
-// isPlacedLikeDefault reports whether a bucket's records are exactly where, and in the form that, they would be without
-// the bucket's entry.
+// isPlacedLikeDefault reports whether a bucket's records would be on exactly the same groups, and in the same form, if
+// the bucket had no entry.
 func (cat *Catalog) isPlacedLikeDefault(bucket string) bool {
 	b := cat.Buckets[bucket]
 	switch {
@@ -148,7 +150,7 @@ func (l *Layout) staysFollower(n *NewBucket, p Placement) bool {
 func (l *Layout) checkSubject(bucket string) error {
 	switch {
 	case bucket == DefaultBucket && !l.IsChanging(bucket) && len(l.CreatingBuckets()) > 0 && !mutant.On(mutant.CreationLeftBehind):
-		// If the creation were undone, the bucket would become a follower without having taken part.
+		// If the creation were undone, the bucket would become a follower without having been converted.
 		return refuseForNow(RegroupSubject(bucket), "a bucket is still being created", "try again when foci bucket ls shows all buckets as ready")
 	case l.IsFollower(bucket) && l.IsChanging(DefaultBucket) && !mutant.On(mutant.FollowerLeavesHalfway):
 		return refuseForNow(RegroupSubject(bucket), "the bucket is being converted together with all buckets that have the default redundancy",
@@ -182,7 +184,8 @@ func (next draft) ownEntryOf(bucket string) Bucket {
 	return b
 }
 
-// beginChange gives a bucket the entry on which a change of its groups or its code can work. It does nothing during such a change.
+// beginChange prepares a bucket's entry for a change of its groups or its code. It does nothing if such a change is
+// already running.
 func (next draft) beginChange(bucket string) {
 	if bucket != DefaultBucket {
 		next.setBucket(bucket, next.ownEntryOf(bucket))
@@ -271,8 +274,9 @@ func (v *validator) checkPlacementSource(name string, b *Bucket) error {
 	return foci.Errorf(foci.Invalid, "bucket %s: %s", name, problem)
 }
 
-// ReportedBuckets returns the names of the entries in the order in which a report should choose its examples. [DefaultBucket]
-// comes last, and is left out if a follower with the same risks stands for it.
+// ReportedBuckets returns the names of the entries in the order in which a report should choose its examples.
+// [DefaultBucket] comes last, and is left out if the list has a follower with the same risks, which serves as the
+// example instead.
 func (bs Buckets) ReportedBuckets() []string {
 	names, isHidden := make([]string, 0, len(bs)), !bs.HasDefaultBucket()
 	for name, b := range bs {

@@ -10,16 +10,17 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
-// The default is outdated if a bucket without an entry has another placement than a new bucket should get. That happens when
-// the default changes without a conversion, and in the layout of a release that gave every coded bucket an entry. A new bucket
-// then needs its own entry. A renewal ends that state without moving any data:
+// The default is outdated if the placement of the buckets without an entry differs from the placement for new buckets.
+// That happens when the default changes without a conversion, and in the layout of a release that gave every coded
+// bucket an entry. A new bucket then needs its own entry. A renewal ends that state without moving any data:
 //
 //  1. The caller asks every backend for the names under which it has any record, counter or marker.
 //  2. [BucketEditor.BeginRenewal] gives those buckets [Bucket.Implicit] entries, and pauses all names that still have no entry.
 //  3. The caller repeats step 1 under that layout. No backend accepts a request of an older layout after it has responded.
 //  4. [BucketEditor.FinishRenewal] adds the remaining entries, and gives [DefaultBucket] the new placement.
 //
-// The pause is that of a drop, so any other edit cancels it. If the entries do not fit, the default stays outdated.
+// The pause uses the same mechanism as the drop of a bucket, so any other edit cancels it. If the entries do not fit,
+// the default stays outdated.
 
 // renewalRoom is the layout size up to which a renewal adds entries. The remaining room is for the settings of buckets.
 const renewalRoom = newBucketsBelow / 2
@@ -98,7 +99,8 @@ func (next draft) placeDefault(p Placement) error {
 	return nil
 }
 
-// keepPlacements gives an entry with its present placement to each bucket that owns one of the used names.
+// keepPlacements adds an entry for each bucket that owns one of the used names. The entry records the bucket's present
+// placement.
 func (next draft) keepPlacements(used []string) error {
 	before := len(next.Buckets)
 	var hashed []string
@@ -118,7 +120,8 @@ func (next draft) keepPlacements(used []string) error {
 		}
 		next.setBucket(owner, b)
 	}
-	// No entry can keep such records on their groups. They are what remains of a removed bucket, and are collected in time.
+	// These names contain only a hash of their owner's name, so no entry can be added to keep their records in place.
+	// The records are left over from a removed bucket, and are eventually collected.
 	if i := slices.IndexFunc(hashed, func(name string) bool { return next.ownerOf(name) == DefaultBucket }); i >= 0 {
 		return foci.Errorf(foci.Busy, "the records in %s belong to a removed bucket whose name is unknown", hashed[i])
 	}

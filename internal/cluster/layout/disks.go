@@ -33,7 +33,8 @@ type DiskFields struct {
 	Disk  foci.BackendID `json:"disk,omitzero"`
 	Size  int64          `json:"size,omitempty"`  // Size is the disk's last known capacity in bytes, or 0.
 	Limit int64          `json:"limit,omitempty"` // Limit is how many bytes the disk's backends may use, or 0.
-	// Leaving means that an operator is removing the disk. MayLower means that the operator has accepted a lower tolerance.
+	// Leaving means that an operator is removing the disk. MayLower means that the operator has accepted a lower
+	// tolerance after the removal.
 	Leaving  bool `json:"leaving,omitempty"`
 	MayLower bool `json:"may_lower,omitempty"`
 }

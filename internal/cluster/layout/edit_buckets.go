@@ -231,7 +231,7 @@ func (ed BucketEditor) RemoveBucket(name string) (*Layout, error) {
 	return next.validated()
 }
 
-// NoSuchBucket returns the error of a client that has looked for a bucket, and has not found it.
+// NoSuchBucket returns the error that a client reports when it does not find a bucket.
 func NoSuchBucket(name string) error {
 	return &foci.Error{Kind: foci.NotFound, Where: "bucket " + name, Msg: "there is no such bucket", Fix: "run foci bucket ls to list the buckets"}
 }

@@ -116,7 +116,7 @@ func (mc *memberChange) changeDisks(c *Change) (*Change, error) {
 	if c.AcceptLower {
 		mc.AcceptLower()
 	}
-	mc.advanceHealing() // A vacancy must learn of the removal before its backend is dropped.
+	mc.advanceHealing() // The vacancies must be updated for the removal before their backends are dropped.
 	mc.dropUnusedBackends()
 	return &rest, nil
 }

@@ -134,7 +134,8 @@ func (ed ErasureEditor) FinishConversion(bucket string, id foci.BackendID) (*Lay
 }
 
 // BeginLeaving begins to move a bucket to the groups that stay after its conversion. Unlike the other changes of state,
-// this change is not automatic, because only a node knows the absent groups and can apply the rules of compliance retention.
+// this change is not automatic, because only a node knows which groups are down and can apply the rules of compliance
+// retention.
 func (ed ErasureEditor) BeginLeaving(bucket string, absent []foci.Group) (*Layout, error) {
 	if !ed.base.MayLeave(bucket) {
 		return nil, refuse(foci.Invalid, RegroupSubject(bucket), "the bucket is not ready to leave any group", "run foci layout groups to see the progress")

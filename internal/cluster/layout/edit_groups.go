@@ -17,17 +17,17 @@ type GroupEditor struct {
 // EditGroups returns the [GroupEditor] whose edits start from l.
 func (l *Layout) EditGroups() GroupEditor { return GroupEditor{base: l} }
 
-// WithFailed returns an editor for which a group is absent only in the token ranges of the given backends. It has no
-// effect in a cluster that has never been automatic.
+// WithFailed returns an editor that treats a group as absent (down) only in the token ranges of the given backends. It
+// has no effect in a cluster that has never been automatic.
 func (ed GroupEditor) WithFailed(backends []foci.BackendID) GroupEditor {
 	ed.failed = backends
 	return ed
 }
 
-// ChangeGroups begins to move a bucket to the target groups. An empty bucket name stands for the default
-// groups. The change does not wait for the absent groups. If the same change is already running,
-// ChangeGroups only replaces its absent groups. A bucket with erasure coding cannot move, and stays where it is when the
-// default groups change.
+// ChangeGroups begins to move a bucket to the target groups. An empty bucket name stands for the default groups. The
+// absent groups are those that are down, and the change does not wait for them. If the same change is already running,
+// ChangeGroups only replaces its absent groups. A bucket with erasure coding cannot move, and stays where it is when
+// the default groups change.
 func (ed GroupEditor) ChangeGroups(bucket string, target, absent []foci.Group) (*Layout, error) {
 	if r := ed.base.Regroup; r != nil && r.Bucket == bucket && sameGroups(r.Target, target) {
 		return newDraft(ed.base).redirect(target, outage{absent, ed.failed})
@@ -85,10 +85,10 @@ func (ed GroupEditor) FinishRegroupWork(id foci.BackendID) (*Layout, error) {
 	return next.validated()
 }
 
-// RecordGeneration records the disk generation of a backend whose group is about to get its first data. Without
-// the record, a new directory stays out of quorum until every node has confirmed that it replaces no earlier
-// directory, which a lost node never does. Skipping that confirmation is safe, because no quorum depends on the group
-// yet.
+// RecordGeneration records the disk generation of a backend whose group is about to get its first data. Without the
+// record, a new directory stays out of quorum until every node has confirmed that the directory does not replace an
+// earlier one. A lost node would never confirm that. Skipping that confirmation is safe, because no quorum depends on
+// the group yet.
 func (ed GroupEditor) RecordGeneration(id foci.BackendID, generation foci.Birth) (*Layout, error) {
 	next := newDraft(ed.base)
 	b, err := next.backend(id)
@@ -161,7 +161,7 @@ func (next draft) enterStage(c regroup.Change) {
 	}
 	r.Change, r.Since, r.Done = c, next.Epoch, nil
 	if c.Stage == regroup.Finished {
-		if r.Bucket != "" || slices.Contains(next.findSets().all, setNumber(c.Groups)) { // A bucket that was already on these groups gets number 0.
+		if r.Bucket != "" || slices.Contains(next.findSets().all, setNumber(c.Groups)) { // A bucket that was already on these groups gets set number 0.
 			next.Renumbered = next.Epoch
 		}
 		next.dropRegroup(c.Groups)

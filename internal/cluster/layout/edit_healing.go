@@ -144,14 +144,16 @@ func (next draft) beginDraining(b *Backend, f Failure) {
 	v.State, v.Cause, v.Retired = Draining, f.Cause, v.Retired || f.IsRetired
 }
 
-// endDraining cancels healing's copying from a backend, if the backend is draining and still owns ranges or stands for a disk.
+// endDraining cancels healing's copying from a backend, if the backend is draining and either still owns ranges or
+// belongs to a planned disk.
 func (next draft) endDraining(id foci.BackendID) {
 	b, err := next.backend(id)
 	if err != nil || len(b.Points) == 0 && b.Disk.IsZero() || !next.isIn(id, Draining) {
 		return
 	}
 	next.dropCopies(func(m *Move, a TokenRange) bool { return m.Healing && a.Owner == id })
-	// The removal of another backend may have adopted the moves. Cancel them, or this backend would count as removed too.
+	// An operator's removal of another backend may have taken over healing's moves. Cancel them, or this backend would
+	// count as removed too.
 	if next.IsGivingUpAll(b) && !next.IsBeingRemoved(b) {
 		next.dropCopies(func(_ *Move, a TokenRange) bool { return a.Owner == id })
 	}

@@ -100,15 +100,15 @@ func (ed HealingEditor) Abandon(target foci.BackendID, f Failure, room Room) (*L
 // undoSwitch takes the ranges of a switched move, which has left the draft, away from its target.
 //
 // The target has never served the ranges, and each old owner has kept its data. An old owner therefore gets its ranges
-// back without a move, like a replica that was down for a while. Ranges whose old copy is lost go to other backends,
-// which fill them from the other groups. The ranges in passedOn join those moves, and keep their old owners as sources.
+// back without a move, like a replica that was down for a while. A range whose old copy is lost goes to other backends,
+// which fill it from the other groups. The ranges in passedOn join those moves, and keep their old owners as sources.
 func (next draft) undoSwitch(old *Move, passedOn []TokenRange, room Room) error {
 	room = maps.Clone(room)
 	for _, a := range passedOn {
 		delete(room, a.Owner)
 	}
 	lost := slices.DeleteFunc(slices.Clone(old.TokenRanges), func(a TokenRange) bool { return a.Owner != old.To })
-	if len(lost) > 0 { // A backend cannot have a copying and a switched move.
+	if len(lost) > 0 { // A backend cannot have both a copying move and a switched move.
 		next.dropCopies(func(m *Move, _ TokenRange) bool { return m.Group == old.Group && m.Healing })
 	}
 	if err := next.returnRanges(old); err != nil {
@@ -288,7 +288,7 @@ func (next draft) divide(tokenRanges []TokenRange, kind Move, room Room, gains m
 	}
 	portions = slices.DeleteFunc(portions, func(p portion) bool { return p.share == 0 })
 	for _, a := range tokenRanges {
-		// A cut at the very end of a range would add a ring point for a few objects.
+		// A cut at the very end of a range would add a ring point only to move a few objects.
 		for len(portions) > 1 && a.onRing().Fraction() > portions[0].share+negligibleShare {
 			if p := portions[0]; p.share > negligibleShare {
 				cut := a.From + Point(math.Ldexp(p.share, 64))
@@ -306,8 +306,9 @@ func (next draft) divide(tokenRanges []TokenRange, kind Move, room Room, gains m
 // negligibleShare is a fraction of the ring that is not worth a separate range.
 const negligibleShare = 1e-9
 
-// receivers returns an empty portion for each backend that can receive ranges in a move of the given kind. A backend has
-// at most one move, and only a copying move of the same origin can grow. isAnyBusy reports whether another move excludes a backend.
+// receivers returns an empty portion for each backend that can receive ranges in a move of the given kind. A backend
+// has at most one move, and that move can gain ranges only if it is still copying and has the same origin (healing or
+// an operator). isAnyBusy reports whether any backend was left out because of its move.
 func (next draft) receivers(kind Move, room Room) (portions []portion, isAnyBusy bool) {
 	for i := range next.Backends {
 		b := &next.Backends[i]

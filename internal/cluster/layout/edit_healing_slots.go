@@ -114,8 +114,8 @@ func (next draft) gainsOf(m *Model, g foci.Group, moves []placement.Move) map[fo
 	return gains
 }
 
-// prepareRefills marks the gains of a group as lost. A backend has only one move, so a target's copying move ends, and
-// its switched move starts again. The copying from the old owners ends too.
+// prepareRefills marks the old copies of the gained ranges in group g as lost. A backend has only one move, so a
+// target's copying move ends, and its switched move starts again. The copying from the old owners ends too.
 func (next draft) prepareRefills(g foci.Group, gains map[foci.BackendID][]TokenRange) {
 	isLost := make(map[foci.BackendID]bool)
 	for to, tokenRanges := range gains {
@@ -172,8 +172,8 @@ func (ed HealingEditor) RecordFacts(facts []Fact) (*Layout, error) {
 	})
 }
 
-// spareDisk ends the vacancy of a backend whose data must not be erased. A disk that healing is emptying leaves the
-// cluster instead, because it would otherwise become vacant later.
+// spareDisk ends the vacancy of a backend whose data must not be erased. If healing is emptying the backend's disk, the
+// disk leaves the cluster. Otherwise it would later become vacant, and be erased.
 func (next draft) spareDisk(id foci.BackendID) {
 	b, _ := next.backend(id)
 	if main, err := next.backend(b.Disk); err == nil && next.isIn(main.ID, Draining) {

@@ -28,8 +28,9 @@ func (ed MemberEditor) RemoveLostNodes(nodes []foci.NodeID, down ...foci.Backend
 	return newMemberChange(ed.base).removeLostNodes(nodes, down)
 }
 
-// RemoveLostPartner is like [MemberEditor.RemoveLostNodes] for one of two nodes. If too few disks remain, they share the
-// slots of a range. Healing then lowers the number of replicas, or separates the slots once there are more disks.
+// RemoveLostPartner is like [MemberEditor.RemoveLostNodes] for one of two nodes. If too few disks remain, one disk may
+// hold several slots of a range. Healing then lowers the number of replicas, or separates the slots once there are more
+// disks.
 func (ed MemberEditor) RemoveLostPartner(node foci.NodeID, down ...foci.BackendID) (*Layout, error) {
 	next := newMemberChange(ed.base)
 	next.mayShare = true
@@ -154,7 +155,7 @@ func (mc *memberChange) fillLostSlots(down []foci.BackendID) error {
 	return mc.takeFilledSlots(m, filled)
 }
 
-// takeFilledSlots gives the slots that have no disk in a model to their disks in the planner's result.
+// takeFilledSlots assigns each slot that has no disk in a model to the disk that the planner has chosen for it.
 func (mc *memberChange) takeFilledSlots(m *Model, filled *placement.Cluster) error {
 	// The planner both splits and joins ranges, so cut at every boundary. Each part then has one old and one new owner.
 	var cuts []uint64

@@ -136,8 +136,8 @@ func (ed MoveEditor) Claim(id foci.BackendID, generation foci.Birth, acceptLoss 
 	return next.validated()
 }
 
-// ClaimWithoutReturn is like [MoveEditor.Claim] for a wrong copy of a disk that has acknowledged writes. The copy's predecessor
-// lacks those writes, so it cannot return without a refill.
+// ClaimWithoutReturn is like [MoveEditor.Claim] for the case that a wrong copy of the backend's disk has acknowledged
+// writes. The directory that served before that copy lacks those writes, so it cannot return without a refill.
 func (ed MoveEditor) ClaimWithoutReturn(id foci.BackendID, generation foci.Birth, acceptLoss bool) (*Layout, error) {
 	next, err := ed.Claim(id, generation, acceptLoss)
 	if err != nil {
@@ -318,7 +318,7 @@ func (next draft) refill(b *Backend, former foci.Birth, owned []ring.Range) erro
 	}
 	byStart := func(a, b TokenRange) int { return cmp.Compare(a.From, b.From) }
 	slices.SortFunc(complete, byStart)
-	if m.Birth.IsZero() && len(complete) > 0 { // A refill that restarts keeps its first predecessor.
+	if m.Birth.IsZero() && len(complete) > 0 { // A refill that restarts keeps the predecessor from its first start.
 		m.Predecessor = &Predecessor{Birth: former, TokenRanges: complete}
 	}
 	m.Birth, m.Began, m.Switched = b.Birth, next.Epoch, next.Epoch

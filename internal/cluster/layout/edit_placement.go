@@ -87,8 +87,9 @@ func (l *Layout) pinnedGroups() map[foci.Group]bool {
 	return pinned
 }
 
-// PinnedBuckets returns the names of the buckets that have groups of their own. [MemberEditor.MakeAutomatic] leaves a
-// group of each kept bucket manual, and hands a group of each released bucket back to the planner. A bucket can be both.
+// PinnedBuckets returns the names of the buckets that have groups of their own. A bucket is in kept if
+// [MemberEditor.MakeAutomatic] leaves one of its groups manual, and in released if MakeAutomatic hands one of its
+// groups to the planner. A bucket can be in both lists.
 func (l *Layout) PinnedBuckets() (kept, released []string) {
 	pinned := l.pinnedGroups()
 	for _, name := range slices.Sorted(maps.Keys(l.Buckets)) {
@@ -107,8 +108,8 @@ func (l *Layout) PinnedBuckets() (kept, released []string) {
 }
 
 // MakeManual ends automatic placement, and leaves the data where it is. Rebuilds continue, the planner's other copying
-// moves end, and disks without token ranges leave the layout. The weights follow the shares, so that the next change of a
-// group moves little data.
+// moves end, and disks without token ranges leave the layout. Each backend's weight is set to match its share of the
+// ring, so that the next change of a group moves little data.
 func (ed MemberEditor) MakeManual() (*Layout, error) {
 	if i := slices.IndexFunc(ed.base.Backends, func(b Backend) bool { return b.Leaving }); i >= 0 {
 		return nil, refuse(foci.PreconditionFailed, ed.base.name(ed.base.Backends[i].ID), "the disk is still being removed",

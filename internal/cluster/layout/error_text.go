@@ -53,8 +53,8 @@ func byCause(err error) string {
 	return strings.Replace(err.Error(), all.Error(), strings.Join(lines, "\n"), 1)
 }
 
-// bareText returns a replica's error on one line, without the place. Only a full disk gets advice, because the
-// enclosing error does not know that cause.
+// bareText returns a replica's error on one line, without saying where it occurred. It includes advice only for a full
+// disk, because the enclosing error does not know about that cause.
 func bareText(err error) string {
 	if errors.Is(err, foci.ErrNoReserve) {
 		return "the disk is full, because " + foci.ErrNoReserve.Error() + " (free space by removing those files)"

@@ -16,15 +16,15 @@ const MaxAuthorityKeys = 16
 // Gateways holds the settings that all S3 gateways share. They are a part of the layout, so that a gateway knows them
 // without a quorum, and after a reinstallation. The value is immutable.
 type Gateways struct {
-	// Scheme is the operator's choice for the gateways that listen beyond loopback without a certificate of their own.
-	// It is empty until an operator has chosen, and the gateways then serve HTTPS.
+	// Scheme is the operator's choice of HTTP or HTTPS for gateways that listen on a non-loopback address and have no
+	// certificate of their own. It is empty until an operator has chosen, and the gateways then serve HTTPS.
 	Scheme string `json:"scheme,omitempty"`
 	// Authority is nil until a gateway needs a certificate.
 	Authority *Authority `json:"authority,omitempty"`
 }
 
-// Authority is the certificate authority of the S3 gateways. Only members can store one: no request of a client carries an
-// authority, because an administrator could otherwise plant a private key that the administrator knows.
+// Authority is the certificate authority of the S3 gateways. Only members of the mesh can store an authority. No client
+// request carries one, because an administrator could otherwise install a known private key.
 type Authority struct {
 	Cert []byte        `json:"cert"` // Cert is the certificate in DER.
 	Keys AuthorityKeys `json:"keys"` // Keys has a copy of the private key for each cluster key, oldest first.

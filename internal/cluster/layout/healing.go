@@ -56,7 +56,7 @@ func (l *Layout) HealingPolicy() HealingPolicy {
 }
 
 // Maintenance suspends healing for one node or for the whole cluster. The entry is in effect until healing removes it
-// from the layout, which happens when the keepers have measured the time Left on their monotonic clocks.
+// from the layout, which happens once the duration Left has elapsed on the keepers' monotonic clocks.
 type Maintenance struct {
 	Node  foci.NodeID `json:"node,omitzero"` // Node is zero for the whole cluster.
 	Since foci.Epoch  `json:"since"`         // Since is the epoch at which the maintenance began.

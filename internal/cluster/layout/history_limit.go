@@ -31,7 +31,7 @@ type PastHistoryLimit struct {
 	Inherited bool `json:"inherited,omitempty"`
 }
 
-// maxFormer leaves room for the history limits that have not ended.
+// maxFormer limits the former history limits. It leaves room for those that have not ended.
 const maxFormer = 2 * compaction.MaxFormer
 
 type formerList []compaction.Former

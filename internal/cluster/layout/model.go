@@ -20,7 +20,7 @@ type Model struct {
 	*placement.Cluster
 	DiskIDs    []foci.BackendID // DiskIDs holds the ID of each disk.
 	GroupIDs   []foci.Group     // GroupIDs holds the number of each group, in ascending order.
-	Placements []Placement      // Placements holds the groups and the code of each set. The default groups come first.
+	Placements []Placement      // Placements holds the groups and the code of each of the planner's sets. The default groups come first.
 
 	diskIndex map[foci.BackendID]int
 }
