@@ -16,7 +16,7 @@ type AsOf struct {
 	void  foci.Version // the void record that covers the content, or zero
 	named foci.Version // the void record that names the requested version itself, or zero
 
-	base, newest bool // whether the log contains found's base and found's newest version; where found has none, any base or version sets the flag
+	base, newest bool // whether the log contains found.Base and found.Newest; if either is zero, any base or version matches it
 }
 
 // NewAsOf returns an AsOf for the given version. The found argument is the state that a read

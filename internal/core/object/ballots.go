@@ -53,10 +53,9 @@ func (b ballots) confirmedVersion(v foci.Version) foci.Version {
 	return b[i].Of.Newest
 }
 
-// confirmed finds the original of the base at index i, if that base only stores earlier content
-// again under a newer ballot. It returns the indexes of the original's first and newest
-// transactions. It returns i for both if the base is not such a copy, or if the earlier content has
-// been reclaimed.
+// confirmed handles a base at index i that is a confirmation, which is a copy of earlier content under a newer ballot.
+// It returns the indexes of the first and the newest transaction of the original content. It returns i for both if the
+// base is not such a copy, or if the earlier content has been reclaimed.
 func (h *History) confirmed(i int) (first, last int) {
 	if i < 0 {
 		return i, i

@@ -17,7 +17,7 @@ func AdmitGuess(s *wire.Store, state *record.ReplicaState, now int64) error {
 		return foci.Errorf(foci.Outbid, "the guessed version %v is older than the stored version %v", v, state.Newest)
 	case s.Record.Op == record.OpPut && state.Exists():
 		return foci.Errorf(foci.Outbid, "a put with a guessed version cannot replace an object")
-	case v.Time > now+int64(foci.MaxClockAhead): // A search for evidence would take longer than an ordinary write.
+	case v.Time > now+int64(foci.MaxClockAhead): // Asking the other owners to justify the timestamp would take longer than an ordinary write.
 		return foci.Errorf(foci.Outbid, "the guessed version %v is too far ahead of this replica's clock", v)
 	}
 	return nil

@@ -260,9 +260,9 @@ func (p *Voiding) Record(id foci.ID, n foci.Name, recs []record.Record) (record.
 	return rec, err
 }
 
-// Join concatenates the content of recs, which must be [Joinable], into rec and seals rec. The result
-// has the last encryption label among recs, so that no encrypted part is stored again in plain text.
-// It also has the last salt, so that its hash reveals no part whose hash was hidden.
+// Join concatenates the content of recs, which must be [Joinable], into rec and seals rec. The result has the last
+// encryption label among recs, so that no encrypted part is stored again in plain text. The result also has the last
+// salt, because an unsalted hash could reveal the content of a salted part.
 //
 // A single record keeps its payload. Several records are joined as plain content, because all processes must compute the same result.
 func Join(rec *record.Record, recs []record.Record) error {

@@ -33,9 +33,9 @@ import (
 // arguments count as evidence, and so does the request's Evidence field. The request's Seen field
 // does not count.
 //
-// A repair may be at or below the watermark, because the watermark covers a whole range and the
-// replica may have missed this object. The sender must then have seen the same watermark.
-// Otherwise more objects have been destroyed since, and the repair could bring one of them back.
+// A repair may be at or below the watermark, because the watermark covers a whole range and the replica may have missed
+// this object. The sender of such a repair must have seen the replica's current watermark. If the watermark has risen
+// since, more objects have been destroyed, and the repair could bring a destroyed object back.
 //
 // Chunks have no order and no tombstones, so the watermark does not apply to them. Their
 // timestamps are checked like any other.

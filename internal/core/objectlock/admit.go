@@ -17,7 +17,7 @@ import (
 type Admission struct {
 	Store      *wire.Store // Store holds a complete record that has passed [record.Record.Check].
 	Setting    record.BucketLock
-	Statements []Statement // Statements are those of the record that the replica does not know yet.
+	Statements []Statement // Statements lists the record's statements that are new to the replica.
 	Admin      bool        // Admin reports whether the sender has the admin right.
 	Maximum    Maximum     // Maximum limits the retention of a new version, unless the sender has the admin right.
 	// NullID is the ID of the null version according to the replica's newest version header, or zero.
@@ -25,7 +25,8 @@ type Admission struct {
 	Keys   Keys
 }
 
-// Honest clients can cause these refusals by racing with other clients. Outbid makes them read again.
+// Honest clients can cause these refusals by racing with other clients. The kind Outbid makes such a client read the
+// object again.
 var (
 	errNotHeld     = foci.Errorf(foci.Outbid, "the bucket has object lock, and no replica holds the record that the repair copies")
 	errUnversioned = foci.Errorf(foci.Outbid, "the bucket has object lock, so a write must add a version")

@@ -16,12 +16,13 @@ var (
 	errTaken    = foci.Errorf(foci.Outbid, "another request has already used the new version's ID")
 	errNotEmpty = foci.Errorf(foci.Outbid, "the object still has versions")
 	errAlters   = lockedError("in a bucket with object lock, only the tags and the ACL of a version can change", "write a new version instead")
-	// ErrDeleted refuses to insert a version until its released lock record is removed.
+	// ErrDeleted is the error for inserting a deleted version whose released lock record has not been removed yet.
 	ErrDeleted error = &foci.Error{Kind: foci.Gone, Msg: "the version ID cannot be used, because that version was deleted recently", Fix: "store the content as a new version, or try again in a few days"}
 	errClosing       = &foci.Error{
 		Kind: foci.Busy, Msg: "the bucket is being removed", Fix: "if the removal was interrupted, repeat it or set the bucket's object lock again", RetryAfter: 100 * time.Millisecond,
 	}
-	// ErrPending refuses a lock while some node may have an older layout, and so may accept any deletion.
+	// ErrPending is the error for setting a lock while some node may still have a layout without object lock. Such a
+	// node would accept any deletion.
 	ErrPending error = &foci.Error{
 		Kind: foci.Busy, Msg: "not every node has confirmed the bucket's object lock yet", Fix: "start all nodes, then enable object lock again", RetryAfter: 100 * time.Millisecond,
 	}
@@ -52,7 +53,8 @@ func hidesOlder(h *record.VersionHeader) bool {
 	return !h.Older || h.Erased.AndOlder || h.Replaces.AndOlder
 }
 
-// admitContent checks the version that a versioned record holds, or that a tombstone hides none.
+// admitContent checks the version that a versioned record holds. For a tombstone, it checks that the tombstone hides no
+// version.
 func (m *Machine) admitContent(now time.Duration, a *Admission, next step) quorum.Out {
 	r := &a.Store.Record
 	switch h, _ := record.VersionHeaderOf(r.Meta); { // the record is valid
@@ -71,9 +73,9 @@ func takesNull(null foci.Version, h *record.VersionHeader) bool {
 	return !null.IsZero() && (h.NullID != null && !h.Imported || h.ID != null && h.Null)
 }
 
-// checkNull refuses a header that would take the name "null" from a version that has had a lock. Readers
-// find that version through the current header. The version's first lock has put it on every replica, so
-// the replica's own null ID is reliable.
+// checkNull refuses a header that would take the name "null" from a version that has had a lock. Readers find that
+// version through the current header. Setting the version's first lock has copied the version to every replica, so the
+// replica's own null ID is reliable.
 func (m *Machine) checkNull(now time.Duration, null foci.Version, h *record.VersionHeader, next step) quorum.Out {
 	if !takesNull(null, h) {
 		return next(now)
@@ -102,7 +104,7 @@ func (m *Machine) create(now time.Duration, a *Admission, c content, next step) 
 		switch {
 		case err != nil:
 			return m.Fail(err)
-		case s.Content == content && s.Requested == lock: // if it is released, the version was deleted after it was stored
+		case s.Content == content && s.Requested == lock: // a released lock record means that the version was stored and then deleted
 			return next(now)
 		case !s.stored.Missing() && mutant.On(mutant.TakenIDAccepted):
 			return next(now)
@@ -129,8 +131,9 @@ func (m *Machine) refuseInsertion(a *Admission, next step) step {
 	return func(time.Duration) quorum.Out { return m.Fail(ErrDeleted) }
 }
 
-// match admits content for an existing version. If the version's content is not fixed yet, match notes the
-// fingerprint, so that a concurrent first lock cannot protect other content. It continues with released for a deleted version.
+// match admits content for an existing version. If the lock record has no content fingerprint yet, match saves the
+// fingerprint of c in the field Seen, so that a concurrent first lock cannot protect different content. If the version
+// was deleted, match calls released instead of next.
 func (m *Machine) match(now time.Duration, version foci.Version, c content, next, released step) quorum.Out {
 	return m.read(now, version, func(now time.Duration, s *snapshot) quorum.Out {
 		if s.Released {

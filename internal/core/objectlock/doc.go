@@ -7,12 +7,13 @@
 //
 // To store a record that is not a repair by a storage node, a replica does the following, in order:
 //
-//  1. Call [Statements], and drop those for which [IsKnown] is true.
+//  1. Call [Statements], and drop the statements for which [IsKnown] is true.
 //  2. Run [NewAdmit]. Refuse the record if it fails.
 //  3. Store the record under the epoch of its request.
 //
-// A writer inside a storage node runs [NewVouch] before it sends a record, and then *vouches* for the record. If [IsVouched] is
-// true, a replica skips step 2 if [IsFullyVouched] is true, and otherwise unless [Admission.NeedsCheck] is true.
+// A writer inside a storage node runs [NewVouch] before it sends a record, and then *vouches* for the record. A replica
+// skips step 2 for a record if [IsVouched] is true, and either [IsFullyVouched] is true or [Admission.NeedsCheck] is
+// false.
 //
 // A replica serves a [wire.ObjectLock] request with [NewRead] or [NewChange].
 //
@@ -23,13 +24,13 @@
 //  2. A lock record is released only if it has no legal hold, and its retention is bypassed or has ended
 //     by the clocks of a quorum.
 //  3. Every record that holds a version has the fingerprint in the version's lock record.
-//  4. A Keep fact names only a record of its version that a quorum holds.
+//  4. The record that a Keep fact names has the content of the fact's version, and is stored on a quorum.
 //  5. A lock is acknowledged only after a quorum has a Keep fact for the version. No later header can
 //     then make the version look like a losing ballot.
 //  6. A chunk is replaced only after its upload is dead; see package claims.
 //  7. A lock record is removed only if it is released or its lock has ended. A removal therefore cannot shorten a retention.
 //  8. A retention that a client without the admin right asks for is within the [Maximum], by the clocks of a quorum.
 //
-// The machines need the rights of a storage node. Their plan is that of the version's bucket, and they
-// set the scope of their requests themselves. The package has no goroutines, locks or clock.
+// The machines need the rights of a storage node. They use the plan of the bucket that holds the version, and they set
+// the scope of their requests themselves. The package has no goroutines, locks or clock.
 package objectlock

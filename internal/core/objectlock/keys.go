@@ -25,8 +25,9 @@ type Keys interface {
 // content describes a record that holds a version.
 type content struct {
 	plain Fingerprint
-	// key names the record's master key. It is empty unless the record's hash is salted. All replicas agree
-	// on whether the hash is salted, and an unsalted hash already lets an attacker confirm guessed content.
+	// key names the record's master key. It is empty unless the record's hash is salted. The salt is a safe criterion:
+	// all replicas agree on whether the hash is salted, and an unsalted hash already lets an attacker confirm guessed
+	// content.
 	key string
 }
 

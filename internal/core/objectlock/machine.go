@@ -26,7 +26,8 @@ type Machine struct {
 
 	keys   Keys
 	result Record
-	// guesses reports that the first read of the lock record need not ask a quorum. It is set only for [NewVouch].
+	// guesses reports that the first read of the lock record may be skipped or sent to a single replica. It is set only
+	// for [NewVouch].
 	guesses bool
 }
 

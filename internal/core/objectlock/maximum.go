@@ -19,8 +19,9 @@ const (
 	clockSlack = 15 * time.Minute
 )
 
-// Allows reports whether a retention that is set at the time now may last until the given time. Each 365 days of the maximum
-// count as a calendar year, because a client that adds one year to the date must not fail before a leap day.
+// Allows reports whether a retention that is set at the time now may last until the given time. Every 365 days of the
+// maximum count as one calendar year. Otherwise a client that adds one year to the date would be refused whenever that
+// year includes a leap day.
 func (m Maximum) Allows(now, until time.Time) bool {
 	return m == 0 || !until.After(now.UTC().AddDate(int(m/year), 0, int(m%year)).Add(clockSlack))
 }

@@ -54,7 +54,8 @@ func Subject(meta []byte) (key string, id foci.Version, ok bool) {
 // Record is the content of a lock record. A missing record is like the zero value.
 type Record struct {
 	Lock record.Lock
-	// Requested is the lock that the version's writer asked for. It lets each replica recognize the same write.
+	// Requested is the lock that the version's writer asked for. A replica uses it to recognize a lock record that was
+	// created for the same write.
 	Requested record.Lock
 	// Content is the version's fingerprint. It is zero for a delete marker. For a version that was written
 	// before the bucket had object lock, it is zero until the first lock.

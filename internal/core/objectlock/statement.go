@@ -42,8 +42,8 @@ func Statements(r *record.Record) (all []Statement) {
 	return all
 }
 
-// IsKnown reports whether a statement would not change a replica's version set. The set argument is the
-// replica's response for the statement's ID alone.
+// IsKnown reports whether a statement would not change a replica's version set. The set argument is the part of that
+// version set that concerns the statement's ID.
 func IsKnown(s Statement, set *wire.VersionSetReply) bool {
 	switch {
 	case !set.Floor.Less(s.ID):
@@ -67,7 +67,7 @@ func (m *Machine) validate(now time.Duration, a *Admission, all []Statement, nex
 	}
 	s, rest := all[0], func(now time.Duration) quorum.Out { return m.validate(now, a, all[1:], next) }
 	switch {
-	case s.AndOlder && !mutant.On(mutant.FloorAccepted): // it would cover IDs whose lock records are unknown
+	case s.AndOlder && !mutant.On(mutant.FloorAccepted): // a bulk erasure would cover IDs whose lock records are unknown
 		return m.Fail(errFloor)
 	case s.At.IsZero():
 		return m.release(now, s.ID, a.Store.Bypass && a.Admin, rest)

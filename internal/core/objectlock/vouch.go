@@ -17,21 +17,22 @@ import (
 //  1. Run [NewVouch], which creates or releases the lock record on a quorum.
 //  2. Send the record with [wire.Store.Vouched].
 //
-// A replica then checks only what it can see locally; see [Admission.NeedsCheck]. If that leaves any doubt, the replica runs
-// NewAdmit, which finds the writer's lock record.
+// A replica then checks only what it can see locally; see [Admission.NeedsCheck]. If the local check is not conclusive,
+// the replica runs NewAdmit, which finds the writer's lock record.
 //
-// [Machine.compare] prevents a new record from taking the version of an existing record on a replica that has missed the
-// existing record. The writer runs that comparison only for an erasure, whose version derives from an ID that a forger may have
-// chosen. For the erasure in a tombstone's header, the trial replaces the comparison; see [Clearing]. All other vouched
-// records derive their versions from the writer's random ballot.
+// A replica that has missed a record could accept different content under the same version. [Machine.compare] prevents
+// this. The writer runs that comparison only for an erasure, whose version derives from an ID that a forger may have
+// chosen. For the erasure in a tombstone's header, the replicas make an equivalent check (the trial) in the prepare
+// phase; see [Clearing]. All other vouched records derive their versions from the writer's random ballot.
 //
-// A forger can store another record under such a version first, which a comparison could not prevent either. A replica with the
-// forged record refuses the write or reports a duplicate, and after a duplicate the writer does not vouch for the Keep fact.
+// A forger can still store a different record under such a version before the writer does, but a comparison would not
+// prevent that either. A replica that has the forged record then refuses the write or reports a duplicate. After a
+// duplicate, the writer does not vouch for the Keep fact.
 
 // NewVouch returns a machine that succeeds if its storage node may vouch for a record; see [quorum.Voucher]. The result is nil
 // if the replicas must check the record themselves. The setting must not be older than the plan of cfg.
 func NewVouch(cfg quorum.Config, r *record.Record, setting record.BucketLock, keys Keys) quorum.Check {
-	if !mayVouchFor(r) || r.Op == record.OpKeep { // Only the write of a version proves its Keep fact; see package paxos.
+	if !mayVouchFor(r) || r.Op == record.OpKeep { // Only the proposer that stored a version can vouch for its Keep fact; see package paxos.
 		return nil
 	}
 	a := &Admission{Store: &wire.Store{Record: *r, LockOptions: cfg.LockOptions}, Setting: setting, Admin: true}
@@ -88,8 +89,8 @@ func IsVouched(s *wire.Store, fromStorageNode bool) bool {
 	return s.Vouched && (fromStorageNode || mutant.On(mutant.AnyoneVouches)) && mayVouchFor(&s.Record)
 }
 
-// IsFullyVouched reports whether a replica stores a record at once if [IsVouched] is true. That applies to a fact, and to a
-// tombstone that states nothing but the erasure of the last version.
+// IsFullyVouched reports whether a replica may store a vouched record (see [IsVouched]) without any further check. That
+// applies to a fact, and to a tombstone that states nothing but the erasure of the last version.
 func IsFullyVouched(r *record.Record) bool {
 	if r.Op.IsFact() || r.Op.HoldsVersion() {
 		return r.Op.IsFact()
@@ -98,7 +99,8 @@ func IsFullyVouched(r *record.Record) bool {
 	return !hidesOlder(&h) && h.Erased.ID == h.PrevID && h.Replaces.ID.IsZero()
 }
 
-// NeedsCheck reports whether a replica must run [NewAdmit] for any other record for which [IsVouched] is true.
+// NeedsCheck reports whether a replica must run [NewAdmit] although the record is vouched (see [IsVouched]). It applies
+// only to records for which IsFullyVouched is false.
 //
 // The writer vouches only for the record's own version. It has copied the rest of the header from the previous record, which may
 // be older than the bucket's object lock, and so may never have been checked.
@@ -122,8 +124,9 @@ func (m *Machine) readOrAssume(now time.Duration, version foci.Version, next ste
 	return next(now, s)
 }
 
-// readOrPeek is like [Machine.read], but the first read asks only one replica. An outdated response makes the conditional write
-// fail, or makes the writer leave the check to the replicas. No write follows if the record is released, so a quorum must confirm that.
+// readOrPeek is like [Machine.read], but the first read asks only one replica. An outdated response makes the
+// conditional write fail, or makes the writer leave the check to the replicas. If the replica reports a released
+// record, no write follows that could detect an outdated response, so readOrPeek reads again from a quorum.
 func (m *Machine) readOrPeek(now time.Duration, version foci.Version, next stepWith[*snapshot]) quorum.Out {
 	if !m.guesses {
 		return m.read(now, version, next)

@@ -18,7 +18,7 @@ type Attempt struct {
 	Number uint32 // counts from 1
 	Peer   foci.NodeID
 	Relay  foci.NodeID // zero: the path is direct
-	Avoid  txn.Channel // the channel of the previous attempt, to avoid if the class has another; 0 = none
+	Avoid  txn.Channel // the previous attempt's channel, which is avoided if the class has other channels; 0 = none
 	Method wire.Method
 	Reread bool   // Body is nil, and the shell must read the operation's payload as the body
 	Copies uint8  // Copies is the number of copy requests that refer to this attempt's body.

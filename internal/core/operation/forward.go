@@ -64,9 +64,9 @@ func (m *Machine) askShared(o *Operation, asks []quorum.Ask) {
 	}
 }
 
-// patience returns how long an operation waits for a forwarder that shows no progress. The result is
-// at most a quarter of the time until the deadline. Detecting the stall can take twice as long as the
-// result, and the fallback needs the remaining time.
+// patience returns how long an operation waits for a forwarder that shows no progress. The result is at most a quarter
+// of the time until the deadline. Detecting a stalled forwarder can take twice that long, and the rest of the time is
+// needed to send the payload without the forwarder.
 func (m *Machine) patience(o *Operation) time.Duration {
 	patience := min(cmp.Or(o.Stall, m.cfg.Txn.Stall), (o.Deadline-m.now)/4)
 	if o.Timeout.Length > 0 {
@@ -84,8 +84,8 @@ func (m *Machine) awaitsTurn(o *Operation) bool {
 	return slices.ContainsFunc(o.requests, func(l *request) bool { return m.txns.Queued(l.id) || m.txns.AwaitsForwarder(l.id) })
 }
 
-// Queued reports whether a request of the operation has yet to send the payload: the request waits
-// for its turn, or it is a copy request and may fall back.
+// Queued reports whether a request of the operation has yet to send the payload: either the request waits for a send
+// window or a forwarder, or it is a copy request that may have to be resent with the payload.
 func (m *Machine) Queued(o *Operation) bool {
 	return m.awaitsTurn(o) || slices.ContainsFunc(o.requests, func(l *request) bool { return l.first.IsCopy() })
 }

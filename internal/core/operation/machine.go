@@ -22,9 +22,9 @@ type Config struct {
 	// open or the reason is unknown. WhyDown is called under the shell's lock, and the field may be
 	// nil.
 	WhyDown func(node foci.NodeID) error
-	// Channel returns the channel of an attempt for which Sent was not called because the attempt
-	// had to wait for a channel. It returns 0 if the attempt has no channel. Channel is called
-	// under the shell's lock, and the field may be nil.
+	// Channel returns the channel of an attempt. The machine needs it if the attempt had to wait for a channel, because
+	// the shell has then not called Sent. It returns 0 if the attempt has no channel. Channel is called under the
+	// shell's lock, and the field may be nil.
 	Channel func(a *Attempt) txn.Channel
 	// Ended is called with the outcome of each request, under the shell's lock. It may
 	// be nil.

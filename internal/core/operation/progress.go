@@ -82,8 +82,8 @@ func (w *watch) woken(now time.Duration) []*Attempt {
 	return w.due
 }
 
-// queueStalls limits, in stall times, how long an attempt that transfers nothing counts as making
-// progress because the attempts ahead of it on the channel do. The limit is needed because the peer
+// queueStalls applies to an attempt that transfers nothing while the attempts ahead of it on the channel make progress.
+// Such an attempt counts as making progress for at most queueStalls stall times. The limit is needed because the peer
 // may never serve the waiting attempt.
 const queueStalls = 8
 

@@ -32,9 +32,8 @@ type request struct {
 	one   [1]*Attempt // initial backing array of open
 }
 
-// requestsPerAlloc is the maximum number of requests in one allocation. A finished request and its
-// payload stay in memory until the others in its allocation finish, so requests of different
-// phases never share an allocation.
+// requestsPerAlloc is the maximum number of requests in one allocation. A finished request and its payload stay in
+// memory until all requests in the same allocation finish, so requests of different phases never share an allocation.
 const requestsPerAlloc = 3
 
 // maxShortBody is the largest body, in bytes, for which progress is not tracked.
@@ -84,8 +83,8 @@ func (m *Machine) open(o *Operation, l *request, a *quorum.Ask) txn.ReplicaReque
 	return r
 }
 
-// spreadStall returns how long a node may take to spread a chunk that it has received. That node must have time to
-// resend its own requests, and the operation must have time to ask other nodes.
+// spreadStall returns how long a node that has received a chunk may take to store it in all groups. That node must have
+// time to resend its own requests, and the operation must have time to ask other nodes.
 func (m *Machine) spreadStall(o *Operation) time.Duration {
 	left := o.Deadline - m.now
 	if o.Timeout.Length > 0 {

@@ -26,8 +26,8 @@ const (
 	// checksPerTimeout is the number of progress checks in one timeout period.
 	checksPerTimeout = 8
 
-	// quickRefusal is how long an attempt must have been open for its bytes to count as
-	// progress. Even a replica that refuses every attempt receives the first bytes of each attempt.
+	// quickRefusal is how long an attempt must have been open for its bytes to count as progress. The first bytes prove
+	// nothing, because they are sent even to a replica that refuses every attempt.
 	quickRefusal = 250 * time.Millisecond
 )
 

@@ -47,9 +47,9 @@ func (c *Compressed) Needs() (offset, n uint32) {
 	return from, to - from
 }
 
-// Restart prepares to read the complete payload, and reports false if the read has already done so. A replica sends the table
-// without verifying it, so the table may be damaged. A fetch of the complete payload makes the replica notice the damage, and
-// then goes to another replica.
+// Restart prepares to read the complete payload, and reports false if the read has already done so. A replica sends the
+// table without verifying it, so the table may be damaged. A fetch of the complete payload makes the replica notice the
+// damage, and the fetch then moves on to another replica.
 func (c *Compressed) Restart() bool {
 	if len(c.Start) == int(c.Entry.Length) {
 		return false

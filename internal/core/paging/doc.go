@@ -23,8 +23,8 @@
 //  1. No byte is returned before the whole log has been listed and found equal to
 //     the resolved set. The offset of a byte depends on every record before it, and
 //     only the sum of all records shows that none was added or dropped.
-//  2. A reader returns bytes only of records that it knows to be in the snapshot.
-//     It skips other records in a reply, and asks another group for a missing record.
+//  2. A reader returns a record's bytes only if it knows that the record is in the snapshot. It skips other records in
+//     a reply, and asks another group for a missing record.
 //  3. Memory does not grow with the number of records, apart from one summary for
 //     each page of the log. A reader lists a page again when it gets there, and
 //     compares the page with its summary.

@@ -243,8 +243,8 @@ func (r *Reader) Add(reply *wire.FetchReply, body []byte) (kept bool, err error)
 	case r.request.From == r.request.To:
 		return kept, foci.Errorf(foci.Corrupt, "version %v: a replica did not send the bytes that were requested", e.Version)
 	default:
-		// The group lacks the record and sent later records. Request the record alone: such a group
-		// then has nothing to send, and the next group is asked.
+		// The group lacks the record and sent later records. Request only this record. A group that lacks it then sends
+		// an empty reply, so the caller asks the next group.
 		r.single = true
 		r.demoted++
 	}

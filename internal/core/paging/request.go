@@ -15,7 +15,7 @@ type Object struct {
 	ReplicaState record.ReplicaState
 	// Holders are the groups that are expected to hold all of those records, best first.
 	Holders []foci.Group
-	// Past reports that ReplicaState describes an earlier version, and so leaves out voids.
+	// Past reports that ReplicaState describes an earlier version. Such a state excludes void records.
 	Past bool
 }
 
@@ -33,8 +33,8 @@ func (o *Object) Record(v foci.Version, maxBytes uint32) Request {
 	return Request{Fetch: wire.Fetch{ID: o.ID, From: v, To: v, Limit: 1, MaxBytes: maxBytes}, Wanted: o.wanted(), holders: o.Holders, anyGroup: true}
 }
 
-// wanted returns the [Request.Wanted] of the object. A noncurrent version is a single record, and no
-// version query has shown which groups hold it.
+// wanted returns the [Request.Wanted] of the object. It is nil unless the object is a noncurrent version that consists
+// of a single record. No version query has shown which groups hold that record, so each reply must be checked.
 func (o *Object) wanted() func(*wire.FetchedEntry) bool {
 	if !o.Past || o.ReplicaState.BaseOp != record.OpVersion || o.ReplicaState.Count != 1 {
 		return nil

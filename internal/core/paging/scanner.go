@@ -29,8 +29,8 @@ func NewScanner(cfg Config, o Object, prefetch uint32) Scanner {
 	}
 }
 
-// Request returns the next request. A group outside [Object.Holders] may lack an append
-// without knowing it, so such a group is asked only for a single record.
+// Request returns the next request. A group outside [Object.Holders] may lack an append without knowing it, so such a
+// group is asked only if the range is a single record.
 func (s *Scanner) Request() Request {
 	return Request{Fetch: s.next, Wanted: s.snapshot.object.wanted(), holders: s.snapshot.object.Holders, anyGroup: s.next.From == s.next.To, past: s.snapshot.object.Past}
 }

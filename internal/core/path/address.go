@@ -156,9 +156,9 @@ func (a *Addresses) List() []route.Address {
 	return list
 }
 
-// Choose returns the address to dial for the n-th channel of a class. Among the healthiest addresses
-// it picks the one in the class's preferred route table. If the last dial of every address failed,
-// it picks the address whose failure is oldest. Tables in backoff are skipped.
+// Choose returns the address to dial for the n-th channel of a class. Among the healthiest addresses, it picks the
+// address in the class's preferred route table. If the last dial of every address failed, it picks the address whose
+// failure is oldest. Tables in backoff are skipped.
 func (a *Addresses) Choose(class foci.Class, n int, now time.Duration) (route.Address, bool) {
 	return a.pick(class, n, now, func(t *table) bool { return t.RetryAt <= now })
 }
@@ -199,8 +199,8 @@ func (a *Addresses) Better(class foci.Class, n int, present foci.Table, now time
 	return best.Address, true
 }
 
-// Hangs reports whether a dial in progress for a class should be given up, because the dialled
-// address or its route table is not healthy and the class has another table that is healthy.
+// Hangs reports whether a class should abandon a dial in progress. That is the case if the dialed address or its route
+// table is unhealthy, and the class has another route table that is healthy.
 func (a *Addresses) Hangs(class foci.Class, dialled route.Address, now time.Duration) bool {
 	v := a.find(dialled)
 	if v == nil || a.health(v, now) == healthy {

@@ -44,7 +44,8 @@ type Advice struct {
 	Hedge time.Duration
 	// Escape is how much longer to wait if the budget refuses the hedge. A replica that takes this long is probably hung.
 	Escape time.Duration
-	// Measured reports that a healthy replica completes its response within Hedge. Otherwise Hedge is a guess or a limit.
+	// Measured reports that a healthy replica completes its response within Hedge. Otherwise Hedge is a default, or was
+	// capped at its maximum.
 	Measured bool
 	// Slow lists the groups whose disks are much slower than the others.
 	Slow []foci.Group
@@ -59,13 +60,14 @@ type Advice struct {
 // These constants define the hedging delay.
 const (
 	hedgeFactor  = 2 // the delay as a multiple of the usual response time
-	escapeFactor = 3 // the additional wait without budget, as a multiple of the usual response time
+	escapeFactor = 3 // the additional wait if the budget refuses the hedge, as a multiple of the usual response time
 
 	minHedge      = 10 * time.Millisecond
 	minLargeHedge = 25 * time.Millisecond
 	maxQueryHedge = time.Second
 	maxFetchHedge = 2 * time.Second
-	// CautiousHedge is the shortest delay for a fetch without measurements, or without budget.
+	// CautiousHedge is the shortest hedging delay of a fetch if there are too few measurements, or if the budget is
+	// used up.
 	CautiousHedge = 500 * time.Millisecond
 	minEscape     = 100 * time.Millisecond
 	// hedgesPerTimeout limits the delay of a fetch to a fraction of the time until the deadline. A response that
@@ -73,14 +75,15 @@ const (
 	hedgesPerTimeout = 15
 )
 
-// A disk is slow if it takes slowFactor times as long as its peers, and at least [distanceStep]. If that time is below
-// maxSeek, most of the disk's requests must take that long, because a few cache misses on a healthy hard disk look the
-// same.
+// A disk is slow if it takes slowFactor times as long as its peers, and at least [distanceStep]. If the disk's response
+// time is below maxSeek, most of its requests must be that slow. Otherwise a few cache misses would make a healthy hard
+// disk look slow.
 const (
 	slowFactor = 3
 	maxSeek    = 32 * time.Millisecond
-	// A disk is very slow if its service time is verySlowFactor times the response time of its peers, so that a queue cannot be the
-	// cause. The peers must respond within maxIdleResponse, so that they have capacity for more bytes.
+	// A disk is very slow if its service time, which excludes queueing, is verySlowFactor times the response time of
+	// its peers. The peers must also respond within maxIdleResponse, which shows that they have the capacity to read
+	// more bytes.
 	verySlowFactor  = 4
 	maxIdleResponse = 48 * time.Millisecond
 )
@@ -134,9 +137,11 @@ func (m *Machine) assess(list []ranked, purpose Purpose, kind Kind, bytes int, n
 	}
 }
 
-// isOnlyQueued reports whether a disk looks slow only because this process's requests queue there. Concurrent coded reads queue
-// at the slowest data disk, even if that disk is barely slower. If the cause is a busy CPU, decoding from parity adds load.
-// A very long wait is never excused, because a slow device that serves requests in parallel also has a short service time.
+// isOnlyQueued reports whether a disk looks slow only because this process's requests queue there. Concurrent reads of
+// erasure-coded data queue at the slowest data disk, even if that disk is barely slower. If a busy CPU causes the
+// delay, avoiding the disk makes it worse, because decoding from parity needs more CPU time. A disk with a very long
+// response time always counts as slow, because a slow device that serves requests in parallel also has a short service
+// time.
 func isOnlyQueued(w *window, peers time.Duration, bytes int) bool {
 	return w.serviceTime() <= slowFactor*peers && withContent(w.median(), bytes) < CautiousHedge
 }
@@ -185,8 +190,9 @@ func (m *Machine) delays(asked []ranked, work *Work, now time.Duration) Advice {
 	return Advice{Hedge: hedge, Escape: escape, Measured: measured && hedgeFactor*expected <= most && work.Purpose != ForLookup}
 }
 
-// probe picks a replica to measure in the background, and returns nil if no probe is due. The list is in the order that
-// ignores slow disks, and asked is the part of the list that the operation would use in that order.
+// probe picks a replica to measure in the background, and returns nil if no probe is due. The list holds the replicas
+// in their order before slow disks are moved back. The asked argument is the part of the list that the operation would
+// use in that order.
 func (m *Machine) probe(list, asked []ranked, work *Work, now time.Duration) (*ranked, Kind) {
 	kind := KindOf(work.Bytes)
 	if m.readsUntilProbe[kind] > 0 {

@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// hedgeShare is the number of bytes of ordinary work that pay for one byte of hedged work.
+	// hedgeShare is the refill ratio: every hedgeShare bytes of ordinary reads add one byte to the budget.
 	hedgeShare = 32
 
 	// The budget counts bytes. Each read also has a fixed cost, so that small reads are limited too.
@@ -24,7 +24,7 @@ const (
 type budget struct {
 	spent    int
 	now      time.Duration // now is the start of the latest operation.
-	wantedAt time.Duration // wantedAt is about when a hedge was last granted or refused.
+	wantedAt time.Duration // wantedAt is the approximate time when a hedge was last granted or refused.
 }
 
 // refill must be called at the start of each operation. It fills a budget that has been unused for [refillTime].

@@ -78,7 +78,8 @@ type window struct {
 	poolUsual time.Duration
 }
 
-// pool holds the latest samples of all disks for one kind of request. It stands in for disks without fresh samples.
+// pool holds the latest samples of all disks for one kind of request. These samples are used for a disk that has no
+// fresh samples of its own.
 type pool struct {
 	window
 	added uint64 // added counts the samples.
@@ -90,7 +91,7 @@ func (p *pool) isFresh(w *window, now time.Duration) bool {
 }
 
 // record adds a sample to the pool and to a disk's window. It first empties a window that is left over from a period in
-// which all disks were slow, because that window would hide a slow peer.
+// which all disks were slow, because those old samples would make another disk look normal when it is slow.
 func (p *pool) record(w *window, d, service, now time.Duration) {
 	if w.isValid(now) && !p.isFresh(w, now) && slowFactor*d < w.usual() && w.usual() <= slowFactor*w.poolUsual {
 		w.count = 0
@@ -140,8 +141,8 @@ func (w *window) serviceTime() time.Duration {
 	return sorted[evidence/2]
 }
 
-// late returns the longest response time that at least [evidence] samples have reached. One of those samples must be
-// among the latest [evidence] samples. late returns 0 if the window has too few samples.
+// late returns the highest response time t such that at least [evidence] samples took t or longer. At least one of
+// those samples must be among the latest [evidence] samples. late returns 0 if the window has too few samples.
 func (w *window) late() time.Duration {
 	if w.count < evidence {
 		return 0
@@ -180,9 +181,10 @@ func (m *Machine) disk(r Replica) *disk {
 
 // Observe records the response time of a request.
 //
-// The requests that a slow disk serves are usually canceled, because a hedge has succeeded first. Such a request counts with
-// twice its waiting time, and never as faster than the disk's median. The request is ignored if its wait was so short that
-// it may itself be a hedge, or if its time only confirms that the disk is slow.
+// The requests that a slow disk serves are usually canceled, because a hedge has succeeded first. A canceled request is
+// recorded as twice the time that it waited, and never as less than the disk's median. It is ignored if the wait was so
+// short that the request may itself have been a hedge, or if the disk is already known to be much slower than the wait
+// shows.
 func (m *Machine) Observe(s Sample, now time.Duration) {
 	d := m.disk(s.Replica)
 	w, took := d.window(s.Kind), withoutContent(s.Took, s.Bytes)

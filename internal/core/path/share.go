@@ -104,8 +104,8 @@ func (a *Addresses) Lanes(class foci.Class, openTables []foci.Table, now time.Du
 	return lanes
 }
 
-// rateTolerance is the factor by which a lane may be slower than the best lane and still take
-// turns with it. Measurements of identical tables differ by this much.
+// rateTolerance is the largest ratio between two lanes' rates at which the lanes count as equally fast and take turns.
+// Measurements of identical tables differ by this much.
 const rateTolerance = 1.25
 
 // Pick returns the index of the lane in which one more request would finish first, or -1 if no lane
@@ -138,9 +138,9 @@ func Pick(lanes []Lane, load []int, turn uint32) int {
 	return -1
 }
 
-// assignTable returns the address for the n-th channel of a class. Channels are assigned round-robin to the
-// healthy route tables that the class uses together with the table of the given best address. When a
-// table fails, only its own channels move.
+// assignTable returns the address for the n-th channel of a class. The best argument is the class's best address.
+// Channels are assigned round-robin to the healthy route tables that the class uses together with that address's table.
+// When a table fails, only its own channels move.
 func (a *Addresses) assignTable(class foci.Class, n int, best *address, now time.Duration, eligible func(*table) bool) *address {
 	alike := a.classes.alike(class, best.Table)
 	if alike == nil {

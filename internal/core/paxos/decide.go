@@ -42,7 +42,7 @@ func (p *Proposer) decide(now time.Duration) quorum.Out {
 	case !p.holds():
 		p.err = p.refusal()
 		if len(p.sent) == 0 && !p.union.admits(&c.If.Fence) {
-			return p.End() // no confirmation is needed: a lost lock stays lost regardless of the content
+			return p.End() // no confirmation is needed: an outdated fencing token is refused whatever the content is
 		}
 		return p.confirm(now)
 	case p.overQuota != nil:

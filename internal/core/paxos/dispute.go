@@ -7,9 +7,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// A proposer that only reads normally stores nothing if its quorum agrees. But a replica outside that quorum may have
-// content that is in doubt, or a record that the quorum has promised to reject. Every read that includes such a replica
-// fails until a newer base supersedes the replica's state. A repair therefore passes the states that it has seen in
+// A read-only proposer normally stores nothing if its quorum agrees. But a replica outside that quorum may have content
+// that is in doubt, or a record that the quorum has promised to reject. Every read that includes such a replica fails
+// until a newer base supersedes the replica's state. A repair therefore passes the states that it has seen in
 // [Change.Disputed], and the proposer stores the content again under a ballot above those states.
 
 // newestDisputed returns the version that a ballot must exceed to supersede the disputed states. It ignores
@@ -22,7 +22,7 @@ func (c *Change) newestDisputed() (newest foci.Version) {
 	return newest
 }
 
-// supersedes reports whether the union's records settle a replica's state once they are copied to that replica.
+// supersedes reports whether copying the union's records to a replica would resolve that replica's disputed state d.
 // After one confirmation, supersedes is true for all disputed states, so concurrent repairs store only one record.
 func (u *union) supersedes(d *wire.QueryReply) bool {
 	have := &u.replicaState

@@ -44,8 +44,8 @@ const (
 	// Write applies Change.Record. A put or remove adds a version, and an append changes the
 	// current version.
 	Write EditKind = iota
-	// Extend replaces the content of the current version with Change.Record, a put. It appends to
-	// content that is too large for one record.
+	// Extend replaces the content of the current version with Change.Record, a put. Callers use it for an append if the
+	// content is too large for one record.
 	Extend
 	// Describe replaces the metadata of the current version with that of Change.Record, a put
 	// without content.
@@ -54,9 +54,9 @@ const (
 	// and metadata, or a remove if the version is a delete marker.
 	Reinstate
 	// Clear records that all versions are erased. Change.Record is a remove. If the condition identifies unversioned
-	// content, Clear deletes that content for good, and needs no copy of it. Otherwise a quorum must already have
-	// the erasure of the current version, because the tombstone records that erasure even if the change fails.
-	// With [Edit.Erases], the caller must instead store the erasure after such a failure.
+	// content, Clear deletes that content for good, and needs no copy of it. Otherwise a quorum must already have the
+	// erasure of the current version, because the tombstone records that erasure even if the change fails. If
+	// [Edit.Erases] is set, the erasure need not exist beforehand, but the caller must store it after such a failure.
 	Clear
 	// Convert turns unversioned content into a version, and changes nothing else. If Change.Record
 	// is a put, it must hold a copy of the content that the condition identifies; see
@@ -88,15 +88,17 @@ func (p *Proposer) successor() (record.Op, record.VersionHeader) {
 		if h.Older = p.avoidsFloor(); !h.Older && !p.cfg.Plan.Locked && !h.Prev.IsZero() {
 			h.NullID, h.Erased = foci.Version{}, record.Erasure{ID: h.Prev, AndOlder: true}
 		} else if !prev.ID.IsZero() {
-			// A repair may copy the tombstone to a replica that has destroyed it with its erasures. Without this
-			// erasure, the header would imply a Keep fact there, and the deleted version would be listed again.
+			// A repair may copy the tombstone to a replica that has already destroyed both the tombstone and the
+			// object's erasures. Unless the header repeats the erasure, it would imply a Keep fact on that replica, and
+			// the deleted version would be listed again.
 			h.Erased = record.Erasure{ID: prev.ID}
 		}
 		op = record.OpEmpty
 	case e.Kind == Insert:
 		h.Older = h.Older || !prev.ID.IsZero() && prev.ID != e.ID
-		// Replicas may have destroyed this erasure with the tombstone. The erasure of only the last version is not
-		// repeated, because readers would take it for a side effect of the insertion instead of a deletion.
+		// Repeat the tombstone's erasure, because replicas may have destroyed it together with the tombstone. The
+		// exception is an erasure that names only the last version: readers would mistake that deletion for a side
+		// effect of the insertion.
 		if prev.ID.IsZero() && h.Erased.ID.IsZero() && prev.Erased != (record.Erasure{ID: prev.PrevID}) {
 			h.Erased = prev.Erased
 		}
@@ -120,8 +122,8 @@ func (p *Proposer) successor() (record.Op, record.VersionHeader) {
 	return op, h
 }
 
-// formerVersions returns an upper bound on the IDs of an object that has no version, or zero if the
-// object never had one. Replicas destroy the erasures of such an object with its tombstone, so the
+// formerVersions applies to an object whose versions have all been deleted. It returns an upper bound on their IDs, or
+// zero if the object never had a version. Replicas destroy the erasures of such an object with its tombstone, so the
 // next record must repeat the erasures. Otherwise a delayed Keep fact would bring a version back.
 func (p *Proposer) formerVersions() foci.Version {
 	switch u := p.union; {

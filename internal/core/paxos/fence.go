@@ -11,7 +11,7 @@ import (
 // refused above such a base. If a replica received a newer base without tokens anyway, through a
 // range transfer or repair, its promise also includes the older record that has the tokens.
 //
-// It does not matter whether that record took effect. Its token was granted, so the holder of a
+// It does not matter whether that record took effect. The record's token was granted in either case, so the holder of a
 // smaller token has lost the lock.
 func (u *union) fence(p *quorum.Promise) error {
 	hasTokens := !p.ReplicaState.BaseOp.IsFenced()

@@ -36,9 +36,9 @@ func (p *Proposer) Last() Last { return p.last }
 //
 //   - If the condition holds, the change may be stored at once. Replicas that have something
 //     newer refuse it, and the proposer then starts over with a new ballot.
-//   - If the condition fails and the change was requested before the previous change began, it
-//     is refused at once: the condition was false when that change took effect. Of many callers
-//     that try to change the same version, only one contacts the replicas.
+//   - If the condition fails and the change was requested before the previous change began, it is refused at once: the
+//     condition was false when that change took effect. So if many queued callers try to change the same version, only
+//     one of them contacts the replicas.
 func (p *Proposer) begin(now time.Duration) quorum.Out {
 	l, c := p.change.Last, &p.change
 	if l.Lost && l.Ballot.IsZero() && now-l.Began < maxAge {

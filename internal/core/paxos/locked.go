@@ -19,8 +19,8 @@ import (
 //
 // A proposer inside a storage node also vouches for its records; see [quorum.Voucher].
 
-// trial describes the tombstone of a change, or the new version for which the proposer wants to vouch. It is zero for any other
-// change.
+// trial returns the check that replicas run on the planned record during the prepare phase. The record is either a
+// tombstone, or a new version for which the proposer wants to vouch. The result is zero for any other change.
 func (p *Proposer) trial() wire.Trial {
 	switch c, edit := &p.change.Record, &p.change.Edit; {
 	case !p.cfg.Plan.Locked:
@@ -54,16 +54,16 @@ func (p *Proposer) mayVouch(rec *record.Record) bool {
 	return rec.Op == record.OpMarker || p.hidesNothing()
 }
 
-// hidesNothing reports whether the object has no version besides the one that a Clear names. The condition does not show that,
-// because a forged record can hide a new version and keep the revision.
+// hidesNothing reports whether the object has no version besides the one that a Clear names. The change's condition
+// cannot prove this, because a forged record can hide a new version and keep the revision.
 func (p *Proposer) hidesNothing() bool {
 	edit := &p.change.Edit
 	isCurrent := p.union.header.ID == edit.ID || mutant.On(mutant.ClearedOtherVersion)
 	return edit.Kind == Clear && isCurrent && (p.passedTrial() || mutant.On(mutant.ClearedUntried))
 }
 
-// mayErase reports whether a change with [Edit.Erases] may store its tombstone. The version sets must be equal, because a
-// change must not rely on an erasure that a later quorum may miss.
+// mayErase reports whether a change with [Edit.Erases] may store its tombstone. All replicas that have promised must
+// have the same version set, because a change must not rely on an erasure that a later quorum may miss.
 func (p *Proposer) mayErase() bool {
 	differs := func(q quorum.Promise) bool { return q.VersionSum != p.promises[0].VersionSum }
 	return p.hidesNothing() && (!slices.ContainsFunc(p.promises, differs) || mutant.On(mutant.ClearedOnDifferentSets))
@@ -78,14 +78,14 @@ func (p *Proposer) forObjectLock(h *record.VersionHeader) {
 	}
 }
 
-// endApplied ends a change whose result is decided. The current version has the given ID, and a quorum
-// holds that version in the record at.
+// endApplied ends a change whose result is decided. The current version has the given ID, and the at argument
+// identifies the record of that version that a quorum holds.
 func (p *Proposer) endApplied(now time.Duration, id, at foci.Version) quorum.Out {
 	c := &p.change.Record
 	switch v := p.version; {
 	case !p.cfg.Plan.Locked, v.IsZero(), c.Op == record.OpRemove, v != id && p.headers[v].ID != v, mutant.On(mutant.LockedUnkept):
 		return p.End()
-	case v != id: // The header of the next version should have stated the fact, but it may be forged.
+	case v != id: // The next version's header should imply this Keep fact, but that header may be forged.
 		id, at = v, v
 	}
 	return p.storeKeep(now, record.Keep{ID: id, At: at}.Record(c.ID, c.Name), 1)

@@ -36,9 +36,10 @@ type Change struct {
 	Disputed []wire.QueryReply
 	// PromisesOnly ends a read after its prepare phase. The result is then the ballot; see [Proposer.Promises].
 	PromisesOnly bool
-	// Settles makes a read decide every change with a version up to Edit.Above: each has taken effect or never will.
-	// A promise is not enough, because a later ballot can adopt a record that a replica outside the quorum holds. The
-	// read therefore stores the content again, unless the base is already newer.
+	// Settles makes a read fix the outcome of every change with a version up to Edit.Above. After the read, each such
+	// change has either taken effect or never will. A promise is not enough, because a later ballot can adopt a record
+	// that a replica outside the quorum holds. The read therefore stores the content again, unless the base is already
+	// newer.
 	Settles bool
 }
 
@@ -72,7 +73,8 @@ type Proposer struct {
 	// provesKeep reports that a quorum has stored the proposer's own record of a new version. A duplicate proves nothing, because
 	// a client can construct another record with the same hash.
 	provesKeep bool
-	// overQuota is the error with which all replicas have refused the change, after an earlier attempt that may have been stored.
+	// overQuota is the quota error with which all replicas refused the change. It is set only if an earlier attempt may
+	// have been stored.
 	overQuota error
 	// reserved is the result of [Proposer.Reservation].
 	reserved *Reservation
@@ -109,7 +111,7 @@ func New(cfg quorum.Config, c Change) *Proposer {
 	if c.If.Is != nil {
 		expected = c.If.Is.Newest
 	}
-	if expected.Time <= cfg.Clock()+int64(foci.MaxClockAhead) { // a version further ahead may not exist, and no ballot could exceed it
+	if expected.Time <= cfg.Clock()+int64(foci.MaxClockAhead) { // a version further ahead of the clock may not exist, and no ballot could exceed it
 		p.seen = expected
 	}
 	if p.seen.Less(c.Edit.Above) {
@@ -250,13 +252,13 @@ func (p *Proposer) backOff(now, maxDelay time.Duration) quorum.Out {
 	return p.Begin(now, &pause{until: min(now+delay, p.cfg.Deadline)}, p.peek)
 }
 
-// peek reads the replica states without a ballot, so that no other proposer is preempted. It checks whether
-// the condition still holds. Of many proposers with the same condition, all but one end here. If
-// the caller's previous change was refused too and the object accepts only compare-and-set, the
-// proposer takes a ballot anyway, for use by the next change: see [Last].
+// peek reads the replica states without a ballot, so that no other proposer is preempted. It checks whether the
+// condition still holds. If many proposers race with the same condition, the losers fail here. If the caller's previous
+// change was refused too and the object accepts only compare-and-set, the proposer takes a ballot anyway, for use by
+// the next change: see [Last].
 //
-// A change whose record was refused also learns its outcome here. The change must learn the outcome
-// soon, because the lineage forgets the outcome after [record.MaxDone] other changes.
+// A change whose record was refused also learns its outcome here. The change must learn the outcome soon, because the
+// lineage drops a change after [record.MaxDone] later changes.
 func (p *Proposer) peek(now time.Duration) quorum.Out {
 	if p.change.If.isNone() || len(p.sent) > 0 && p.outbid == 1 || now >= p.cfg.Deadline {
 		return p.propose(now)

@@ -9,15 +9,16 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// A manifest record must not be sent before its chunks are durable. The steps before the sending do not depend on the
-// chunks, and in a bucket with object lock they include a durable write of the lock record. A caller can overlap them with
-// the chunks:
+// A manifest record must not be sent before its chunks are durable. The earlier steps of the change do not depend on
+// the chunks. In a bucket with object lock, those steps include a durable write of the lock record. A caller can run
+// them while the chunks are being uploaded:
 //
 //  1. Run the change with [Edit.Reserves]. It gets its promises, builds its record and vouches for it, but does not send it.
 //  2. Wait for the chunks.
 //  3. Run the same change with the [Reservation] in [Edit.Reserved]. It starts by sending that record.
 //
-// To the replicas, the pause is a delayed message. If another ballot has won meanwhile, the change continues as usual.
+// To the replicas, the pause between the two runs looks like a delayed message. If another ballot has won meanwhile,
+// the change continues as usual.
 
 // Reservation is a record that is ready to be sent. Use it only once.
 type Reservation struct {

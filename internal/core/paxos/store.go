@@ -92,7 +92,8 @@ func (p *Proposer) store(now time.Duration, tombstone bool, l *record.Lineage, r
 	}
 	maxMeta := foci.MaxMetaLen - len(rec.Meta)
 	if len(meta) > maxMeta && p.isVersioned() && len(l.Done) > 0 {
-		// A version that was accepted once must fit into every later record, so shorten the lineage.
+		// Metadata that was accepted once must also fit into every later record of the version, so shorten the lineage
+		// to make room.
 		l.Since, l.Done = l.Done[0], l.Done[1:]
 		return p.store(now, tombstone, l, recs, meta, changes)
 	}

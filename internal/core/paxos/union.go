@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// union is the merged log, from the newest base up, of a quorum that has promised a ballot. No
-// other record older than the ballot can take effect any more.
+// union is the merged log of a quorum that has promised a ballot. It starts at the newest base. No other record older
+// than the ballot can take effect any more.
 type union struct {
 	replicaState record.ReplicaState
 	entries      []record.Entry // entries is ordered oldest first. It is complete unless truncated is set.
@@ -117,10 +117,9 @@ func (u *union) base() *record.Entry {
 	return &u.entries[0]
 }
 
-// settled reports whether the union is safe from a race with garbage collection. A replica may lack
-// a record because the replica destroyed the record in response to a tombstone, while the other
-// replicas received that tombstone only after they had promised. The watermarks argument holds the
-// watermarks that were reported before these promises were requested.
+// settled reports whether the union is safe from a race with garbage collection. In that race, one replica receives a
+// tombstone and destroys a record, while the other replicas receive the tombstone only after they have promised. The
+// watermarks argument holds the watermarks that were reported before these promises were requested.
 func (u *union) settled(promises []quorum.Promise, watermarks map[foci.Group]record.Watermark) bool {
 	for i := range promises {
 		p := &promises[i]

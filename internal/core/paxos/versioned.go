@@ -94,9 +94,9 @@ func (p *Proposer) versionedRecord(rec *record.Record, l *record.Lineage, meta [
 	rec.Meta = h.Append(rec.Meta)
 }
 
-// release stores the facts that let replicas drop what a successful change has made obsolete: the
-// null version that it replaced, or the earlier record of the version that it stored again. A
-// failure only delays that, because the object's next change implies the same facts.
+// release stores the facts that let replicas drop obsolete records after a successful change. Such a record is either
+// the null version that the change replaced, or the earlier record of a version that the change stored again. A failure
+// only delays the cleanup, because the object's next change implies the same facts.
 func (p *Proposer) release(now time.Duration, stored *quorum.Write) quorum.Out {
 	c, h := &p.change, p.headers[p.ballot]
 	var fact record.Record
@@ -145,8 +145,8 @@ func (p *Proposer) lookUp(now time.Duration, v foci.Version) quorum.Out {
 // oldOutcome returns the outcome of a record that the lineage no longer lists. The stated argument is
 // the outcome according to the version set.
 //
-// If the record took effect, it is the base's version or predecessor, or else a quorum has stored its
-// successor and thus the Keep fact for v. Only an erasure replaces that fact.
+// If the record took effect, one of three things is true: v is the base's version, v is the base's predecessor, or a
+// quorum has stored v's successor and thus the Keep fact for v. Only an erasure replaces that fact.
 func (p *Proposer) oldOutcome(v foci.Version, stated outcome) outcome {
 	u := p.union
 	switch h := &u.header; {
@@ -173,7 +173,7 @@ func outcomeIn(replies []*wire.VersionSetReply, v foci.Version) outcome {
 	result := lost
 	for _, m := range replies {
 		switch {
-		case len(m.Rows) > 0 && m.Rows[0].ID == v: // only an ID that was a version is kept or erased by name
+		case len(m.Rows) > 0 && m.Rows[0].ID == v: // a Keep fact or an individual erasure exists only for an ID that was a version
 			return applied
 		case !m.Floor.Less(v):
 			result = unknown

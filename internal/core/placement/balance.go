@@ -16,7 +16,7 @@ type pass struct {
 	isPolish   bool      // isPolish restricts the pass to choosing other disks for the slots that move anyway.
 	mayRelay   bool      // mayRelay lets a disk deviate from its share, to pass a surplus or deficit on to another disk.
 	isExchange bool      // isExchange moves slots of later layers out of the way, instead of the layer's own slots.
-	wasUneven  []bool    // wasUneven marks the disks that were outside the band. The pass brings them close to their shares.
+	wasUneven  []bool    // wasUneven marks the disks whose load was outside the tolerated band. The pass brings them close to their shares.
 }
 
 const tooEmpty, tooFull = -1, 1
@@ -59,8 +59,8 @@ func (b *pass) run(band float64) {
 	}
 }
 
-// sweep corrects the disks that are too full or too empty by more than band. Their partners must deviate in the
-// opposite direction, unless isRelay is set.
+// sweep corrects the disks that are too full or too empty by more than band. A disk trades slots only with disks that
+// deviate in the opposite direction, unless isRelay is set.
 func (b *pass) sweep(band, sign float64, isRelay bool) {
 	deviation := func(d int) float64 { return sign * (b.fill(d) - 1) }
 	disks := slices.DeleteFunc(slices.Clone(b.order), func(d int) bool { return !b.disks[d].canGain() || b.share[d] < epsilon })
@@ -208,7 +208,7 @@ func (b *pass) exchange(from, to int, want, slack float64) bool {
 				way := b.makeWay(s, h, &step{group: g, to: to}, func(between *span) bool {
 					return b.isHarmless(s, h, between.owners[h]) && b.isHarmless(between, g, to)
 				})
-				// The next round would skip a sliver.
+				// The disks need enough room, because the next round would skip a very small transfer.
 				if way != nil && min(b.room(h, way.to), b.room(g, to)) >= 2*slack {
 					b.take(s, way, want)
 					want -= s.width()
@@ -232,7 +232,8 @@ func (p *round) isLater(h, g int) bool {
 	return slices.Index(p.layers, p.layerOf[h]) > slices.Index(p.layers, p.layerOf[g])
 }
 
-// tidy gives the short runs of fragmented backends to their neighbors, so that rebuilds stay clear of maxRuns.
+// tidy gives the short runs of fragmented backends to their neighbors, so that a later rebuild does not hit the limit
+// maxRuns.
 func (p *round) tidy(g int) {
 	b := pass{round: p}
 	for s := p.first; s != nil; s = s.next {

@@ -8,9 +8,11 @@ import (
 var unlimited = math.Inf(1)
 
 const (
-	// KeptSpace is the part of a [Baseline] that no automatic step gives up for a higher tolerance.
+	// KeptSpace is the fraction of a [Baseline]'s usable space that must remain when an automatic step trades space for
+	// a higher tolerance.
 	KeptSpace = 0.9
-	// diskKind is the kind of domain that holds a single disk. No baseline may keep two slots of a range on one disk.
+	// diskKind is the kind of domain that holds a single disk. Baselines do not limit this kind, because two slots of a
+	// range must never stay on one disk to save space.
 	diskKind = 5
 )
 
@@ -20,9 +22,11 @@ var baselineKinds = [...]int{0, 1, 2, 4}
 // Baseline holds the highest usable space and tolerances that a set has reached.
 // A set without a baseline gets the best tolerance, whatever space that costs.
 type Baseline struct {
-	// Usable is the highest value of [Space.Usable]. If it is 0, the space at the present tolerances counts.
+	// Usable is the highest value of [Space.Usable]. If it is 0, the usable space at the present tolerances is used
+	// instead.
 	Usable float64
-	// Quorum and Data hold the highest tolerances of zones, machines, nodes and devices. A return to them may cost any space.
+	// Quorum and Data hold the highest tolerances of zones, machines, nodes and devices. The planner may give up any
+	// amount of space to restore these tolerances.
 	Quorum, Data [len(baselineKinds)]int
 	// IgnoresSpace means that only the baselines of larger sets limit this set.
 	IgnoresSpace bool
@@ -83,9 +87,10 @@ func (p *round) confine(l *layer, b *bounds) {
 	}
 }
 
-// guard applies to a rule that stays at a tolerance of 0 for the sake of space. It limits the slots of each domain whose
-// failure the layer survives at present, so that the layer still survives it. It does nothing if that would cost space
-// that the layer has now. It never prevents a rebuild, because its rule has no floor.
+// guard handles a rule whose tolerance stays at 0 to save space. The layer may still survive the failure of some of the
+// rule's domains. guard limits the slots in each such domain, so that later moves preserve this property. It does
+// nothing if the limit would reduce the layer's present space. The limit never prevents a rebuild, because it is added
+// as a rule without a floor.
 func (p *round) guard(l *layer, b *bounds, r *rule, affordable float64) {
 	spare, isCritical := len(r.groups)-r.need, make([]bool, len(r.domains))
 	for s := p.first; s != nil; s = s.next {

@@ -20,7 +20,7 @@ type Disk struct {
 	Device, IndexDevice uint64
 
 	Size float64 // Size is the capacity in bytes.
-	Room float64 // Room is how many more bytes the disk may receive now. It delays moves, and never causes one.
+	Room float64 // Room is how many more bytes the disk may receive now. A lack of room delays moves, but never causes a move.
 
 	Backends []int // Backends lists the groups in which the disk has a backend.
 
@@ -46,8 +46,8 @@ type Set struct {
 type Range struct {
 	From   uint64
 	Owners []int // Owners holds the disk of each group's slot, after the running moves.
-	// Moving lists the range's slots that a running move covers. Such a move may be canceled or undone, so its old
-	// disk gains no other slot of the range.
+	// Moving lists the range's slots that a running move covers. Such a move may be canceled or undone, so the disk
+	// that the slot is leaving must not get another slot of the range.
 	Moving []Slot
 }
 

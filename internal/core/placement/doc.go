@@ -14,8 +14,8 @@
 //   - A set is the list of groups that a bucket uses.
 //   - A level is a kind of failure domain, such as the machines.
 //   - A rule is one tolerance of one set at one level. Its floor is the present value, and its goal is the best value.
-//   - A layer stands for the sets with the same groups. A layer moves only the groups that are in no smaller
-//     set. Layers are ordered by their number of groups, so an earlier layer is never larger than a later layer.
+//   - A layer combines all sets that have the same groups. A layer moves only the groups that are in no smaller set.
+//     Layers are ordered by their number of groups, so an earlier layer is never larger than a later layer.
 //   - A detour moves one slot to a third disk, so that another slot of the range can take its place.
 //   - The load of a disk is the width of its slots in a layer's groups, where the ring has the width 1. Its share is
 //     the ideal load, and its fill is the load divided by the share.

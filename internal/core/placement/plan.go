@@ -45,7 +45,8 @@ func (c *Cluster) withRoundedSizes() *Cluster {
 }
 
 // Evacuate returns moves that take the slots off the leaving disks, and moves no other slot. If some slots must stay,
-// it returns the possible moves together with the reason. A range gets several moves only from disks that are down.
+// it returns the possible moves together with the reason. Several slots of one range move at once only if their disks
+// are down.
 func (c *Cluster) Evacuate() ([]Move, error) {
 	p := newRound(c)
 	err := p.evacuate()
@@ -59,9 +60,9 @@ func (c *Cluster) Evacuate() ([]Move, error) {
 }
 
 // Next returns the next round of moves, which empty the leaving disks, raise the tolerance and even out the disks. The
-// moves are safe in any order, and if any of them is canceled. If Next returns neither moves nor an error, the
-// placement is final, unless moves are running or disks are down. An error says why no move is possible although a disk
-// has yet to leave, or a higher tolerance lacks room.
+// moves are safe in any order, and stay safe if some of them are canceled. If Next returns neither moves nor an error,
+// the placement is final, unless moves are running or disks are down. An error says why a leaving disk cannot be
+// emptied, or that there is no room for a higher tolerance.
 func (c *Cluster) Next() ([]Move, error) {
 	p, err := c.next()
 	return p.moves(), err
@@ -70,8 +71,8 @@ func (c *Cluster) Next() ([]Move, error) {
 func (c *Cluster) next() (*round, error) {
 	p := newRound(c)
 	p.isGeneral = true
-	// A confirmed removal lowers a floor with its first moves. Slots that would be misplaced on their new disks wait for a
-	// later round, in which the lower floor allows detours.
+	// If the operator has accepted a lower tolerance to remove a disk, the first moves lower a floor. Slots that would
+	// be misplaced on their new disks wait for a later round, in which the lower floor allows detours.
 	p.isChoosy = slices.ContainsFunc(p.rules, func(r *rule) bool { return r.floors[0] > r.goal })
 	err := p.evacuate()
 	if p.isChoosy && p.changes == 0 {

@@ -12,8 +12,8 @@ import (
 const (
 	deadBand   = 0.03  // deadBand is how far a load may differ from the share without causing a move.
 	polishBand = 0.02  // polishBand replaces deadBand for slots that move anyway.
-	minPiece   = 0.015 // minPiece is the least that a disk is asked to give or take.
-	sliver     = 0.005 // sliver is too little to split a range for.
+	minPiece   = 0.015 // minPiece is the smallest amount that a disk gives up or receives.
+	sliver     = 0.005 // sliver is an amount that is too small to justify splitting a range.
 )
 
 // maxRuns keeps a backend below the foci.MaxPoints points that a layout allows.
@@ -45,8 +45,8 @@ func (s *span) continues(g int) bool {
 type disk struct {
 	Disk
 	spans     []*span // spans includes every span in which the disk has a slot.
-	runs      []int   // runs holds, by group, the most runs that any subset of the moves leaves on the disk.
-	onMachine []bool  // onMachine holds, by group, whether the disk's machine has slots.
+	runs      []int   // runs holds, for each group, the highest number of runs that the disk can have, whichever moves finish.
+	onMachine []bool  // onMachine reports, for each group, whether the disk's machine has slots of that group.
 }
 
 func (d *disk) canGain() bool { return !d.IsDown && !d.IsFixed && !d.IsLeaving }
@@ -202,8 +202,8 @@ func (p *round) room(g, d int) float64 {
 	return p.disks[d].Room / p.groups[g].Bytes
 }
 
-// hasRoom reports whether a disk has room for a slot, or for a part that is worth a move. That part is never empty, because
-// [round.split] cannot cut off an empty part, and the disk would get the complete slot.
+// hasRoom reports whether a disk has room for a slot, or for a part that is worth a move. The part must not be empty:
+// [round.split] cannot cut off an empty part, so the disk would get the complete slot.
 func (p *round) hasRoom(s *span, g, d int) bool {
 	return p.room(g, d) >= min(s.width(), max(minPiece*p.layerOf[g].share[d], epsilon))
 }
@@ -232,7 +232,8 @@ func (p *round) isFree(s *span, g, d int) bool {
 	return !slices.ContainsFunc(s.moving, func(m Slot) bool { return m.Disk == d })
 }
 
-// These values say how new a group is to a disk. Low values save backends, and keep each group on its own machines.
+// These values say where a group already has slots, relative to a disk. Preferring low values saves backends, and keeps
+// each group on its own machines.
 const (
 	onDisk = iota
 	onMachine

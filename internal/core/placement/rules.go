@@ -208,8 +208,8 @@ func (p *round) isSafe(owners []int, from int) bool {
 	return true
 }
 
-// isHarmless reports whether a move is safe, and takes the range no further from any goal. Moves that only gain space
-// must be harmless, because a floor can be low for a short time.
+// isHarmless reports whether a move is safe, and takes the range no further from any goal. A move that only gains space
+// must be harmless. Being safe is not enough, because a floor can be temporarily low.
 func (p *round) isHarmless(s *span, g, to int) bool {
 	if mutant.On(mutant.PlacementLowersTolerance) || !p.joinsRival(s, g, to) {
 		return true
@@ -240,8 +240,8 @@ func (p *round) joinsRival(s *span, g, to int) bool {
 	return false
 }
 
-// postponeLowering takes back the moves that would lower a tolerance if other moves of the round raised it first. It
-// reports whether there were any.
+// postponeLowering removes a move from the round if it would lower a tolerance that other moves of the round may have
+// raised by then. It reports whether it removed any move.
 func (p *round) postponeLowering() (found bool) {
 	if mutant.On(mutant.PlacementLowersTolerance) {
 		return false

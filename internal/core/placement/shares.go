@@ -12,17 +12,18 @@ const (
 	epsilon = 1e-6 // epsilon covers the rounding errors in a sum of shares.
 )
 
-// layer stands for the sets with the same groups. If every layer is even, then any mix of buckets fills the disks evenly.
+// layer combines all sets that have the same groups. If every layer is even, then any mix of buckets fills the disks
+// evenly.
 type layer struct {
 	groups      []int
 	own         []int // own lists the groups that no earlier layer has.
 	needs       []int // needs lists the quorum and the numbers of data shards.
 	rules       []*rule
 	load, share []float64
-	// isTight means that the goals leave a range no spare place. Once they are reached, two domains cannot exchange
-	// their slots of a range without lowering a tolerance.
+	// isTight means that the goals allow a range only as many slots as it has, so no domain can take one more. Once the
+	// goals are reached, two domains cannot exchange their slots of a range without lowering a tolerance.
 	isTight bool
-	walls   []*level // walls lists the levels whose domains no slot can leave for that reason. It saves futile searches.
+	walls   []*level // walls lists the levels at which tight goals keep every slot in its domain. The planner does not search for moves between those domains.
 	// isAlmostTight means that the loss of one domain makes the layer tight, so [round.takePrecautions] may move slots.
 	isAlmostTight bool
 }
@@ -70,8 +71,8 @@ func union(all []int, more ...int) []int {
 }
 
 // setGoals chooses the goals and the shares of a layer. It first keeps the present tolerances, and then raises each
-// tolerance as far as the hardware and the baselines allow, and the data fits.
-// Disks that are down count, so an outage changes nothing.
+// tolerance as far as the hardware and the baselines allow, and the data fits. Disks that are down are included, so an
+// outage does not change the goals or the shares.
 func (p *round) setGoals(index int) {
 	l, b := p.layers[index], p.boundsOf(index)
 	var peak, bytes float64

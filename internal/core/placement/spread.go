@@ -33,7 +33,7 @@ func (p *round) evacuate() (err error) {
 	return err
 }
 
-// graver returns the first error, but prefers an error that waiting does not resolve.
+// graver returns the first error, but prefers a permanent error to a temporary error.
 func graver(a, b error) error {
 	if errors.Is(a, ErrMoving) {
 		return cmp.Or(b, a)
@@ -173,7 +173,7 @@ func (p *round) isMovable(s *span, g int) bool {
 
 // betterDetour looks for a move that frees another disk of the range for a slot. It returns that move if both moves
 // together reach a lower cost than best, or avoid a surplus that a tight layer would make permanent. Otherwise it
-// returns best. Only the slots of the given layers make way.
+// returns best. Only slots of the given layers are moved aside.
 func (p *round) betterDetour(s *span, g int, best *step, layers []*layer) *step {
 	if !p.isGeneral || p.isDegraded(s) {
 		return best
@@ -183,8 +183,8 @@ func (p *round) betterDetour(s *span, g int, best *step, layers []*layer) *step 
 	rivals := slices.DeleteFunc(slices.Clone(p.rivals[g]), func(h int) bool {
 		return h == g || !p.isMovable(s, h) || !slices.Contains(layers, p.layerOf[h])
 	})
-	// The last layer makes way first, because its moves upset no other layer. Within a layer, the slot on the emptiest
-	// disk moves first.
+	// Slots of the last layer are moved aside first, because moving them affects no other layer. Within a layer, the
+	// slot on the emptiest disk moves first.
 	slices.SortStableFunc(rivals, func(a, b int) int {
 		return cmp.Or(len(p.layerOf[b].groups)-len(p.layerOf[a].groups), cmp.Compare(l.fill(s.owners[a]), l.fill(s.owners[b])))
 	})
@@ -228,7 +228,7 @@ func (p *round) makeWay(s *span, h int, wanted *step, isAllowed func(between *sp
 	return way
 }
 
-// bestStep returns the best move of a slot among those that rate allows, or the reason why there is none.
+// bestStep returns the best move of a slot that the rate callback accepts, or the reason why there is no such move.
 func (p *round) bestStep(s *span, g int, rate func(after []int) (_ cost, isAllowed bool)) (*step, error) {
 	type rating struct {
 		kind      uint64
@@ -269,7 +269,8 @@ func (p *round) bestStep(s *span, g int, rate func(after []int) (_ cost, isAllow
 	return best, nil
 }
 
-// kind returns the same value for disks that share the same domains with a range's owners.
+// kind classifies a disk by the domains that it shares with a range's owners. Two disks get the same value if they
+// share the same domains.
 func (p *round) kind(s *span, d int) (kind uint64) {
 	for _, l := range p.levels {
 		i := slices.IndexFunc(s.owners, func(o int) bool { return o != NoDisk && l.domainOf[o] == l.domainOf[d] })
@@ -303,7 +304,8 @@ func (p *round) penalty(s *span, g, to int) float64 {
 func (p *round) appetite(s *span, move *step) float64 {
 	move = cmp.Or(move.prepares, move)
 	l, old := p.layerOf[move.group], s.owners[move.group]
-	// If even the best disk is above its share, doubling its surplus keeps the number of fragments low.
+	// If even the best disk is above its share, move as much as its surplus. The steps then double in size, which keeps
+	// the number of fragments low.
 	want := max(l.surplus(move.to), -l.surplus(move.to))
 	if p.isMovable(s, move.group) && l.fill(old) >= 1+sliver {
 		want = min(want, l.surplus(old))

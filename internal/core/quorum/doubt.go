@@ -9,13 +9,13 @@ import (
 )
 
 // A replica's content is in doubt if a range transfer brought records that a previous owner may have promised to
-// reject; see [wire.Promises]. A read that has too few other replicas in its quorum continues as follows:
+// reject; see [wire.Promises]. If too few replicas in a read's quorum are free of doubt, the read continues as follows:
 //
 //  1. It asks a replica that is in doubt to confirm the content. The confirmation resolves the doubt for all
 //     later readers.
-//  2. If the doubt remains, the read also queries the groups outside its quorum, because enough of them may be
-//     sure of the content. A confirmation can fail, and a confirmation in place ends the doubt of only one
-//     replica.
+//  2. If the doubt remains, the read also queries the groups outside its quorum, because enough of them may be sure of
+//     the content. This step is needed because a confirmation can fail, and a confirmation in place ends the doubt of
+//     only one replica.
 
 // doubt is the state of a read that has met content in doubt.
 type doubt struct {

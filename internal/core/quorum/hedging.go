@@ -82,7 +82,8 @@ func (g *HedgeGate) Patience(c *Config, now time.Duration) (wait time.Duration, 
 	return c.Hedge, maxHedgeSkips
 }
 
-// wait returns the time until the next attempt to escape. It leaves most of the remaining time to the next group.
+// wait returns how long to wait before trying again to hedge without the budget. It leaves most of the remaining time
+// to the next group.
 func (g *HedgeGate) wait(c *Config, now time.Duration) time.Duration {
 	return max(min(c.Hedging.Escape<<g.doublings, (c.Deadline-now)/3), time.Millisecond)
 }

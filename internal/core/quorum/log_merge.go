@@ -139,8 +139,8 @@ func (s *LogMerge) add(g foci.Group, a *Answer) error {
 	return nil
 }
 
-// merge builds the union of the pages. It stops at the end of the earliest-ending page whose log
-// continues.
+// merge builds the union of the pages. If some groups' logs continue beyond their pages, merge stops where the first of
+// those pages ends.
 func (s *LogMerge) merge() {
 	for {
 		var first *wire.FetchedEntry

@@ -154,9 +154,9 @@ func NewFollow(cfg Config, rec record.Record) *Write {
 // Promises returns the responses that a quorum would give to a Prepare for the version immediately
 // after this ballot, or nil if the ballot was not stored.
 //
-// No version lies between the two, and a replica that holds a ballot accepts nothing older. By
-// storing this record the replica has therefore promised the next version, and this record is
-// its entire content below that version.
+// No version lies between this ballot and the next version, and a replica that holds a ballot accepts nothing older. By
+// storing this record the replica has therefore promised the next version, and this record is its entire content below
+// that version.
 func (w *Write) Promises() []Promise {
 	e := w.rec.Entry
 	if !w.done || w.err != nil {

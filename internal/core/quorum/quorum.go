@@ -82,9 +82,9 @@ type Plan struct {
 	FileSystem bool              // FileSystem reports that the bucket holds a file system.
 	Export     bool              // Export reports that the bucket is an export of a file system.
 	Locked     bool              // Locked reports that the bucket has object lock.
-	Stepping   bool              // Stepping reports that a change of groups has passed its first copy, so Groups may omit a replica.
+	Stepping   bool              // Stepping reports that a change of groups is past its first copying stage, so Groups may omit a replica.
 	Merging    bool              // Merging reports that replicas may be merging records after a group has joined or left.
-	Unsettled  foci.Group        // Unsettled is a group that has just joined or left, if a promise may be on only half of Groups.
+	Unsettled  foci.Group        // Unsettled is the group that has just joined or left. It is set only while a promise may be on just half of Groups.
 	DefaultKey string            // DefaultKey names the key that encrypts the bucket's unlabeled records, if any.
 	// CompressesEncrypted reports that the bucket allows new records to be both compressed and encrypted.
 	CompressesEncrypted bool
@@ -171,7 +171,7 @@ func (c *Config) Holders() int {
 	if mutant.On(mutant.HeldByFewer) {
 		return n - n/2 - 1
 	}
-	if c.Plan.Unsettled != 0 { // The quorums of the previous groups count too.
+	if c.Plan.Unsettled != 0 { // The holders must also intersect every quorum of the previous set of groups.
 		return n/2 + 1
 	}
 	return n - n/2
@@ -213,9 +213,9 @@ func (c *Config) AddSalt(rec *record.Record) {
 	})
 }
 
-// CheckAccess fails if the replicas would refuse a change to an object because its bucket holds a
-// file system, or lacks the object lock that the change needs. Call it only after a quorum has accepted the plan's epoch, because the plan may be
-// outdated. Refusing at that point gives a certain outcome even while a group is down.
+// CheckAccess fails if the replicas would refuse a change to an object because its bucket holds a file system, or lacks
+// the object lock that the change needs. Call it only after a quorum has accepted the plan's epoch, because the plan
+// may be outdated. Refusing before the record is sent gives the caller a definite outcome, even while a group is down.
 func (c *Config) CheckAccess(n foci.Name) error {
 	if c.Plan.FileSystem && c.Access == wire.AccessObject && !rights.IsReserved(n.Bucket) { // reference records use the plan of their upload's bucket
 		return wire.FileSystemError(n.Bucket)

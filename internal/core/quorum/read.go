@@ -22,7 +22,7 @@ type Read struct {
 	compareLogs    bool         // compareLogs selects comparison of the logs, not only of the current content.
 	from           foci.Version // from is the version at which the log comparison starts, if compareLogs is set.
 	reconcile      *reconcile
-	remoteRepair   *remoteRepair // replaces reconcile when this caller may not write
+	remoteRepair   *remoteRepair // used instead of reconcile when this caller may not write
 	repairDeadline time.Duration // time at which a stalled write-back restarts without the silent replicas
 	content        awaited
 	doubt          doubt

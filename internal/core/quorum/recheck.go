@@ -5,13 +5,14 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Read repair takes a record in a replica's log as that replica's acknowledgement. During a step of a change of groups
-// ([Plan.Merging]), that can be wrong: after the version query, a merge may force in a record that the replica has
-// promised to reject. The repair therefore queries the replica again after each page, before it uses the page.
+// If a replica's log has a record, read repair assumes that the replica has acknowledged the record. During a step of a
+// change of groups ([Plan.Merging]), that can be wrong: after the version query, a merge may force in a record that the
+// replica has promised to reject. The repair therefore queries the replica again after each page, before it uses the
+// page.
 
 // mayListForced reports whether a replica's log, from the given version up, may list a record that a merge has stored
-// against a promise. Such a record is either content in doubt or history. The replica's base and promises must be
-// read after the log.
+// although the replica had promised to reject it. Such a record is either part of content that is in doubt, or older
+// than the base. The replica's base and promises must be read after the log.
 func mayListForced(from, base foci.Version, p *wire.Promises) bool {
 	return p.IsUnconfirmed(from) || from.Less(base) && from.Less(p.Promised)
 }
@@ -19,7 +20,7 @@ func mayListForced(from, base foci.Version, p *wire.Promises) bool {
 // receivePage accepts a page of a responder's log, or keeps the page until the responder has been queried again.
 func (r *reconcile) receivePage(o *op, i int, page *wire.FetchReply) error {
 	v := &r.responders[i]
-	if !o.cfg.Plan.Merging || len(page.Entries) == 0 || v.inherited { // An inherited copy does not count anyway.
+	if !o.cfg.Plan.Merging || len(page.Entries) == 0 || v.inherited { // An inherited copy never counts as an acknowledgement.
 		return r.takePage(i, page)
 	}
 	request := o.ask(v.group, &wire.Query{Target: wire.Target{Epoch: o.cfg.Plan.Epoch, Group: v.group}, ID: r.id, For: wire.ForRead})

@@ -152,9 +152,9 @@ func (r *reconcile) advance(o *op) (done bool, err error) {
 
 // replicates reports whether the next entry of the union is copied to the replicas that lack it.
 //
-// An older versioned record is copied only if a Keep fact names it. Any other record may have lost to
-// another ballot. If a quorum received it anyway, its writer could mistake the acknowledgements of a
-// resend for success. A Keep fact lies just before its record.
+// An older versioned record is copied only if a Keep fact names it. Any other record may have lost to another ballot.
+// If repair copied a losing record to a quorum, its writer could resend the record and mistake the acknowledgements for
+// success. In the log, a Keep fact comes directly before the record that it names.
 func (r *reconcile) replicates(e *wire.FetchedEntry) bool {
 	kept := slices.Contains(r.kept, e.Version)
 	r.kept = slices.DeleteFunc(r.kept, func(at foci.Version) bool { return !e.Version.Less(at) })
@@ -219,7 +219,8 @@ func (r *reconcile) count(e *record.Entry) {
 	r.union.Newest = e.Version
 }
 
-// isHeld reports whether so many replicas hold a record that the others may accept it regardless of their promises.
+// isHeld reports whether so many replicas hold a record that the remaining replicas may accept it regardless of their
+// promises.
 func (r *reconcile) isHeld(cfg *Config, op record.Op, holders []int) bool {
 	need, joined := cfg.heldBy(op), cfg.Plan.Unsettled
 	if joined != 0 && cfg.Owners == 0 && slices.Contains(cfg.Plan.Groups, joined) && !slices.ContainsFunc(holders, func(i int) bool { return r.responders[i].group == joined }) {
@@ -228,8 +229,9 @@ func (r *reconcile) isHeld(cfg *Config, op record.Op, holders []int) bool {
 	return r.holders(holders) >= need
 }
 
-// isDispensable reports whether a record is a void in the history that no quorum has acknowledged. A confirmation replaces
-// only the current content, so a promise that rules out such a record is final, and the repair must finish without the record.
+// isDispensable reports whether a record is a void in the history that no quorum has acknowledged. If a replica has
+// promised to reject such a record, no confirmation can override that promise, because a confirmation stores only the
+// current content again. The repair must therefore finish without the record.
 func (r *reconcile) isDispensable(cfg *Config, e *record.Entry, holders []int) bool {
 	comparesAll := cfg.Owners == 0 && len(r.responders) == len(cfg.Plan.Groups)
 	return comparesAll && e.Op.Voids() && e.Version.Less(r.base) && len(holders) < cfg.Holders()
@@ -278,8 +280,8 @@ func (r *reconcile) copyTo(o *op, e *record.Entry, holders []int) error {
 	return nil
 }
 
-// holders counts the given replicas, except those that inherited the record. An earlier quorum may
-// not have counted an inherited copy.
+// holders counts the given replicas, except those that inherited the record. Inherited copies are excluded because an
+// earlier quorum may not have seen them.
 func (r *reconcile) holders(indexes []int) (n int) {
 	for _, i := range indexes {
 		if !r.responders[i].inherited {
@@ -374,7 +376,7 @@ func (r *reconcile) storeCopies(o *op, t *transfer, m *wire.FetchReply, body []b
 		return err
 	}
 	if !rec.Shard.IsFull() && !mutant.On(mutant.ShardCopiedVerbatim) {
-		rec = rec.Stub(record.FormUnwritten) // The receivers are complete and lack the record, so they have never acknowledged it.
+		rec = rec.Stub(record.FormUnwritten) // The receivers are in sync and lack the record, so they have never acknowledged it.
 	}
 	var ballot foci.Version
 	if !t.entry.Version.Less(r.base) { // The ballot decides only the current content.

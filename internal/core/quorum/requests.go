@@ -146,9 +146,8 @@ func (o *op) fail(g foci.Group, a *Answer, err error) {
 	o.failed = append(o.failed, foci.Replica{Group: g, Node: a.Node, Err: err})
 }
 
-// explain builds the operation's error, with the outcome at each replica. If the quorum failed and a
-// replica returned Denied, why returns that error, because the other replicas would deny the
-// request too.
+// explain builds the operation's error, with the outcome at each replica. If the quorum failed and a replica returned
+// Denied, explain returns that error, because the other replicas would deny the request too.
 func (o *op) explain(k foci.Kind, msg, fix string) error {
 	if at := slices.IndexFunc(o.failed, func(r foci.Replica) bool { return isDenied(r.Err) }); at >= 0 && k == foci.NoQuorum {
 		return o.failed[at].Err

@@ -17,9 +17,9 @@ import (
 //  3. If the version is current, fetch the content that replaces it with [Gather].
 //  4. Store one record with a [Write].
 //
-// A record that replaces the current content gets the first version above what the read saw,
-// rather than a version from the clock, so that a concurrent put wins. A second Void of the
-// same version either finds the first one's record or stores an equivalent record.
+// A record that replaces the current content gets the lowest version that is newer than any version that the read saw,
+// rather than a version from the clock, so that a concurrent put wins. A second Void of the same version either finds
+// the record of the first Void or stores an equivalent record.
 type Void struct {
 	Stages
 	cfg    Config

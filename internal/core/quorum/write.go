@@ -19,7 +19,8 @@ import (
 // acknowledged it. The record is thus ordered after every write that completed earlier. The
 // version is chosen once and never changes, so the transaction cannot be applied twice.
 //
-// If the replicas disagree about a quota, the write is finished; see refusals.go.
+// If some replicas store the record and others refuse it because of a quota, the write is completed on all of them; see
+// refusals.go.
 type Write struct {
 	op
 	rec   record.Record
@@ -104,7 +105,7 @@ func NewRestore(cfg Config, rec record.Record) *Write {
 }
 
 // NewBackdated is like [NewRestore] for a version that may be below the watermark. It first queries the watermarks of a
-// quorum. The write can bring back a destroyed object, so it suits only objects for which that is harmless.
+// quorum. The write can bring back a destroyed object, so use it only for objects where that is harmless.
 func NewBackdated(cfg Config, rec record.Record) *Write {
 	w := NewWrite(cfg, rec)
 	w.repair, w.backdated = true, true
@@ -344,7 +345,7 @@ func (w *Write) answerStore(now time.Duration, g foci.Group, a *Answer) {
 const minOutbidWait = 50 * time.Millisecond
 
 func (w *Write) outbidWait() time.Duration {
-	if w.follows { // waiting only serves to make the outcome certain
+	if w.follows { // the only reason to wait is to learn the outcome for certain
 		return max(2*w.cfg.Hedge, minRefusalWait)
 	}
 	return max(repairTimeoutHedges*w.cfg.Hedge, minOutbidWait)
@@ -383,9 +384,8 @@ func (w *Write) hint() {
 	w.store.missed = nil
 }
 
-// failStore ends a store phase that failed. The transaction is known not to be applied only if
-// every group that was sent the record, in this phase and in those before a change of layout, has
-// responded that it did not store the record. Otherwise the outcome is unknown.
+// failStore ends a store phase that failed. The outcome is unknown unless every group that was sent the record has
+// responded that it did not store the record. That includes the groups of the store phases before a change of layout.
 func (w *Write) failStore() {
 	if w.isRefusedByAll() {
 		w.finish(w.explain(w.refusalKind(), "no group accepted the write, nothing was stored", ""))

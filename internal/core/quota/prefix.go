@@ -11,9 +11,11 @@ import (
 )
 
 const (
-	// MaxAge is the age up to which the figures of a prefix can admit a write. It is the margin by which a prefix can exceed its quota.
+	// MaxAge is the maximum age of the usage figures that are used to admit a write to a prefix. A prefix can therefore
+	// exceed its quota by the writes of this period.
 	MaxAge = 5 * time.Second
-	// ReportTime is how long a node reports a write to the other nodes. It exceeds MaxAge by the time that a write and a poll may take.
+	// ReportTime is how long after a write a node keeps reporting that write to the other nodes. It exceeds MaxAge by
+	// the time that a write and a poll may take.
 	ReportTime = 2 * MaxAge
 )
 
@@ -22,9 +24,10 @@ const raisePrefix = "foci quota set"
 // PrefixLimit is the quota of a prefix. A zero field means no limit.
 type PrefixLimit struct{ Bytes, Objects, Buckets int64 }
 
-// CheckBuckets returns an error like that of [Limit.Check] unless the prefix may have one bucket in addition to the others.
-// The argument removed is the number of removed buckets that still have an entry in the layout. They count, because a
-// tenant could otherwise fill the layout by creating and removing buckets. Pass 0 if the new bucket reuses such an entry.
+// CheckBuckets returns an error like that of [Limit.Check] unless the prefix may get one more bucket. The argument
+// others is the number of its other buckets. The argument removed is the number of removed buckets that still have an
+// entry in the layout. They count, because a tenant could otherwise fill the layout by creating and removing buckets.
+// Pass 0 if the new bucket reuses such an entry.
 func (l PrefixLimit) CheckBuckets(prefix string, others, removed int64) error {
 	if mutant.On(mutant.RemovedEntriesFree) {
 		removed = 0
@@ -62,7 +65,8 @@ type Total struct {
 	IsEstimated    bool
 }
 
-// Total adds the buckets up. It computes the uploads of each bucket separately, so that copies hide no uploads of another bucket.
+// Total adds the buckets up. It computes the uploads of each bucket separately, because copied objects lower the result
+// (see NeedsParts), and must not cancel out the uploads of another bucket.
 func (all Buckets) Total() (t Total) {
 	for _, b := range all {
 		if b.Exists {
@@ -83,8 +87,8 @@ func (t Total) NeedsParts(l PrefixLimit) bool {
 	return l.Bytes > 0 && t.Chunks > t.Uploads && t.Bytes+t.Chunks > l.Bytes/2
 }
 
-// UnlistedParts replaces the size of the parts if their listing has failed. It treats all chunks beyond the objects' size as
-// uploads, because a tenant could otherwise hide parts behind uploads that take too long to list.
+// UnlistedParts estimates the size of the parts, for use when listing them has failed. It treats all chunks beyond the
+// objects' size as uploads, because a tenant could otherwise hide parts behind uploads that take too long to list.
 func (t Total) UnlistedParts() int64 { return max(0, t.Chunks-t.Bytes) }
 
 // Account is a node's estimate of a prefix's usage. The zero value has no figures. The caller refreshes the figures as follows:
@@ -98,7 +102,7 @@ func (t Total) UnlistedParts() int64 { return max(0, t.Chunks-t.Bytes) }
 type Account struct {
 	buckets Buckets // buckets is nil until the first refresh.
 	total   Total
-	began   time.Duration // began is the latest time at which the figures are known to have been true.
+	began   time.Duration // began is the latest time at which the usage figures are known to have been accurate.
 	// added holds the costs that each backend has admitted since the last successful refresh began. later holds the costs since
 	// the last BeginRefresh, and replaces added when that refresh succeeds.
 	added, later map[foci.BackendID]record.Usage
@@ -130,8 +134,9 @@ func (a *Account) Confirm(polled time.Duration) {
 // IsFresh reports whether the figures are recent enough to admit a write.
 func (a *Account) IsFresh(now time.Duration) bool { return a.buckets != nil && now-a.began <= MaxAge }
 
-// Check is like [Limit.Check]. It also returns [ErrOutdated] if the figures are old, and for a bucket's first object if the
-// number of buckets is limited. If the wait has brought no fresh figures, Check fails with Busy.
+// Check is like [Limit.Check]. It also returns [ErrOutdated] if the figures are old, and for a bucket's first object if
+// the number of buckets is limited. If the figures are still old after the write has waited for a refresh, Check fails
+// with Busy.
 func (a *Account) Check(now time.Duration, prefix string, l PrefixLimit, w Write) error {
 	added := a.added[w.Backend]
 	used := record.Usage{Objects: a.total.Objects, Bytes: a.total.Bytes, ChunkBytes: a.total.Uploads}.Plus(added)
@@ -147,7 +152,8 @@ func (a *Account) Check(now time.Duration, prefix string, l PrefixLimit, w Write
 		}
 		err = l.CheckBuckets(prefix, a.total.Buckets, removed)
 	}
-	// A slow put can bring a removed bucket back. Above the limit, such puts would otherwise multiply the buckets again and again.
+	// A slow put can bring a removed bucket back. If the prefix is already above its limit, treat the bucket as new.
+	// Otherwise such puts could raise the number of buckets without bound.
 	mayBeNew := isNew || w.IsFirst && l.Buckets > 0 && a.total.Buckets > l.Buckets
 	switch {
 	case w.IsAdmitted:
@@ -180,7 +186,8 @@ func (a *Account) Add(w Write) {
 	}
 }
 
-// LimitFor returns the limit that the other buckets leave to one bucket. A limit that exists is at least 1.
+// LimitFor returns the part of the prefix's quota that is left for one bucket after the usage of the other buckets.
+// Each limit that is set stays at least 1, because 0 means no limit.
 func (a *Account) LimitFor(bucket string, l PrefixLimit) (left Limit) {
 	own := Buckets{bucket: a.buckets[bucket]}.Total()
 	if l.Bytes > 0 {

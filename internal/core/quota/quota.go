@@ -13,9 +13,10 @@
 // Two rules give a client a definite and current result:
 //
 //   - Replicas estimate the usage separately, so they can disagree near the limit. If any replica stores a record, the
-//     writer makes the others accept it; see [Write.IsAdmitted].
-//   - A write is refused only on figures that were collected after it arrived. A backend delays its figures until it has
-//     stored the records for which [MayFree] is true, because a delete is acknowledged before its last replica has stored it.
+//     writer makes the other replicas accept it; see [Write.IsAdmitted].
+//   - A write is refused only on the basis of usage figures that were collected after the write arrived. A backend does
+//     not report its usage until it has stored the records for which [MayFree] is true, because a delete is
+//     acknowledged before its last replica has stored it.
 package quota
 
 import (

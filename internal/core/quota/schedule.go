@@ -6,7 +6,8 @@ import (
 )
 
 const (
-	// idlePerRound is the number of buckets that each round refreshes in turn, whether or not they are written.
+	// idlePerRound is the number of buckets that each round refreshes in round-robin order, whether or not they receive
+	// writes.
 	idlePerRound = 1000
 	// activeRounds is the number of rounds for which a write keeps a bucket active.
 	activeRounds = 60
@@ -17,7 +18,7 @@ const (
 type Schedule struct {
 	buckets []string       // buckets is sorted.
 	next    int            // next is the index of the next bucket in turn.
-	active  map[string]int // active holds the remaining rounds of the buckets that every round includes.
+	active  map[string]int // active maps each active bucket to its number of remaining rounds. Every round includes all active buckets.
 }
 
 // SetBuckets replaces the sorted list of the buckets that have a quota. The next round includes all new buckets.

@@ -34,11 +34,10 @@ func (t *Table) Prepare(m *wire.Prepare, requester share.Who, newest foci.Versio
 // Store checks a record that is not in the replica's log yet. It fails with Outbid if a newer
 // ballot was promised.
 //
-// A repair marked [wire.Store.Held] is exempt: so many owners hold the record that every quorum
-// for a newer ballot has counted it. Without this exemption a restarted replica could never
-// receive what it missed, because every version up to [Durable.Ceiling] counts as promised after a
-// restart. A repair is also exempt if its [wire.Store.Ballot] is the promised ballot, because the promise
-// was made to the sender of that repair.
+// A repair marked [wire.Store.Held] is exempt, because so many owners hold the record that every quorum for a newer
+// ballot includes one of them. Without this exemption a restarted replica could never receive what it missed, because
+// every version up to [Durable.Ceiling] counts as promised after a restart. A repair is also exempt if its
+// [wire.Store.Ballot] is the promised ballot, because the promise was made to the sender of that repair.
 //
 // Storing a compare-and-set record also promises its ballot, so that a replica that missed the
 // prepare phase refuses older records too.

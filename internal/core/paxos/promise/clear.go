@@ -7,14 +7,14 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Transfers returns a number that changes whenever a transfer may have added a doubt.
+// Transfers returns a counter that changes whenever a range transfer may have put some content in doubt.
 func (t *Table) Transfers() uint64 { return t.transfers }
 
-// ClearDoubt ends the doubt of an object whose content a repair has confirmed in place; see package repair. The
-// transfers argument is the result of [Table.Transfers] from before that repair. ClearDoubt fails with Busy if a
-// transfer has run since, because the repair may have missed that transfer's records.
+// ClearDoubt records that an object's content is not in doubt any more, because a repair has confirmed the content in
+// place; see package repair. The transfers argument is the result of [Table.Transfers] from before that repair.
+// ClearDoubt fails with Busy if a transfer has run since, because the repair may have missed that transfer's records.
 //
-// A doubt belongs to a token, so the backend must hold no other object with the same ID prefix.
+// Doubts are tracked per token, not per object, so the backend must hold no other object with the same ID prefix.
 func (t *Table) ClearDoubt(id foci.ID, transfers uint64) (n Update, err error) {
 	if t.Inherited(id).IsZero() {
 		return n, nil

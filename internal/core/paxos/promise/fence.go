@@ -10,11 +10,10 @@ import (
 // replica's state. Fenced fails with Outbid if a plain write would replace such a base and so
 // drop its tokens. The writer then uses compare-and-set, which carries the tokens over.
 //
-// A record with tokens is likewise refused below a plain base, unless it is a repair marked
-// [wire.Store.Held]. A replica therefore has both a fenced change and a newer plain change only if
-// it copied them from other replicas, and only one of the two changes can be on a quorum. A record
-// marked [wire.Store.Inherited] is always accepted, because it may be either of the two changes.
-// Compaction then keeps the tokens below the plain base.
+// Fenced also refuses a record with tokens that is older than a plain base, unless the record is a repair marked
+// [wire.Store.Held]. A replica can therefore have both a fenced change and a newer plain change only by copying them
+// from other replicas. At most one of the two changes is on a quorum. A record marked [wire.Store.Inherited] is always
+// accepted, because it may be the change that a quorum holds. Compaction then keeps the tokens below the plain base.
 func Fenced(m *wire.Store, state *record.ReplicaState) error {
 	r := &m.Record
 	switch {

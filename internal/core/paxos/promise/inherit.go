@@ -85,18 +85,18 @@ func (t *Table) TakeOver(h *TransferTracker) (n Update) {
 	return Update{Inheritance: &next}
 }
 
-// Distrust prepares a backend that is in quorum to store version v of an object regardless of its promises.
-// The backend then never acknowledges v against a promise. If v becomes part of the object's content,
-// the caller must set isContent, which marks the content as in doubt.
+// Distrust prepares a backend that is in quorum to store version v of an object regardless of its promises. The backend
+// then never acknowledges v if it has promised a newer ballot. If v becomes part of the object's content, the caller
+// must set isContent, which marks the content as in doubt.
 func (t *Table) Distrust(id foci.ID, v foci.Version, isContent bool, now int64) (Update, error) {
 	t.transfers++
-	if isContent && t.isAhead(v.Time, now) { // Such a version must not spread to other objects when doubts are joined.
+	if isContent && t.isAhead(v.Time, now) { // Keep this doubt per object, because merging token ranges would apply the far-future version to other objects.
 		return t.Inherit(&wire.HandoffState{Ahead: []wire.Ahead{{ID: id, Ballot: v}}}, now)
 	}
 	if !isContent && !t.Taken.Less(v) {
 		return Update{}, nil
 	}
-	t.Taken = later(t.Taken, later(v, lastOf(now))) // Advancing to the present saves updates for later records.
+	t.Taken = later(t.Taken, later(v, lastOf(now))) // Raising Taken to the current time avoids a durable update for each later record.
 	if isContent {
 		t.Doubts = join(append(slices.Clone(t.Doubts), unconfirmedObject(id, v)), wire.MaxUnconfirmed)
 	}
@@ -121,9 +121,9 @@ func (t *Table) Report(id foci.ID, state *record.ReplicaState) wire.Promises {
 	return wire.Promises{Promised: t.Of(id), Inherited: t.Inherited(id)}
 }
 
-// MustNotAcknowledge reports whether the replica must not acknowledge a version that it holds. The replica
-// may have inherited the record together with an old owner's promise to accept nothing that
-// old. The writer then determines the outcome by compare-and-set.
+// MustNotAcknowledge reports whether the replica must not acknowledge a version that it holds. The replica may have
+// received the record in a range transfer, while an old owner had promised to refuse records of that age. The writer
+// then determines the outcome by compare-and-set.
 func (t *Table) MustNotAcknowledge(id foci.ID, op record.Op, v foci.Version) bool {
 	return op != record.OpChunk && !later(t.Taken, t.ahead[id].Taken).Less(v) && v.Less(t.Of(id))
 }

@@ -54,7 +54,7 @@ type Update struct {
 	Ceiling     int64             // Ceiling is the new [Durable.Ceiling], or 0 if it is unchanged.
 	Ahead       map[foci.ID]Ahead // Ahead holds the new promises that are far ahead of the clock.
 	Inheritance *Inheritance      // Inheritance describes the inherited records, or is nil if they are unchanged.
-	Cleared     *foci.ID          // Cleared is the object whose doubt has ended, or nil. It requires Inheritance.
+	Cleared     *foci.ID          // Cleared is the object whose doubt has ended, or nil. If it is set, Inheritance must be set too.
 }
 
 // IsZero reports whether there is nothing to be made durable.
@@ -169,9 +169,9 @@ func (t *Table) remember(id foci.ID, b foci.Version, requester share.Who, now in
 	return t.raise(b.Time, now), nil
 }
 
-// isAhead reports whether a promise at this timestamp must not raise the ceiling. If the ceiling
-// itself is ahead because the clock once was, all objects need such ballots, so the ceiling may
-// still grow by one step.
+// isAhead reports whether a promise at this timestamp must not raise the ceiling. The ceiling itself can be in the
+// future if the clock once ran ahead. Every object then needs a ballot above that ceiling, so the ceiling may still
+// grow by one step.
 func (t *Table) isAhead(at, now int64) bool {
 	return at > t.ceiling && at > now+int64(foci.MaxClockAhead) && at > t.floor.Time+int64(t.cfg.Step)
 }
@@ -201,8 +201,8 @@ func (t *Table) rememberAhead(id foci.ID, b foci.Version, now int64) (n Update, 
 	return t.addAhead(map[foci.ID]Ahead{id: {b, t.ahead[id].Taken}}), nil
 }
 
-// hasRoomAhead reports whether there is room for one more promise far ahead of the clock. If the
-// limit is reached, it first forgets the promises that the promise for all objects already covers.
+// hasRoomAhead reports whether there is room for one more promise far ahead of the clock. If the limit is reached, it
+// first drops the redundant promises, which are at or below the ballot that is promised for all objects.
 func (t *Table) hasRoomAhead(limit int) bool {
 	if len(t.ahead) >= limit {
 		t.Doubts = pruneAhead(t.ahead, t.floor, t.Doubts)

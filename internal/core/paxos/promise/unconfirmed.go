@@ -64,10 +64,9 @@ func joinAcross(all []wire.UnconfirmedRange, closes func(gap uint64) bool) []wir
 	return joined
 }
 
-// TransferTracker tracks, during a range transfer, the objects for which the new owner has a record that an
-// old owner lacks. If that old owner promised a newer ballot, a compare-and-set may have assumed
-// that the record can never take effect. That compare-and-set did not know about the new owner's
-// copy, so the record is unconfirmed.
+// TransferTracker tracks the objects whose records differ during a range transfer: the new owner has a record that an
+// old owner lacks. If that old owner promised a newer ballot, a compare-and-set may have assumed that the record can
+// never take effect. That compare-and-set did not know about the new owner's copy, so the record is unconfirmed.
 //
 // Records that an old owner accepts after its transfer is complete do not matter here.
 type TransferTracker struct {
