@@ -15,7 +15,7 @@ import (
 const (
 	maxAbandoned    = 4096      // maxAbandoned limits the failed writes whose chunks wait to be freed.
 	abandonWindow   = 4         // abandonWindow is how many failed writes are freed at a time.
-	abandonPatience = time.Hour // abandonPatience is how long the client keeps trying.
+	abandonPatience = time.Hour // abandonPatience is how long the client keeps trying to free the chunks.
 )
 
 var abandonRetries = backoff.Policy{First: 200 * time.Millisecond, Max: 30 * time.Second}
@@ -26,8 +26,9 @@ type abandoned struct {
 	running chan struct{} // running is a semaphore.
 }
 
-// abandon frees the chunks of a failed write to n. No manifest record references the chunks in unlisted, so abandon frees them
-// directly. A replica may hold a manifest record for the chunks in listed, so they need the claims protocol.
+// abandon frees the chunks of a failed write to n. No manifest record references the chunks in unlisted, so abandon
+// frees them directly. A replica may hold a manifest record for the chunks in listed, so abandon releases those chunks
+// through the claims protocol, which frees a chunk only if no object uses it.
 func (s *Session) abandon(n foci.Name, unlisted, listed []record.Manifest) {
 	isEmpty := func(m record.Manifest) bool { return m.Size == 0 }
 	unlisted, listed = slices.DeleteFunc(unlisted, isEmpty), slices.DeleteFunc(listed, isEmpty)
@@ -39,7 +40,8 @@ func (s *Session) abandon(n foci.Name, unlisted, listed []record.Manifest) {
 	}
 }
 
-// retryInBackground repeats a task until it succeeds, is refused, or the client closes. It drops the task if too many wait.
+// retryInBackground repeats a task until it succeeds, is refused, or the client closes. It drops the task if too many
+// tasks are waiting.
 func (c *Client) retryInBackground(task func(context.Context) error) {
 	a := &c.abandoned
 	if a.waiting.Add(1) > maxAbandoned {

@@ -47,9 +47,10 @@ type Bucket struct {
 	FileSystem bool `json:"file_system,omitempty"`
 	// Export is nil unless the bucket shows the files of a file system; see [Client.AddExport].
 	Export *Export `json:"export,omitempty"`
-	// LowRedundancyAccepted reports that foci doctor accepts that the bucket depends on one node; see [BucketSettings].
+	// LowRedundancyAccepted tells foci doctor that it is acceptable for the bucket to depend on one node; see
+	// [BucketSettings].
 	LowRedundancyAccepted bool `json:"low_redundancy_accepted,omitempty"`
-	// Migrating reports that versions which release 0.3.0 stored are still being imported.
+	// Migrating reports that the versions stored by release 0.3.0 are still being imported.
 	Migrating bool `json:"migrating,omitempty"`
 	// Created is when an S3 client or [Session.RegisterBucket] created the bucket, or when the bucket got
 	// its first S3 setting. It is zero if that time is not known.
@@ -71,9 +72,9 @@ type BucketOptions struct {
 	// erasure code.
 	Replicas int
 	// Erasure is an erasure code such as "4+2", which needs one group for each shard, or [ErasureOff] for replication.
-	// If it is empty, the bucket gets the code of a removed bucket with the same name, or else the cluster's default
-	// code (see foci help redundancy), unless Groups differs from the groups of that code. Groups may be empty
-	// if the code needs every group of the cluster, or if the cluster has automatic placement.
+	// If Erasure is empty, the bucket gets the code of a removed bucket with the same name, or else the cluster's
+	// default code (see foci help redundancy). Neither code applies if Groups differs from the groups of that code.
+	// Groups may be empty if the code needs every group of the cluster, or if the cluster has automatic placement.
 	Erasure string
 	// ErasureMinSize is the size in bytes above which the code applies to objects, from 16 KiB to 256 KiB.
 	// It defaults to 256 KiB (16 KiB with a wide code such as 8+2).
@@ -227,7 +228,7 @@ func (c *Client) RemoveBucket(ctx context.Context, name string, o BucketOptions)
 	var listing errgroup.Group
 	listing.Go(func() error { return s.requireRemovable(ctx, name) })
 	records, errRecords := s.readS3Records(ctx, name)
-	errContent := listing.Wait() // The listing has refreshed an outdated layout.
+	errContent := listing.Wait() // If the client's layout was outdated, the listing has refreshed it.
 	if err := cmp.Or(c.layout.Load().CheckRemoval(name, o.FileSystem), errContent, errRecords); err != nil {
 		return err
 	}

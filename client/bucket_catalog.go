@@ -62,7 +62,7 @@ func (s *Session) StatBucket(ctx context.Context, name string) (Bucket, error) {
 	if err != nil {
 		return Bucket{}, err
 	}
-	b := s.client.Bucket(name) // The reads above have refreshed an outdated layout.
+	b := s.client.Bucket(name) // If the client's layout was outdated, the reads above have refreshed it.
 	b.Created = created
 	if b.Versioning == VersioningOff {
 		b.Versioning = legacy
@@ -108,8 +108,9 @@ func (s *Session) RegisterBucket(ctx context.Context, name string) (foci.Version
 	if err != nil {
 		return foci.Version{}, err
 	}
-	// Of two concurrent creations, at least one sees the other's marker.
-	// The check ignores cancellation, or a caller could disconnect and keep a bucket that exceeds the quota.
+	// Check the quotas after writing the marker: if two buckets are created concurrently, at least one creator then
+	// sees the other's marker. The check ignores cancellation. Otherwise a caller could disconnect and keep a bucket
+	// that exceeds the quota.
 	ctx = context.WithoutCancel(ctx)
 	if err := s.checkBucketQuotas(ctx, name); err != nil {
 		_, undoErr := s.RemoveIf(ctx, reserved.Name(reserved.Marker, name), Condition{IfVersion: made.Version})

@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/reserved"
 )
 
-// withoutDeliveries calls remove while no access log can arrive in an empty bucket. [reserved.RemovalClaims] describes the
-// protocol.
+// withoutDeliveries calls remove while it blocks the delivery of access logs to an empty bucket.
+// [reserved.RemovalClaims] describes the protocol.
 func (c *Client) withoutDeliveries(ctx context.Context, bucket string, remove func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, reserved.ClaimTime)
 	defer cancel()
@@ -26,7 +26,7 @@ func (c *Client) withoutDeliveries(ctx context.Context, bucket string, remove fu
 		err = remove(ctx)
 	}
 	switch { // If the claim cannot be removed, it expires.
-	case err == nil && c.borrowed: // A server outlives the call, so the caller need not wait for another flush.
+	case err == nil && c.borrowed: // A hosted client outlives this call, so it can remove the claim in the background.
 		s.RemoveAsync(context.WithoutCancel(ctx), claim, nil)
 	case err == nil || foci.KindOf(err) != foci.OutcomeUnknown:
 		_, _ = s.Remove(ctx, claim)
@@ -57,7 +57,7 @@ func (c *Client) requireNoDelivery(ctx context.Context, bucket string) error {
 	if err := lister.requireRemovable(ctx, bucket); err != nil {
 		return err
 	}
-	for _, claim := range expired { // If a claim remains, the only cost is that the next removal also asks all replicas.
+	for _, claim := range expired { // Errors are ignored: a leftover claim only makes the next removal ask all replicas too.
 		_, _ = s.RemoveIf(ctx, foci.Name{Bucket: reserved.Bucket, Key: claim.Key}, Condition{IfVersion: claim.Version})
 	}
 	return nil

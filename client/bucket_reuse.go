@@ -8,8 +8,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// checkReuse refuses a write that would create a bucket with the placement of a removed bucket of the same name, such as a
-// single replica. It sends no request unless the layout has such an entry.
+// checkReuse refuses a write that would implicitly recreate a removed bucket with its former placement, such as a
+// single replica. It sends no request unless the layout still has an entry for such a removed bucket.
 func (s *Session) checkReuse(ctx context.Context, bucket string) error {
 	l := s.client.layout.Load()
 	if !s.client.mayBeReuse(l, bucket) {

@@ -33,9 +33,9 @@ type BucketSettings struct {
 	// Quota replaces the bucket's limits, and &Quota{} removes them. A field that is [KeepLimit]
 	// leaves that limit as it is.
 	Quota *Quota
-	// ObjectLock enables object lock, and replaces the default retention. Versioning must be enabled, at
-	// the latest by the same call. Object lock cannot be disabled, and versioning cannot be suspended
-	// afterwards. Enabling it needs every node to be up.
+	// ObjectLock enables object lock, and replaces the default retention. Versioning must already be enabled, or be
+	// enabled by the same call. Object lock cannot be disabled, and versioning cannot be suspended afterwards. Enabling
+	// it needs every node to be up.
 	ObjectLock *BucketLock
 	// Encryption replaces the bucket's default encryption, and &Encryption{} removes it. The replicas encrypt
 	// every later write to the bucket under this master key, unless the write names another key. Stored
@@ -43,8 +43,8 @@ type BucketSettings struct {
 	Encryption *Encryption
 	// Compression says which later writes are compressed. Stored objects do not change.
 	Compression Compression
-	// LowRedundancyAccepted says whether foci doctor accepts that the bucket depends on one node. The setting
-	// ends when the bucket's groups change.
+	// LowRedundancyAccepted tells foci doctor whether it is acceptable for the bucket to depend on one node. The
+	// setting is cleared when the bucket's groups change.
 	LowRedundancyAccepted *bool
 
 	Why string // Why is a reason of up to 200 bytes, which is recorded in the layout history.

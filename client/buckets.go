@@ -136,7 +136,8 @@ func (s *Session) namedBuckets(ctx context.Context, names []string) (bucketPage,
 // prefixedBuckets returns one page of the bucket names that have a prefix and sort after startAfter. The names come
 // from the backends, from the markers, and from the layout, which lists all buckets with their own groups.
 func (s *Session) prefixedBuckets(ctx context.Context, prefix, startAfter string) (bucketPage, error) {
-	// The markers come after the names, or the page could miss a bucket that gets its marker and then loses its last object.
+	// Read the markers after the names. Otherwise the page could miss a bucket that gets its marker and then loses its
+	// last object.
 	page, err := s.reportedBuckets(ctx, prefix, startAfter)
 	if err != nil {
 		return page, err
@@ -146,7 +147,7 @@ func (s *Session) prefixedBuckets(ctx context.Context, prefix, startAfter string
 		page.legacy = map[string]time.Time{}
 		err = s.addRecords(ctx, &page, reserved.Versioning, prefix, startAfter, page.legacy)
 	}
-	if err != nil && foci.KindOf(err) != foci.Denied { // without the admin right, the nodes have reported the markers
+	if err != nil && foci.KindOf(err) != foci.Denied { // A non-administrator uses the markers that the nodes have reported.
 		return page, err
 	}
 	names := slices.AppendSeq(slices.Collect(maps.Keys(page.reported)), maps.Keys(s.client.layout.Load().Buckets))
@@ -194,8 +195,8 @@ func (s *Session) reportedBuckets(ctx context.Context, prefix, startAfter string
 	return page, err
 }
 
-// askBuckets requests a page of bucket names from the default groups, and from the groups of the buckets without an entry if
-// the default groups could miss such a bucket.
+// askBuckets requests a page of bucket names from the default groups. Buckets without a layout entry may be stored on
+// other groups. If the default groups could miss such a bucket, askBuckets asks those other groups too.
 func (s *Session) askBuckets(ctx context.Context, l *layout.Snapshot, prefix, startAfter string) ([]*wire.BucketsReply, error) {
 	deadline := s.deadline(ctx)
 	ask := func(l *layout.Snapshot, groups []foci.Group) ([]*wire.BucketsReply, error) {
@@ -301,7 +302,7 @@ func (s *Session) quorumCounters(ctx context.Context, l *layout.Snapshot, names 
 	counters, err := peer.AskOwners(ctx, rule, false, func(ctx context.Context, o ring.Member, _ ring.Coverage) ([]wire.BucketUsage, error) {
 		target := wire.Target{Epoch: l.Epoch, Group: o.Group, Backend: o.Backend}
 		m, err := call(ctx, &wire.Usage{Target: target, Buckets: names})
-		if foci.KindOf(err) == foci.Denied { // Ask for the buckets on which the client has a right.
+		if foci.KindOf(err) == foci.Denied { // Without names, the node reports only the buckets on which the client has a right.
 			m, err = call(ctx, &wire.Usage{Target: target})
 		}
 		if err != nil {

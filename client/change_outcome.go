@@ -94,11 +94,12 @@ func (s *Session) currentWithLineage(ctx context.Context, n foci.Name) (versioni
 	return versioning.Current{}, record.Lineage{}, errContention
 }
 
-// nullOutcome completes the outcome of a change that names no version, for an object that is versioned. Such a
-// change preceded versioning, or left the object without versions.
+// nullOutcome fills in the outcome of a change that has no version ID although its object is versioned. Such a change
+// either happened before versioning was enabled, or left the object without versions.
 func (s *Session) nullOutcome(ctx context.Context, n foci.Name, c *versioning.Current, change *Change, o *ChangeOutcome) error {
 	if change.Kind == ChangeRemove {
-		// A record without a predecessor has deleted unversioned content. Other deletions are reported by their erasures.
+		// A record without a predecessor has deleted unversioned content. Any other deletion is reported by the erasure
+		// of the deleted version.
 		o.Applied = o.Newest == change.Version && c.Header.Prev.IsZero()
 		return nil
 	}
@@ -112,7 +113,7 @@ func (s *Session) nullOutcome(ctx context.Context, n foci.Name, c *versioning.Cu
 	return err
 }
 
-// versionOutcome completes the outcome of a change to the version with the given ID.
+// versionOutcome fills in the outcome of a change to the version with the given ID.
 func (s *Session) versionOutcome(ctx context.Context, n foci.Name, c *versioning.Current, l *record.Lineage, change *Change, id foci.Version, o *ChangeOutcome) error {
 	if !change.Null && id != c.Header.NullID {
 		o.Version.ID = change.VersionID

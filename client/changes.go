@@ -82,8 +82,9 @@ type ChangeBatch struct {
 	Changes []Change
 	// Cursor resumes the feed after this batch. Save it only after handling this batch and all earlier batches.
 	Cursor ChangeCursor
-	// Through is a time on this process's clock. Except for gaps, this batch and the earlier batches hold every change that began
-	// after the feed's start and that a quorum acknowledged before that time. It stops advancing while a token range has no quorum.
+	// Through is a time on this process's clock. Except for gaps, this batch and the earlier batches hold every change
+	// that began after the feed's start and that a quorum acknowledged before Through. Through stops advancing while a
+	// token range has no quorum.
 	Through time.Time
 	// Gap reports that the cluster has lost a part of the history since the previous batch, for example because
 	// it has destroyed tombstones that the feed had not read. List the prefix to find the missed changes.
@@ -135,12 +136,12 @@ func (f *ChangeFeed) open(ctx context.Context, cursor ChangeCursor) error {
 		f.follower = feed.Resume(f.filter, &c)
 		return err
 	}
-	for f.follower = feed.Start(f.filter); !f.follower.Started(); { // A round starts nothing if the layout changes.
+	for f.follower = feed.Start(f.filter); !f.follower.Started(); { // If the layout changes during a round, the feed needs another round to start.
 		if _, err := f.round(ctx); err != nil {
 			return err
 		}
 	}
-	return f.session.client.layout.Load().RefuseExport(f.filter.Bucket) // The feed's requests have refreshed an outdated layout.
+	return f.session.client.layout.Load().RefuseExport(f.filter.Bucket) // If the layout was outdated, the feed's requests have refreshed it.
 }
 
 func (f *ChangeFeed) annotate(err error) error {

@@ -13,8 +13,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// This file writes and reads the chunks of buckets with erasure coding. An outdated layout costs only time: replicas
-// shrink full copies, and decode shards for a client that asks for content.
+// This file writes and reads the chunks of buckets with erasure coding. An outdated layout costs only time: if the
+// client writes full copies, the replicas turn them into shards, and if it asks for full content, they decode the
+// shards.
 
 // isCoding reports whether the object's bucket stores new chunks as shards.
 func (s *Session) isCoding(n foci.Name) bool {
@@ -100,13 +101,14 @@ func (s *Session) readCoded(ctx context.Context, n foci.Name, c paging.Chunk, wa
 	return content, nil
 }
 
-// reportWrongShard makes a node decode a complete chunk that has a shard with wrong content. The node then finds that shard
-// itself, logs it and replaces it. The nodes therefore need not trust the client, and the client needs only the right to read.
+// reportWrongShard is called for a chunk that has a shard with wrong content. It makes a node decode the entire chunk.
+// The node then finds the wrong shard itself, logs it and replaces it. The nodes therefore need not trust the client,
+// and the client needs only the right to read.
 func (s *Session) reportWrongShard(ctx context.Context, n foci.Name, c paging.Chunk) {
 	all := c.Fetch(n.Bucket)
 	all.Offset, all.MaxBytes, all.OfContent = 0, c.Size, false
 	m, op, err := s.newFetch(ctx, n, paging.Request{Fetch: all}, wire.ChunkScope(n.Bucket, c.Upload, c.Index), nil)
-	if err == nil { // The read has its content, so the result does not matter.
+	if err == nil { // The caller already has the content, so the result does not matter.
 		s.run(ctx, m, op)
 	}
 }

@@ -47,7 +47,8 @@ type content struct {
 	err        error
 	// readAhead limits the length of prefetched. It is zero until the first chunk is fetched.
 	readAhead int
-	// borrowed lets prefetched grow beyond readAhead. It is nil until the reader has waited for the disks.
+	// borrowed lets prefetched grow beyond readAhead. It is nil until the reader has had to wait for the replicas'
+	// disks.
 	borrowed *borrowedParts
 
 	reading sync.Mutex // reading is held while a part is read.

@@ -95,16 +95,15 @@ func (o *Object) orDeleted(err error) error {
 	return foci.Errorf(foci.NotFound, "the source %v was deleted during the copy: %w", o.info.Name, err)
 }
 
-// sharing returns a view of the session whose manifest records may list the chunks of other keys.
+// sharing returns a view of the session that may write manifest records which list the chunks of other keys.
 func (s *Session) sharing() *Session {
 	next := *s
 	next.shared = true
 	return &next
 }
 
-// sharingRefused reports whether a manifest record with shared chunks was certainly not stored, for a reason
-// that a copy of the content may avoid: too many keys share the chunks,
-// or the chunks are being freed.
+// sharingRefused reports whether a manifest record with shared chunks was certainly not stored, because too many keys
+// share the chunks or the chunks are being freed. Copying the content instead may then succeed.
 func sharingRefused(err error) bool {
 	if kind := foci.KindOf(err); err == nil || kind == foci.OutcomeUnknown || kind == foci.PreconditionFailed || errors.Is(err, foci.ErrQuotaExceeded) {
 		return false

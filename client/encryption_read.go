@@ -28,7 +28,7 @@ func (s *Session) checkReadable(e Encryption) error {
 	return nil
 }
 
-// describeAppends sets the encryption of an object that consists only of appends, from its first append.
+// describeAppends fills in the encryption of an object that consists only of appends, using the object's first append.
 // It changes nothing for other objects.
 func (s *Session) describeAppends(ctx context.Context, info *Info, f *quorum.Found) (err error) {
 	if info.Base.IsZero() && !f.Inline {

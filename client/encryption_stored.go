@@ -10,12 +10,13 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// StoredEncryption returns the encryption that protects the content which info describes, on every replica. Use it to
-// report an object's encryption.
+// StoredEncryption returns the encryption that protects an object's content on every replica. The info argument
+// identifies the content. Use it to report an object's encryption.
 //
-// Info.Encryption describes only one record on one replica. If the object is older than its bucket's default encryption,
-// new tags or a repair encrypt that record, and leave the chunks or the other replicas in plain text. StoredEncryption
-// then returns the zero value. It sends a few requests for an encrypted object that is stored in chunks.
+// Info.Encryption describes only one record on one replica. If the object is older than its bucket's default
+// encryption, a change of tags or a repair can encrypt that one record while leaving the chunks or the other replicas
+// in plain text. StoredEncryption then returns the zero value. It sends a few requests for an encrypted object that is
+// stored in chunks.
 //
 // StoredEncryption fails as [Session.Stat] does, and with Gone if the content has been replaced.
 func (s *Session) StoredEncryption(ctx context.Context, info *Info) (Encryption, error) {

@@ -128,8 +128,8 @@ func checkCopy(source, target Encryption) error {
 	}
 }
 
-// chunkLabel looks up how the chunks of one manifest are encrypted. They were all written by one
-// session, so the first chunk stands for all.
+// chunkLabel looks up how the chunks of one manifest are encrypted. They were all written by one session, so the first
+// chunk represents all of them.
 func (s *Session) chunkLabel(ctx context.Context, n foci.Name, m *record.Manifest) (record.Encryption, error) {
 	first := paging.Chunk{Upload: m.Upload, Version: m.Version, Size: uint32(m.ChunkLen(0))}
 	fetch, op, err := s.newFetch(ctx, n, paging.Request{Fetch: first.Fetch(n.Bucket)}, wire.ChunkScope(n.Bucket, m.Upload, 0), nil)

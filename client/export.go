@@ -123,8 +123,8 @@ func (c *Client) RemoveExport(ctx context.Context, name string, o BucketOptions)
 	if err != nil {
 		return err
 	}
-	if err := c.layout.Load().CheckExportRemoval(name); err != nil { // The reads have refreshed an outdated layout.
-		if records.hasSettings() && !c.HasBucket(name) { // The settings may grant access to a bucket that accepts writes.
+	if err := c.layout.Load().CheckExportRemoval(name); err != nil { // If the layout was outdated, the reads have refreshed it.
+		if records.hasSettings() && !c.HasBucket(name) { // Leftover settings could grant access to a writable bucket of this name.
 			return &foci.Error{
 				Kind: foci.NotFound, Where: "export " + name, Msg: "there is no such export, but the name has S3 settings, such as a policy",
 				Fix: "if the removal of the export was interrupted, finish it with foci bucket rm " + name,

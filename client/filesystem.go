@@ -32,7 +32,7 @@ func (s *Session) refuseWrites(bucket string) error {
 
 // checkNewFileSystem fails if a bucket has objects.
 func (c *Client) checkNewFileSystem(ctx context.Context, name string) error {
-	if c.layout.Load().Buckets[name].Creating != nil { // A listing would wait for the creation.
+	if c.layout.Load().Buckets[name].Creating != nil { // A listing would block until the bucket has been created.
 		return nil
 	}
 	return c.Session(SessionOptions{}).requireEmpty(ctx, name, false, "already exists", "use another name")

@@ -8,8 +8,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// maxGuessedSize is the largest content that is sent under a guessed version. For larger content, a round trip costs
-// little compared with the transfer, which a failed guess would repeat.
+// maxGuessedSize is the largest content that is sent under a guessed version. A guess saves one round trip, but a
+// failed guess repeats the transfer. For larger content, the round trip costs little compared with the transfer.
 const maxGuessedSize = 1 << 20
 
 // writeForFileSystem writes one record for a file system, in the order of [peer.Options.Order].

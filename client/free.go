@@ -19,8 +19,8 @@ const freeWindow = 16
 // reclaims the chunk. The empty record's version is derived from the chunk's, so free is
 // idempotent.
 //
-// The first chunks are freed before all others, because [Upload.Complete] takes a first chunk as proof that
-// its whole part is stored.
+// The first chunk of each part is freed before any other chunk, because [Upload.Complete] takes a first chunk as proof
+// that its whole part is stored.
 func (s *Session) free(ctx context.Context, n foci.Name, all []record.Manifest) error {
 	if err := s.freeRange(ctx, n, all, 0, 1); err != nil {
 		return err

@@ -150,7 +150,7 @@ func (s *Session) pin(ctx context.Context, n foci.Name, sel selection, resolved 
 			}
 		}
 		if !sel.isCurrent() {
-			// The first group may lack a part of an old version.
+			// Start each attempt at another group, because a group may lack some records of an old version.
 			found.Holders = paging.Rotate(found.Holders, try-1)
 		}
 		err = begin(found)
@@ -311,7 +311,7 @@ func (s *Session) queryResult(ctx context.Context, n foci.Name, m *quorum.Read) 
 	if err = orCanceled(ctx, err); err != nil {
 		return quorum.Found{}, err
 	}
-	if err := s.client.layout.Load().RefuseExport(n.Bucket); err != nil { // The query has refreshed an outdated layout.
+	if err := s.client.layout.Load().RefuseExport(n.Bucket); err != nil { // If the layout was outdated, the query has refreshed it.
 		return quorum.Found{}, err
 	}
 	if !found.ReplicaState.Exists() {

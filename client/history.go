@@ -21,8 +21,8 @@ type Op uint8
 // the current version and stores the previous content again. OpRetract deletes the current version
 // and leaves no content.
 //
-// OpSwap is a conditional put, or existing content that was written again to confirm it during a
-// conditional put. OpClear is an OpSwap without content.
+// OpSwap is a conditional put. It is also the operation with which a conditional put rewrites the existing content in
+// order to confirm that content. OpClear is an OpSwap without content.
 const (
 	OpPut     = Op(record.OpPut)
 	OpAppend  = Op(record.OpAppend)

@@ -7,7 +7,7 @@ import (
 // explainGone returns the reader's error for a chunk that no group has. Such a chunk has usually been freed after its object was replaced.
 // If the version that is being read still exists, the chunk is lost, and the error is Corrupt instead of Gone.
 func (c *content) explainGone(gone error) error {
-	if c.versionID == "" { // The content is not that of an object.
+	if c.versionID == "" { // The reader is reading a part of an upload, not an object.
 		return gone
 	}
 	s := c.s.With(SessionOptions{Read: foci.Quorum}) // A single replica may have missed the replacement.

@@ -317,7 +317,7 @@ func (m *mutation) Ended() {
 	case *paxos.Proposer:
 		err = m.proposed(w, &r, err)
 	case *quorum.Write:
-		r.unsent = w.Untaken() && m.rec.Version.IsZero() // A repeat says nothing about the earlier attempts.
+		r.unsent = w.Untaken() && m.rec.Version.IsZero() // If this write is a repeat, an earlier attempt may have stored the record.
 	}
 	if (r.needsCopy || r.needsManifest) && !m.isStep {
 		go m.writeInSteps(r)

@@ -165,11 +165,11 @@ func (s *Session) lockable(ctx context.Context, n foci.Name, id VersionID) (Obje
 	return v, err
 }
 
-// changeLock sends a change, based on the lock's latest revision. If old is not nil, that revision must have the
-// retention of old or the requested retention.
+// changeLock sends a change that is based on the lock's latest revision. If old is not nil, that revision must have
+// either the retention in old or the requested retention.
 func (s *Session) changeLock(ctx context.Context, id VersionID, q wire.ObjectLock, old *ObjectLock) error {
 	v, err := s.lockable(ctx, q.Name, id)
-	if err == nil && v.ID == NullVersion { // Unversioned content may need a copy to become a version.
+	if err == nil && v.ID == NullVersion { // Unversioned content may have to be copied before it can become a version.
 		v, err = s.inOrder(ctx, "", q.Name, func(s *Session) (ObjectVersion, error) {
 			_, err := editVersions(ctx, s, q.Name, func(cfg quorum.Config) *versioning.Machine[versioning.Current] {
 				return versioning.NewConvert(cfg, q.Name, foci.Version{})
@@ -232,7 +232,7 @@ func (s *Session) callLock(ctx context.Context, q wire.ObjectLock) (*wire.Object
 			// Even NoQuorum is not final, because this replica may be stopping or cut off.
 			failed = clearerFailure(failed, err)
 			if foci.KindOf(err) == foci.StaleLayout {
-				break // The other groups may be gone for good.
+				break // The remaining groups of the stale layout may have been removed.
 			}
 		}
 		if !errors.Is(failed, foci.StaleLayout) || s.client.peer.AwaitLayout(ctx, cfg.Plan.Epoch+1, cfg.Deadline) != nil {
@@ -242,8 +242,8 @@ func (s *Session) callLock(ctx context.Context, q wire.ObjectLock) (*wire.Object
 	return nil, lockFailure(ctx, q.Action, failed)
 }
 
-// clearerFailure returns the later of two errors, unless that error only says that a node is unreachable. The
-// earlier error may come from a replica, and then explains why the request failed.
+// clearerFailure returns the later of two errors, unless that error only says that a node is unreachable. In that case
+// it returns the earlier error, which may come from a replica and explain why the request failed.
 func clearerFailure(earlier, later error) error {
 	if kind := foci.KindOf(later); earlier != nil && (kind == foci.Unreachable || kind == foci.NoRoute) {
 		return earlier

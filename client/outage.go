@@ -33,11 +33,12 @@ func (s *Session) mayLackQuorum(bucket string, id foci.ID) bool {
 	return up < s.opts.Ack.Need(len(groups))
 }
 
-// maxUploadIDs is how many IDs an upload tries.
+// maxUploadIDs is how many random IDs chooseID tries for an upload.
 const maxUploadIDs = 16
 
-// chooseID picks the upload's random ID, which determines the owners of the chunks. It prefers an ID that gives
-// every chunk a quorum, and fails if a chunk has none. size is the content's size, or -1 if that is unknown.
+// chooseID picks the upload's random ID, which determines the owners of the chunks. It prefers an ID that gives every
+// chunk a quorum, and fails if it finds no such ID and a chunk lacks a quorum. size is the content's size, or -1 if
+// that is unknown.
 func (u *chunkWriter) chooseID(size int64) error {
 	var index uint32
 	for range maxUploadIDs {

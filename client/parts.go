@@ -29,7 +29,7 @@ import (
 type Upload struct {
 	s         *Session
 	name      foci.Name
-	id        string          // id names the upload in its holds on shared chunks.
+	id        string          // id identifies the upload when it places a hold on shared chunks.
 	inherits  atomic.Bool     // inherits reports that a copied part has kept the encryption of its source.
 	ctx       context.Context // ctx is canceled by Abort.
 	end       context.CancelCauseFunc
@@ -38,7 +38,7 @@ type Upload struct {
 	mu        sync.Mutex
 	parts     map[int]Part        // parts holds the latest part for each number. mu guards this field and the next five.
 	discarded []record.Manifest   // chunks of parts that failed or were replaced
-	held      record.ManifestList // held lists the shared chunks on which u has made a hold.
+	held      record.ManifestList // held lists the shared chunks on which u has placed a hold.
 	storing   int                 // parts that are being stored
 	idle      chan struct{}       // idle is closed when storing drops to 0. It is nil if no call is waiting.
 	completed bool                // the upload is complete and takes no more parts
@@ -326,9 +326,9 @@ func (u *Upload) check(parts []Part) error {
 	return nil
 }
 
-// unused marks the upload complete and returns the stored chunks that the given manifest list does
-// not reference. That record may reference any stored part, including a replaced one: the caller
-// may pass an old part, and a resent record may predate the replacement.
+// unused marks the upload complete and returns the stored chunks that the given manifest list does not reference. The
+// manifest record may reference any stored part, including a replaced one: the caller may pass an old part, and a
+// resent record may predate the replacement.
 func (u *Upload) unused(manifests record.ManifestList) []record.Manifest {
 	used := make(map[foci.UploadID]bool, len(manifests))
 	for i := range manifests {

@@ -18,8 +18,8 @@ const presenceWindow = 64
 // requireStored fails if the cluster lacks a part that u did not store itself. Such a part may
 // have been aborted, or stored in another cluster: a backup omits the chunks of open uploads.
 //
-// One version query for each part is enough. A backup has all chunks of a part or none, and
-// Abort begins with the first chunk.
+// One version query for each part is enough. A backup has all chunks of a part or none, and Abort frees a part's first
+// chunk before its other chunks.
 //
 // requireStored also fails if a part's encryption is incompatible with the given encryption of the object.
 func (u *Upload) requireStored(caller context.Context, parts []Part, object Encryption) error {

@@ -12,8 +12,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// EffectiveQuota returns how much a bucket may hold at present. That is the bucket's own quota, or less if the other buckets of
-// a prefix leave less. The client needs the right to read or to write the bucket.
+// EffectiveQuota returns how much a bucket may hold at present. That is the bucket's own quota, or less if the bucket
+// shares a prefix quota with other buckets that leave it less room. The client needs the right to read or to write the
+// bucket.
 func (s *Session) EffectiveQuota(ctx context.Context, bucket string) (_ Quota, err error) {
 	l := s.client.layout.Load()
 	own := quota.Limit(l.Buckets[bucket].Quota)
@@ -35,7 +36,8 @@ func (s *Session) EffectiveQuota(ctx context.Context, bucket string) (_ Quota, e
 	return Quota{}, cmp.Or(orCanceled(ctx, err), error(foci.Errorf(foci.NoQuorum, "no node has reported the quota of bucket %s", bucket)))
 }
 
-// checkBucketQuotas fails if the other buckets of one of a bucket's prefixes have reached the limit.
+// checkBucketQuotas fails if a prefix quota applies to the bucket and the other buckets with that prefix already reach
+// the quota's limit on the number of buckets.
 func (s *Session) checkBucketQuotas(ctx context.Context, name string) error {
 	l := s.client.layout.Load()
 	for _, prefix := range l.PrefixQuotas.Matching(name) {
@@ -60,8 +62,8 @@ func (s *Session) checkBucketQuotas(ctx context.Context, name string) error {
 	return nil
 }
 
-// removedEntries returns the removed buckets with a prefix that count against a new bucket. It returns none if the new bucket
-// has an entry already.
+// removedEntries returns the removed buckets that have the prefix and still have a layout entry. They count toward the
+// prefix quota when a new bucket is created. The result is empty if the new bucket already has an entry.
 func removedEntries(l *layout.Snapshot, prefix, newBucket string) map[string]bool {
 	if _, hasEntry := l.Buckets[newBucket]; hasEntry {
 		return nil

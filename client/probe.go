@@ -12,9 +12,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// probeReserved returns the set of the given keys and prefixes of the reserved bucket that may have records. For each of the
-// others, a quorum has no record at all, so a read or a listing would find nothing and repair nothing. A tombstone counts as a
-// record, because a read must spread it before the caller may rely on the removal.
+// probeReserved reports which of the given keys and prefixes may have records in the reserved bucket. For each key or
+// prefix that is not in the result, a quorum has no record at all, so a read or a listing would find nothing and repair
+// nothing. A tombstone counts as a record, because a read must propagate it to other replicas before the caller may
+// rely on the removal.
 //
 // The probe costs one request for each backend, like a single listing.
 func (s *Session) probeReserved(ctx context.Context, keys, prefixes []string) (map[string]bool, error) {

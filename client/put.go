@@ -28,7 +28,7 @@ type Result struct {
 	// Encryption says how the content of a put is encrypted at rest. It is zero for other writes.
 	Encryption Encryption
 
-	label         record.Encryption // label is the encryption label with which a failed write has sent its record.
+	label         record.Encryption // label is the encryption label of the record that a failed write has sent.
 	sent          *attempts         // sent holds the records that a failed write to a versioned bucket has sent.
 	ballot        foci.Version      // ballot is the last ballot of a failed compare-and-set.
 	needsCopy     bool              // needsCopy reports that the write failed because [Session.convert] must run first.

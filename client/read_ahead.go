@@ -40,7 +40,8 @@ func widenReadAhead(parts int, rtts []time.Duration) int {
 	return parts
 }
 
-// maxBorrowedParts limits the loans of one download. It gives each of six disks about four shards to read.
+// maxBorrowedParts limits the extra read-ahead parts that one download may borrow. The value gives each of six disks
+// about four shards to read.
 const maxBorrowedParts = 12
 
 // borrowedParts counts the parts that a download has borrowed. The nil value has none.

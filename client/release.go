@@ -56,8 +56,8 @@ func (s *Session) release(ctx context.Context, n foci.Name, manifests record.Man
 	return nil
 }
 
-// hold claims the chunks that the manifests list for the upload, so that they outlive their source. It needs a node
-// client. It fails with Gone if the chunks were freed.
+// hold places the upload's hold on the chunks that the manifests list, so that the chunks outlive their source object.
+// It needs a node client. It fails with Gone if the chunks were freed.
 func (u *Upload) hold(ctx context.Context, manifests record.ManifestList) error {
 	peer, bucket := u.s.client.peer, u.name.Bucket
 	u.mu.Lock()
@@ -78,7 +78,7 @@ func (u *Upload) hold(ctx context.Context, manifests record.ManifestList) error 
 // endHoldTimeout limits how long an unresponsive group delays a completion that has succeeded.
 const endHoldTimeout = 5 * time.Second
 
-// endOwnHolds ends the holds that a completed upload has made. After a failure, they expire by age.
+// endOwnHolds ends the holds that a completed upload has placed on shared chunks. If it fails, the holds expire by age.
 func (u *Upload) endOwnHolds(ctx context.Context) {
 	u.mu.Lock()
 	held := u.held

@@ -82,9 +82,9 @@ type Session struct {
 	// fixedTimeout reports whether the caller has set the timeout explicitly. Progress does not extend
 	// such a timeout.
 	fixedTimeout bool
-	// shared reports that the manifest records which this view writes may list the chunks of other keys.
+	// shared reports that this view may write manifest records that list the chunks of other keys.
 	shared bool
-	// deleting reports that the chunks of this view are a copy that a delete depends on.
+	// deleting reports that this view stores a copy of content that a delete needs before it can proceed.
 	deleting bool
 	// noFloor makes this view erase versions only one at a time.
 	noFloor bool

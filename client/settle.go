@@ -11,19 +11,19 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// The window is the time from an announcement to the start of its compare-and-set. It should be short, because Settle
-// may move the object's versions that far ahead of the clocks.
+// The window is the time allowed between an announcement and the start of its compare-and-set. The window should be
+// short, because Settle may move the object's versions up to one window ahead of the clocks.
 const (
 	firstWindow = 2 * time.Second
 	maxWindow   = 16 * time.Second
 )
 
 // Announce makes [Upload.Complete] call announce just before each attempt to store the object. That attempt can take
-// effect only under a version whose time is at most limit. A process that learns of the limit can therefore decide the
-// attempt with [Session.Settle].
+// effect only under a version whose time is at most limit. A process that learns of the limit can therefore force the
+// attempt to a final outcome with [Session.Settle].
 //
-// Complete fails with the error of announce. It fails with PreconditionFailed if the attempt has missed its limit, and
-// should then be called again. Call Announce before the first Complete.
+// If announce fails, Complete returns that error. Complete fails with PreconditionFailed if the attempt has missed its
+// limit, and should then be called again. Call Announce before the first Complete.
 func (u *Upload) Announce(announce func(ctx context.Context, limit time.Time) error) {
 	u.announcer = announcer{announce: announce, window: firstWindow}
 }
@@ -44,14 +44,15 @@ func (a *announcer) announceAttempt(ctx context.Context, now int64) (int64, erro
 	if a.ballot > a.limit {
 		a.window = min(2*a.window, maxWindow)
 	}
-	// An object whose versions are ahead of the clock gets no full window. Each Settle would otherwise move them further ahead.
+	// If the object's versions are ahead of the clock, the limit is just above the last ballot instead of a full window
+	// above it. Otherwise each Settle would move the versions further ahead.
 	a.limit = max(now+int64(a.window), a.ballot+int64(time.Millisecond))
 	return a.limit, a.announce(ctx, time.Unix(0, a.limit))
 }
 
-// Settle decides every write to n whose version has a time of at most limit. After Settle has succeeded, each such write
-// has either taken effect or never will. Settle changes no content, but may store the object again, which needs the
-// rights to read and to write. It fails as a conditional [Session.Put] does.
+// Settle forces a final outcome for every write to n whose version has a time of at most limit. After Settle has
+// succeeded, each such write has either taken effect or never will. Settle changes no content, but may store the object
+// again, which needs the rights to read and to write. It fails as a conditional [Session.Put] does.
 func (s *Session) Settle(ctx context.Context, n foci.Name, limit time.Time) error {
 	id := foci.ObjectID(n)
 	cfg, err := s.config(ctx, n, id, foci.Quorum)

@@ -111,7 +111,7 @@ func (s *snapshots) take(n foci.Name, now time.Duration) *snapshot {
 	if last == nil || now-last.validAt > maxAge {
 		return nil
 	}
-	last.content = bytes.Clone(last.content) // a slow replica may still be sent these bytes
+	last.content = bytes.Clone(last.content) // a resend to a slow replica may still be reading these bytes
 	return last
 }
 

@@ -21,10 +21,11 @@ import (
 )
 
 const (
-	// chunkWindow is how many chunks of one upload are in memory, besides those that it has borrowed.
+	// chunkWindow is how many chunks of one upload are in memory, not counting extra chunks whose memory is borrowed.
 	chunkWindow = 4
-	// diskWait is how long a transfer must wait for a chunk before it borrows more chunks; see [peer.Loans]. A batch on a hard
-	// disk takes longer. On a faster disk, more chunks would only fill the CPU's caches.
+	// diskWait is how long a transfer must wait for a chunk before it borrows memory for more chunks; see [peer.Loans].
+	// A batch on a hard disk takes longer than diskWait. On a faster disk, more chunks would only fill the CPU's
+	// caches.
 	diskWait = 20 * time.Millisecond
 )
 
@@ -120,7 +121,8 @@ type chunkWriter struct {
 	failed     chan error    // the first error
 	peekedByte byte          // peekedByte is the byte that was read ahead to detect a second chunk.
 	peeked     bool          // peeked reports whether the read-ahead byte belongs at the start of the next chunk.
-	// borrows reports that the upload has waited for the disks. Each channel in loans is closed when a borrowed chunk has finished.
+	// borrows reports that the upload has had to wait for the replicas' disks, and so may borrow memory for more
+	// chunks. Each channel in loans is closed when a borrowed chunk has finished.
 	borrows bool
 	loans   []chan struct{}
 
@@ -218,7 +220,7 @@ func (u *chunkWriter) sendAll(chunk source, hasMore bool, r io.Reader, size int6
 
 // wait waits until no chunk is being stored.
 func (u *chunkWriter) wait() error {
-	for range chunkWindow { // Taking every slot waits for every chunk that is not borrowed.
+	for range chunkWindow { // Acquiring all slots waits for all chunks except those that use a loan.
 		if err := u.slot(); err != nil {
 			return err
 		}
@@ -352,8 +354,8 @@ func (u *chunkWriter) store(index uint32, chunk source) error {
 	return u.send(index, rec, payload, permit)
 }
 
-// borrow exchanges the slot of the next chunk for a loan, if that helps and one is available. It returns the function that
-// releases the slot or the loan.
+// borrow frees the slot of the next chunk and borrows that chunk's memory instead, if the upload has had to wait for
+// the disks and a loan is available. It returns the function that releases the slot or the loan.
 func (u *chunkWriter) borrow() (release func()) {
 	loans := u.client.peer.UploadLoans()
 	if !u.borrows || !loans.Take() {

@@ -10,15 +10,17 @@ import (
 )
 
 // A client inside a storage node creates the lock record of an upload while the last chunks are being stored; see
-// [paxos.Reservation]. That saves one of four durable writes in sequence. If a chunk then fails, the lock record stays without
-// a version until its lock ends. These rules keep such records rare:
+// [paxos.Reservation]. This overlap saves one of four sequential durable writes. If a chunk then fails, the lock record
+// stays without a version until its lock ends. These rules keep such records rare:
 //
-//  1. The content is complete and the metadata is valid, so a wrong checksum or a broken connection leaves no record.
-//  2. The trial covers the chunks, so a quota or a full disk usually refuses the upload first.
+//  1. The client reserves only after the content is complete and the metadata is valid, so a wrong checksum or a broken
+//     connection leaves no record.
+//  2. The trial (the replicas' check of the planned record in the prepare phase) covers the chunks, so a quota or a
+//     full disk usually refuses the upload first.
 //  3. The upload stays at the front of its key's queue, so that no write of the same session outbids the reservation.
 //  4. After a chunk has failed, the client reserves nothing for a while, because the next uploads will probably fail too.
 
-// reservePause is the duration of rule 4.
+// reservePause is how long the client reserves nothing after a chunk has failed (rule 4).
 const reservePause = time.Minute
 
 // mayReserve reports whether an upload should use [chunkWriter.finishReserved].

@@ -18,8 +18,8 @@ type Usage struct {
 	Bytes        int64 `json:"bytes"`         // size of the current objects
 	Versions     int64 `json:"versions"`      // noncurrent versions and delete markers
 	VersionBytes int64 `json:"version_bytes"` // size of the noncurrent versions
-	// UploadBytes is the size of the chunks that no record lists: those of unfinished uploads, and those
-	// that wait for garbage collection after compaction has dropped their object. It is a lower bound.
+	// UploadBytes is the size of the chunks that no record lists. These chunks belong to unfinished uploads, or wait
+	// for garbage collection after compaction has dropped their object. UploadBytes is a lower bound.
 	UploadBytes int64 `json:"upload_bytes"`
 	// ChunkBytes is the size of all stored chunks, whether they belong to objects, versions or uploads
 	// or wait for garbage collection.
@@ -28,8 +28,8 @@ type Usage struct {
 	// TotalBytes if nothing is compressed. Quotas ignore it. While objects share chunks, or the retained history includes
 	// large objects, StoredBytes is an estimate that applies the average compression ratio of the bucket's chunks.
 	StoredBytes int64 `json:"stored_bytes"`
-	// Estimated reports that the numbers are extrapolated from a part of the backends, because every
-	// group has a backend that is down or is receiving a token range.
+	// Estimated reports that the numbers are extrapolated from a subset of the backends, because every group has a
+	// backend that is down or is receiving a token range.
 	Estimated bool `json:"estimated,omitempty"`
 }
 

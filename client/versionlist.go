@@ -52,7 +52,7 @@ func (s *Session) Versions(ctx context.Context, n foci.Name) iter.Seq2[ObjectVer
 type keyVersions struct {
 	name    foci.Name
 	current versioning.Current
-	before  foci.Version     // before, if not zero, selects the lower IDs.
+	before  foci.Version     // before, if not zero, selects only the versions with a lower ID.
 	first   *versioning.Page // first is the first page of noncurrent versions, if it was fetched ahead.
 }
 
@@ -122,7 +122,8 @@ func (s *Session) ListVersions(ctx context.Context, bucket string, o ListVersion
 		}
 		l := lister{s: s, ctx: ctx, bucket: bucket}
 		more, err := l.resume(&o, emit)
-		// The limit of a walk counts keys. A key that is removed meanwhile yields no version, so another walk may have to follow.
+		// The limit of a walk counts keys, not versions. A key that is removed meanwhile yields no version, so another
+		// walk may have to follow.
 		for after := o.AfterKey; more && err == nil; {
 			keys := 0
 			walk := listing.Options{Prefix: o.Prefix, Delimiter: o.Delimiter, After: after, Limit: o.Limit, Describe: true, Markers: true}
@@ -166,7 +167,7 @@ func (l *lister) resume(o *ListVersionsOptions, yield func(ObjectVersion) bool) 
 		return k.each(l.ctx, l.s, yield)
 	}
 	more = true
-	_, err = k.each(l.ctx, l.s, func(ObjectVersion) bool { // Any remaining version stands for the common prefix.
+	_, err = k.each(l.ctx, l.s, func(ObjectVersion) bool { // One remaining version is enough to list the common prefix.
 		o.AfterKey, more = group, yield(ObjectVersion{Key: group, Prefix: true})
 		return false
 	})

@@ -20,8 +20,8 @@ type PutVersionOptions struct {
 	ID foci.Version
 	// Written is when the content last changed. Zero means ID.
 	Written foci.Version
-	// Null makes the version the [NullVersion]. If the object has another null version, that version
-	// keeps the name, and the new version is listed under its ID.
+	// Null makes the version the [NullVersion]. If the object has another null version, that version remains the null
+	// version, and the new version is listed under its ID.
 	Null bool
 	// DeleteMarker stores a delete marker, which has no content, metadata or lock.
 	DeleteMarker bool
@@ -40,14 +40,14 @@ type PutVersionOptions struct {
 	NoWait bool
 }
 
-// PutVersion stores a version with a given ID in a versioned bucket, for an import or a mirror. It reads size
-// bytes from r. The version becomes current if no version has a higher ID, and otherwise takes its place among the
-// noncurrent versions. Versions may arrive in any order, but the oldest first needs the fewest requests.
+// PutVersion stores a version with a given ID in a versioned bucket, for an import or a mirror. It reads size bytes
+// from r. The version becomes current if no version has a higher ID, and otherwise takes its place among the noncurrent
+// versions. Versions may arrive in any order, but storing the oldest first needs the fewest requests.
 //
 // PutVersion needs administrator rights.
 //
-// PutVersion deletes nothing and is idempotent. If the object has the version, PutVersion reports false and may leave r unread.
-// The exception is a version with an older Written, which gets the new content.
+// PutVersion deletes nothing and is idempotent. If the object has the version, PutVersion reports false and may leave r
+// unread. However, if the stored version has an older Written, PutVersion replaces its content.
 //
 // PutVersion fails with:
 //   - Gone if the ID was deleted permanently. When [Session.DeleteVersion] deletes an object's oldest version, all
@@ -56,8 +56,9 @@ type PutVersionOptions struct {
 //   - ClockAhead if the version is more than [foci.MaxClockAhead] in the future.
 //   - Invalid if the bucket is not versioned, or if o has a lock and the bucket has no object lock.
 //   - the errors of [Session.Put] and [Session.SetRetention]. The first lock of the version needs every group.
-//     PutVersion also needs every group if the ID is older than 12 hours, the object's tombstone, or a destroyed tombstone of any key.
-//     It can need every group if the object has a higher ID or a deleted version.
+//     PutVersion also needs every group if the ID is more than 12 hours old, or is older than the object's tombstone or
+//     than a destroyed tombstone of any key. It can need every group if the object has a higher ID or a deleted
+//     version.
 //
 // After any error, the version may be stored without its lock. Call PutVersion again.
 func (s *Session) PutVersion(ctx context.Context, n foci.Name, r io.Reader, size int64, o PutVersionOptions) (stored bool, err error) {
@@ -113,7 +114,7 @@ func (s *Session) putVersion(ctx context.Context, c *change, o *PutVersionOption
 		_, sent, err = s.insert(ctx, n, &v, o.NoWait)
 	}
 	if !sent && len(manifests) > 0 {
-		_ = s.free(ctx, n, manifests) // If this fails, garbage collection frees the chunks later.
+		_ = s.free(ctx, n, manifests) // If this call fails, garbage collection frees the chunks later.
 	}
 	return sent && err == nil, err
 }

@@ -42,7 +42,7 @@ func nanos(t time.Time) int64 {
 	return t.UnixNano()
 }
 
-// errMigrating is the error of a read at a past time while the bucket's past is incomplete.
+// errMigrating is the error of a read at a past time while the bucket's older versions are still being migrated.
 var errMigrating = &foci.Error{Kind: foci.Busy, Msg: "the bucket's earlier versions are still being migrated", Fix: "try again when foci bucket stat no longer shows the migration"}
 
 func (s *Session) isMigrating(bucket string) bool {

@@ -70,7 +70,7 @@ func (m *mutation) ownedRecord() (record.Record, error) {
 	return rec, nil
 }
 
-// proposed completes the result of a compare-and-set.
+// proposed fills in the result of a compare-and-set.
 func (m *mutation) proposed(p *paxos.Proposer, r *Result, err error) error {
 	m.s.client.casCache.store(m.rec.ID, p.Last())
 	h := p.Header()
@@ -177,7 +177,7 @@ func (s *Session) storeChunks(ctx context.Context, n foci.Name, r io.Reader, siz
 	}
 	var p Part
 	if err := s.storePart(ctx, n, &p, r, size); err != nil {
-		// The incomplete copy of a deletion must not keep the reserve, so it is freed at once.
+		// A copy that is made for a delete may use the reserve of a full disk, so free an incomplete copy at once.
 		if own := []record.Manifest{p.manifest}; !s.deleting || s.free(ctx, n, own) != nil {
 			s.abandon(n, own, nil)
 		}
@@ -284,7 +284,7 @@ func (s *Session) extend(ctx context.Context, rec *record.Record, condition paxo
 	meta := record.WriterOf(rec.Op, rec.Meta).After(o.info.Meta)
 	r, err := s.propose(ctx, &mutation{rec: manifestRecord(rec.Name, manifests, meta), condition: condition, edit: paxos.Edit{Kind: paxos.Extend}, earlier: earlier, isStep: true})
 	if r.unsent {
-		_ = s.free(ctx, rec.Name, merged) // Otherwise garbage collection frees the chunks later.
+		_ = s.free(ctx, rec.Name, merged) // If this call fails, garbage collection frees the chunks later.
 	}
 	r.needsManifest = own && changedFirst(err)
 	return r, err

@@ -21,7 +21,8 @@ func (s *Session) mayAskWitness(n foci.Name) bool {
 	return ok && peer.OptionsOf(s).Witnesses && s.client.peer.TrustsWitnesses()
 }
 
-// findWithWitness is like [Session.query], but also succeeds if the witness confirms the state of one replica.
+// findWithWitness is like [Session.query], but also succeeds without a quorum if the witness confirms the state that a
+// single replica reports.
 func (s *Session) findWithWitness(ctx context.Context, n foci.Name, newQuery finder) (quorum.Found, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

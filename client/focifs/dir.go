@@ -8,7 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/core/mount"
 )
 
-// dirBatch is the most entries that are read from a directory at a time.
+// dirBatch is the maximum number of entries that are read from a directory at a time.
 const dirBatch = 1024
 
 // ReadDir implements [fs.ReadDirFile]. The entries come in a fixed order, but are not sorted by name. An
@@ -71,7 +71,7 @@ func (e dirEntry) IsDir() bool            { return e.entry().Ino.IsDir() }
 func (e dirEntry) Type() fs.FileMode      { return fileMode(e.entry().Mode).Type() }
 func (e dirEntry) String() string         { return fs.FormatDirEntry(e) }
 
-// Info loads the entry's inode. A caller that describes one entry usually describes all, so Info also
+// Info loads the entry's inode. A caller that calls Info on one entry usually calls it on all entries, so Info also
 // starts to load the following inodes.
 func (e dirEntry) Info() (fs.FileInfo, error) {
 	b, info := e.batch, &fileInfo{name: e.Name()}

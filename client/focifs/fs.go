@@ -50,7 +50,7 @@ type CreateOptions struct {
 	AcceptLowerRedundancy bool
 	// Quota limits the file system's bucket. The default is no limit.
 	Quota *client.Quota
-	// LeaseTTL is how long a dead mount delays the others. The default is 10 s.
+	// LeaseTTL is how long a dead mount can block the other mounts. The default is 10 s.
 	LeaseTTL time.Duration
 	// TrashGrace is how long a deleted file stays readable for other mounts that have it open. The
 	// default is 10 minutes.
@@ -129,7 +129,7 @@ type FS struct {
 type mounted struct {
 	volume *volume.Volume
 	owner  Owner
-	// lockOwners counts the opened files. Each one owns its locks under its own number.
+	// lockOwners counts the opened files. Each file uses its number as the owner ID of its locks.
 	lockOwners atomic.Uint64
 }
 

@@ -94,7 +94,7 @@ func (f *FS) ReadFile(name string) ([]byte, error) {
 	if file.opened.Size > maxReadFile {
 		return nil, pathError("read", name, syscall.EFBIG)
 	}
-	data := make([]byte, 0, file.opened.Size+1) // The extra byte finds the end in the same read.
+	data := make([]byte, 0, file.opened.Size+1) // The extra byte lets the same read detect the end of the file.
 	for {
 		n, err := file.ReadAt(data[len(data):cap(data)], int64(len(data)))
 		if data = data[:len(data)+n]; err == io.EOF {

@@ -12,8 +12,8 @@ import (
 const (
 	// maxSymlinks is how many symbolic links one path may follow, as on Linux.
 	maxSymlinks = 40
-	// maxRestarts is how often an operation starts again because another mount has deleted a file
-	// after the path was resolved.
+	// maxRestarts limits how many times an operation restarts because another mount has deleted a file after the path
+	// was resolved.
 	maxRestarts = 16
 )
 
@@ -171,7 +171,7 @@ func (r *resolution) step(c *mount.Call) error {
 		}
 		for _, w := range r.walks {
 			for _, link := range w.visited {
-				_, _ = c.Lookup(link.Dir, link.Name) // Only the requests that this starts matter.
+				_, _ = c.Lookup(link.Dir, link.Name) // The call only starts the requests; its result is not needed.
 				if link.Ino != 0 {
 					_, _ = c.GetAttr(link.Ino)
 				}

@@ -175,7 +175,8 @@ func (s *Session) abandon(n foci.Name, id string) {
 			if err == nil {
 				return
 			}
-			// If the replicas refuse this write permanently, they have also refused the write that adds the entry.
+			// If the replicas refuse this write permanently, they have also refused the write that adds the entry, so
+			// there is nothing to remove.
 			mayWrite = !slices.Contains([]foci.Kind{foci.Denied, foci.Invalid, foci.TooLarge}, foci.KindOf(err))
 			select {
 			case <-time.After(minCheckInterval):

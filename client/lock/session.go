@@ -146,7 +146,7 @@ func (s *Session) run() {
 			continue
 		}
 		s.mu.Lock()
-		if sent < s.lease.End() { // After the lease has ended, others may have taken over.
+		if sent < s.lease.End() { // After the lease has ended, other processes may have taken over the locks.
 			s.lease.Renewed(sent)
 		}
 		s.mu.Unlock()

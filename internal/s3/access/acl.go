@@ -20,7 +20,7 @@ func (c *Checker) aclAllows(q *access, r *iam.Request) (bool, error) {
 		return false, err
 	}
 	if q.object == nil && (c.req.Op.Name == "GetObject" || c.req.Op.Name == "HeadObject") && acl.Allows(r) {
-		q.provisional = true // A read from a public bucket needs no extra lookup: confirm sees the object.
+		q.provisional = true // A read from a public bucket needs no extra lookup, because Confirm checks the object later.
 		return true, nil
 	}
 	a := c.objectOf(q)
@@ -40,7 +40,7 @@ func (c *Checker) NewObjectACL() (string, error) {
 	}
 	acl, invalid := request.HeaderACL(h, iam.CannedForObject)
 	if acl = iam.WithoutOwner(acl); invalid == nil && len(acl) == 0 {
-		return iam.Private, nil // It is stored even while ACLs are disabled, because they can be enabled later.
+		return iam.Private, nil // The private ACL is stored even while ACLs are disabled, because they can be enabled later.
 	}
 	if err := c.catalog.RequireObjectACLs(c.req.Context(), c.req.Bucket); err != nil {
 		return "", err

@@ -27,8 +27,8 @@ func (c *Checker) Conditions() map[string]string {
 	return all
 }
 
-// MayStillList fails with AccessDenied unless a client could list a whole bucket at present, in a request with the
-// given [Checker.Conditions].
+// MayStillList fails with AccessDenied unless a client would still be allowed to list a whole bucket, in a request with
+// the given [Checker.Conditions].
 func MayStillList(ctx context.Context, buckets *catalog.Catalog, client *account.Client, conditions map[string]string, bucket string) error {
 	return mayStill(ctx, buckets, client, conditions, "ListObjects", foci.Name{Bucket: bucket})
 }

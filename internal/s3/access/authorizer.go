@@ -22,7 +22,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3op"
 )
 
-// Query describes an S3 request that is to be decided without being sent.
+// Query describes a hypothetical S3 request for which a caller wants an access decision.
 type Query struct {
 	// Operation is the name of an S3 operation, such as ListObjectsV2, or BypassGovernanceRetention.
 	Operation   string
@@ -52,8 +52,8 @@ type Query struct {
 
 // Authorizer decides requests exactly as the S3 gateway does. It is safe for concurrent use.
 //
-// Some changes are also refused by their content, for example if they suspend versioning. Make such changes through package
-// catalog, with the result of [Authorizer.Editor].
+// Some changes are also refused because of their content, for example if they suspend versioning. Make such changes
+// through package catalog, with the result of [Authorizer.Editor].
 type Authorizer struct {
 	Catalog *catalog.Catalog // Catalog must use the session of a node or an administrator.
 	Now     func() time.Time
@@ -68,7 +68,8 @@ func (a Authorizer) Authorize(ctx context.Context, client *account.Client, q Que
 	return err
 }
 
-// decide returns the access that has decided a query, and the response to the query if it is denied.
+// decide checks each access of a query. If an access is denied, decide returns that access and the S3 error. Otherwise
+// it returns the first access.
 func (a Authorizer) decide(ctx context.Context, client *account.Client, query Query) (*access, *s3err.Fault, error) {
 	if err := query.check(); err != nil {
 		return nil, nil, err
@@ -122,7 +123,7 @@ func (q *Query) call() string {
 	switch q.Operation {
 	case "DeleteObjects":
 		return "DeleteObject"
-	case "UploadPart", "UploadPartCopy", "CompleteMultipartUpload": // These have the headers of the upload's first request.
+	case "UploadPart", "UploadPartCopy", "CompleteMultipartUpload": // These operations use the headers of the request that created the upload.
 		return "CreateMultipartUpload"
 	}
 	return q.Operation

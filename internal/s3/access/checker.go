@@ -58,5 +58,5 @@ func NewChecker(r *request.Request, buckets *catalog.Catalog, uploads Uploads) C
 	return Checker{req: r, catalog: buckets, uploads: uploads}
 }
 
-// UploadEnded reports whether the request was authorized on the basis that its upload does not exist.
+// UploadEnded reports whether the request was authorized under the assumption that its multipart upload does not exist.
 func (c *Checker) UploadEnded() bool { return c.uploadEnded }

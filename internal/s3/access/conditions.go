@@ -125,7 +125,7 @@ func (c *Checker) extendedValue(q *access, key string) string {
 	}
 	value := c.writeHeader(q, name)
 	if strings.HasPrefix(name, "x-amz-server-side-encryption") && strings.EqualFold(value, "false") {
-		return "" // This value does not request encryption, so it must not satisfy a policy that requires encryption.
+		return "" // The value "false" does not request encryption, so it must not satisfy a policy that requires encryption.
 	}
 	return value
 }

@@ -39,8 +39,8 @@ func (c *Checker) isGrantedByName(q *access, r *iam.Request) bool {
 	return client.HasNamedRight(rights.Read, q.name.Bucket) || client.Policies.AllowsByName(&read)
 }
 
-// decideWithoutWildcards decides an access to a file system that only a wildcard allows. The bucket's own policy and ACL
-// name the bucket, so they can still allow the access.
+// decideWithoutWildcards decides an access to a file system that the client's own grants allow only through a wildcard.
+// The bucket's policy and ACL count as naming the bucket, so they can still allow the access.
 func (c *Checker) decideWithoutWildcards(q *access, r *iam.Request) error {
 	q.why = cause{source: ByDefault}
 	err := c.decideInBucket(q, r, false)

@@ -59,7 +59,7 @@ func (c *Checker) evaluate(q *access, r *iam.Request, policies iam.Attachments, 
 		return false, c.denial(q, r, explicit)
 	}
 	passed := passedOn[q.call]
-	if q.onNewObject { // The client knows the content of the object that it writes.
+	if q.onNewObject { // The client already knows the content that it writes, so there is no read to restrict.
 		passed = nil
 	}
 	for _, t := range q.exposed(passed) {
@@ -81,9 +81,10 @@ func (c *Checker) evaluate(q *access, r *iam.Request, policies iam.Attachments, 
 
 var dataCalls = []string{"ListObjects", "GetObject", "PutObject", "DeleteObject"}
 
-// passedOn maps each operation that delegates access to other clients or to the cluster, to the delegated operations.
-// An identity policy does not restrict those delegates. A client may therefore call such an operation only if its identity
-// policies let it perform all the listed operations itself, on the whole bucket or on the one object.
+// passedOn lists the operations that delegate access to other clients or to the cluster, and maps each of them to the
+// operations that it delegates. The client's identity policies do not restrict those delegates. A client may therefore
+// call such an operation only if its identity policies let it perform all the listed operations itself, on the whole
+// bucket or on the one object.
 var passedOn = map[string][]string{
 	"PutBucketPolicy": dataCalls, "DeleteBucketPolicy": dataCalls, "PutBucketAcl": dataCalls,
 	"PutPublicAccessBlock": dataCalls, "DeletePublicAccessBlock": dataCalls,
@@ -93,8 +94,9 @@ var passedOn = map[string][]string{
 	"PutObjectAcl":                    {"GetObject"},
 }
 
-// passesOnTooMuch reports whether an access would delegate an operation that neither the client's rights nor its identity
-// policies allow, and notes that operation in q.why. Otherwise a client with only the write right could grant itself read access.
+// passesOnTooMuch reports whether an access would delegate an operation that neither the client's rights nor its
+// identity policies allow, and notes that operation in q.why. Without this check, a client with only the write right
+// could grant itself read access.
 func (c *Checker) passesOnTooMuch(q *access, r *iam.Request) bool {
 	if q.implied || q.onNewObject || c.IsAdmin() {
 		return false
@@ -106,8 +108,8 @@ func (c *Checker) passesOnTooMuch(q *access, r *iam.Request) bool {
 	return missing
 }
 
-// missingAction returns the first of the delegated operations that neither the rights nor the policies allow on everything
-// that an access affects.
+// missingAction returns the first delegated operation that the client may not perform itself. The client's rights or
+// policies must allow each operation on everything that the access affects.
 func (q *access) missingAction(r *iam.Request, calls []string, policies iam.Attachments, has rights.Rights) (iam.Target, bool) {
 	for _, call := range calls {
 		if t := q.target(iam.Action(call, false)); !has.Allows(RightFor(call), q.name.Bucket) && !policies.AllowsAll(r, t) {
@@ -133,7 +135,8 @@ func (q *access) exposed(calls []string) (all []iam.Target) {
 	return all
 }
 
-// target returns the requests for an action on the accessed object, or else in the accessed bucket.
+// target returns the requests for an action on the accessed object, or on the whole bucket if the access names no
+// object.
 func (q *access) target(action string) iam.Target {
 	if q.name.Key != "" {
 		return iam.Target{Action: action, Resource: q.name.Bucket + "/" + q.name.Key}

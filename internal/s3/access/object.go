@@ -56,7 +56,7 @@ func (c *Checker) checkAccess(q *access) error {
 // Confirm repeats the provisional decisions about an object with the attributes that were read. Call it
 // before anything about the object is sent or changed.
 func (c *Checker) Confirm(n foci.Name, a *objmeta.Attributes) error {
-	if c.catalog.IsFileSystem(n.Bucket) { // The gateway may have learned of the file system only through the read.
+	if c.catalog.IsFileSystem(n.Bucket) { // The gateway may not have known before the read that the bucket holds a file system.
 		if err := c.decide(&access{right: rights.Read, call: "GetObject", name: n, object: a}); err != nil {
 			return err
 		}
@@ -73,7 +73,7 @@ func (c *Checker) Confirm(n foci.Name, a *objmeta.Attributes) error {
 	return nil
 }
 
-// DependsOnObject reports whether an object's ACL or tags have had a part in allowing an access to the object.
+// DependsOnObject reports whether an object's ACL or tags contributed to allowing an access to the object.
 func (c *Checker) DependsOnObject(n foci.Name) bool {
 	return slices.ContainsFunc(c.provisional, func(q *access) bool { return q.name == n })
 }

@@ -81,7 +81,7 @@ func (c *Checker) refuseEvasion(q *access) error {
 	case passed == nil, q.implied, q.onNewObject, q.weakening() != "", c.IsAdmin():
 		return nil
 	case q.call != "PutBucketPolicy" && slices.Contains(weakeningCalls, q.call), q.call == "DeletePublicAccessBlock":
-		return nil // These operations pass on access only if they weaken the bucket, which their handlers check.
+		return nil // These operations delegate access only if they weaken the bucket, which their handlers check.
 	}
 	policy, err := c.catalog.Policy(c.req.Context(), q.name.Bucket)
 	if err != nil || !policy.HasDeny() {
@@ -92,7 +92,7 @@ func (c *Checker) refuseEvasion(q *access) error {
 	byGrantee := q.call != "PutBucketLifecycleConfiguration" && q.call != "PutBucketLogging"
 	r, targets := c.accessRequest(q), q.exposed(passed)
 	i := slices.IndexFunc(targets, func(t iam.Target) bool {
-		return policy.MayDeny(r, t, byGrantee && t.Action != r.Action) // The write right skips a Deny of PutBucketPolicy itself.
+		return policy.MayDeny(r, t, byGrantee && t.Action != r.Action) // A Deny of PutBucketPolicy itself does not apply to a client with the write right.
 	})
 	if i < 0 {
 		return nil

@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci/internal/s3/iam"
 )
 
-// authType returns the place of the request's signature, or "" for an anonymous request. A client without an S3 request,
-// such as a person in the console, counts as having signed a header just now.
+// authType returns where the request carries its signature, or "" for an anonymous request. A client without an S3
+// request, such as a person in the console, counts as having signed a header just now.
 func (c *Checker) authType() string {
 	switch {
 	case c.req.Client.Name == "":

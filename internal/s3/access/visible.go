@@ -41,7 +41,7 @@ func patternsOf(r rights.Rights) []string {
 // intersect returns patterns for the names that both lists match. Two patterns overlap only if one includes the other.
 func intersect(a, b []string) []string { return append(included(a, b), included(b, a)...) }
 
-// included returns the patterns that match nothing outside one of the outer patterns.
+// included returns the patterns that are completely covered by at least one of the outer patterns.
 func included(patterns, outer []string) []string {
 	return slices.DeleteFunc(slices.Clone(patterns), func(p string) bool {
 		return !slices.ContainsFunc(outer, func(o string) bool {

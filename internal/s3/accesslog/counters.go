@@ -88,7 +88,7 @@ func (l *Logger) lose(bucket string, r *record, cause Cause, lines int, err erro
 	}
 }
 
-// noteGap keeps a loss until it is stored. The caller holds l.mu.
+// noteGap keeps a loss of lines in memory until the gap is stored in the cluster. The caller holds l.mu.
 func (l *Logger) noteGap(bucket string, r *record, err error) {
 	limit := maxReports
 	if r == nil { // The bucket's setting is unknown, so leave room for the buckets that are known to have a log.
@@ -116,7 +116,7 @@ func (l *Logger) report(ctx context.Context) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
-	// The outage that has cost the lines can also fail this write, which the next call then repeats.
+	// The outage that caused the loss can also make this write fail. The next call then repeats the write.
 	if len(gaps) > 0 && l.storage.saveGaps(ctx, gaps) == nil {
 		l.mu.Lock()
 		maps.DeleteFunc(l.gaps, func(bucket string, gap Gap) bool { return gap == gaps[bucket] })

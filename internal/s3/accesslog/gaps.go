@@ -16,8 +16,8 @@ import (
 type Gap struct {
 	Time  time.Time `json:"time"`
 	Error string    `json:"error"`
-	// Setting is the version of the setting under which the lines were lost, so that setting the logging again ends the
-	// report. A Logger leaves the field empty if it could not read the setting.
+	// Setting is the version of the setting under which the lines were lost, so that the gap is not reported once
+	// logging has been configured again. A Logger leaves the field empty if it could not read the setting.
 	Setting string `json:"setting"`
 }
 

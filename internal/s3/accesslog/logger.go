@@ -32,7 +32,7 @@ const (
 	// closeGapsTimeout is the extra time that Close has to store the gaps, including gaps caused by closeTimeout.
 	closeGapsTimeout = time.Second
 
-	maxSettings = 10_000   // maxSettings is the size of a generation of the cache.
+	maxSettings = 10_000   // maxSettings is the number of entries in one generation of the settings cache.
 	maxLookups  = 4096     // maxLookups limits the buckets with held lines.
 	maxHeld     = 16 << 20 // maxHeld limits the bytes of all held lines.
 )
@@ -45,7 +45,7 @@ var (
 	errStopped  = errors.New("the request ended after the gateway had stopped")
 )
 
-// storage is the cluster, as a Logger needs it.
+// storage is the set of cluster operations that a Logger needs.
 type storage interface {
 	// enabled reports whether the process has a layout, without which it cannot read any setting. It does no I/O.
 	enabled() bool
@@ -53,10 +53,11 @@ type storage interface {
 	readForCache(ctx context.Context, bucket string) (*record, error)
 	// deliver authorizes and stores a batch, and sets its name. It can be repeated unless it fails with a *refusal.
 	deliver(ctx context.Context, b *batch) error
-	// withdraw removes the delivered object n if the record's target has been removed, and the content of n still has the
-	// given MD5. It fails with a *refusal if the target has been removed, but the object may remain.
+	// withdraw removes the delivered object n if the record's target has been removed, and the content of n still has
+	// the given MD5. It fails with a *refusal if the target has been removed and the object may still exist.
 	withdraw(ctx context.Context, r *record, n foci.Name, sum [md5.Size]byte) error
-	// saveGaps stores the gaps of the buckets whose settings have not changed since. It can be repeated after any error.
+	// saveGaps stores the gaps of the buckets whose settings have not changed since the lines were lost. It can be
+	// repeated after any error.
 	saveGaps(ctx context.Context, gaps map[string]Gap) error
 }
 

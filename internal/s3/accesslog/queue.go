@@ -163,9 +163,9 @@ func (l *Logger) deliver(b *batch) error {
 	}
 }
 
-// watchTarget withdraws an object that was written while its bucket was being removed, because any object makes its bucket
-// exist. Such a write is possible only if the removal has no claim, as on a full disk. The first check detects a
-// finished removal, and the second check detects a removal that was still running.
+// watchTarget deletes a log object that was written while its bucket was being removed, because the object would bring
+// the bucket back into existence. Such a write is possible only if the removal has no claim, as on a full disk. The
+// first check detects a finished removal, and the second check detects a removal that was still running.
 func (l *Logger) watchTarget(r *record, n foci.Name, sum [md5.Size]byte) {
 	var err error
 	for _, delay := range [...]time.Duration{0, removalTime} {

@@ -70,7 +70,7 @@ func Set(ctx context.Context, s *client.Session, bucket string, setting Setting,
 }
 
 // Restart is like [Set], but keeps the stored owner if that owner is the user and still has access. The owner may be a
-// derived pair, which Set refuses, or may depend on the conditions of its original request.
+// derived pair, which Set refuses, or its access may depend on the conditions of its original request.
 func Restart(ctx context.Context, s *client.Session, bucket string, setting Setting, user string) error {
 	c := cluster{session: s}
 	r, err := c.read(ctx, bucket)

@@ -62,8 +62,9 @@ func (a Administrators) CheckUser(ctx context.Context, name string, change func(
 	case other == nil:
 		return ErrLastAdministrator
 	}
-	// Two administrators could remove each other at the same time. Each request therefore rewrites the unchanged record on
-	// which it relies, so that the other request's compare-and-set of that record fails.
+	// Two administrators could remove each other at the same time. Each request therefore rewrites the record of the
+	// administrator who is to remain, without changing it. The other request's compare-and-set of that record then
+	// fails.
 	return a.Users.write(ctx, other, other.Version)
 }
 
@@ -111,7 +112,8 @@ func (a Administrators) CheckProvider(ctx context.Context, name string, p *openi
 	return a.check(ctx, after)
 }
 
-// check fails if an administrator exists under the stored records, but not under the resolver that has the changed record.
+// check fails if a change would remove the last administrator. The resolver after sees the records as they would be
+// after the change.
 func (a Administrators) check(ctx context.Context, after resolver) error {
 	if stays, err := a.hasAdmin(ctx, after); err != nil || stays {
 		return err
@@ -130,7 +132,7 @@ func (a Administrators) hasAdmin(ctx context.Context, r resolver) (bool, error) 
 	return user != nil, err
 }
 
-// findAdmin returns a user who is an administrator and does not have the excepted name, or nil.
+// findAdmin returns a user who is an administrator and is not the excluded user, or nil.
 func (a Administrators) findAdmin(ctx context.Context, r resolver, except string) (*User, error) {
 	for user, err := range a.Users.All(ctx) {
 		if err != nil {

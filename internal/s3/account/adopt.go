@@ -26,10 +26,10 @@ func Fingerprints(record []byte) []string {
 	return nil
 }
 
-// AdoptRecord lets the present user of a name take the place of a backup's user, whose record has the given content.
-// The user keeps its secrets, and gets the origin, the policies, the user groups and the disabled state of the backup's
-// user. If the backup's user has policies or user groups, the present user also loses the rights that the backup's user lacks,
-// because those rights would bypass the policies.
+// AdoptRecord makes an existing user take the place of the user of the same name in a backup. The content argument is
+// that user's record in the backup. The present user keeps its secrets, and gets the origin, the policies, the user
+// groups and the disabled state of the backup's user. If the backup's user has policies or user groups, the present
+// user also loses the rights that the backup's user lacks, because those rights would bypass the policies.
 //
 // If the backup's user was removed, the present user is disabled, because the backup may hold grants to the name. An
 // administrator is exempt, because it can grant itself any access, and may be the only user who can log in.

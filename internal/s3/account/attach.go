@@ -37,11 +37,12 @@ func (r resolver) attachUser(ctx context.Context, c *Client, user *User) error {
 	return nil
 }
 
-// notChosen is the proof of a role that a person has, but has not chosen for a session.
+// notChosen is the placeholder in RoleGrant.Proof for a role that a person has, but has not chosen for a session.
 const notChosen = "-"
 
 // chooseRole returns the roles of a person's session in the named role, or nil if the person lacks that role. The other
-// roles stay in the session without their proofs, so that choosing a role does not escape their policies' Deny statements.
+// roles stay in the session without their proofs, so that a person cannot escape the Deny statements of those roles by
+// choosing another role.
 func (c *Client) chooseRole(name string) []RoleGrant {
 	if !slices.ContainsFunc(c.Identity.Roles, func(g RoleGrant) bool { return g.Name == name }) {
 		return nil
@@ -83,8 +84,8 @@ func claimsFrom(p *openid.Provider, login map[string]string) (claims map[string]
 	return claims
 }
 
-// loadPolicies adds the statements to the client's policies. A client with a Deny loses the admin right, with which it
-// could detach the policy, or read the data with the console's native client.
+// loadPolicies adds the statements to the client's policies. A client with a Deny loses the admin right. With that
+// right, the client could detach the policy, or read the data with the console's native client.
 func (r resolver) loadPolicies(ctx context.Context, c *Client) error {
 	for _, all := range [...]iam.Attachments{c.Policies, c.KeyPolicies} {
 		for i := range all {

@@ -12,9 +12,9 @@ import (
 )
 
 // A user's access key is the user's name, so chosen access keys and the names of users share one name space. A chosen
-// access key has a *claim*: the record that a user of that name would have, without secrets, which points to the named key.
-// A compare-and-set of that one record therefore decides between all users and keys that want the name. Like the record of
-// a removed user, a claim overrides the derived pairs of its name, and outlives its key.
+// access key has a *claim*. The claim is stored where the record of a user of that name would be, has no secrets, and
+// points to the named key. A compare-and-set of that one record therefore decides which user or key gets the name. Like
+// the record of a removed user, a claim overrides the derived pairs of its name, and outlives its key.
 //
 // A key is created in three steps:
 //
@@ -45,7 +45,7 @@ func errInUse(access, by string) error {
 
 // CheckAccessKey fails with Invalid unless an administrator can choose access as the access key of a named key.
 func CheckAccessKey(access string) error {
-	if auth.CheckClientName(access) != nil { // The value is left out, because it may be the secret.
+	if auth.CheckClientName(access) != nil { // The error omits the value, because the caller may have passed the secret by mistake.
 		return foci.Errorf(foci.Invalid, "an access key must have 1 to %d letters, digits, '-', '.', '_', '@' or '+'", auth.MaxName)
 	}
 	return CheckNewName(access)

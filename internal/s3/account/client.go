@@ -51,8 +51,8 @@ type Client struct {
 	Identity Identity  // Identity is zero for a link and for an anonymous client.
 	Expires  time.Time // Expires is the end of the client's access, or zero.
 	Session  *Session  // Session is nil unless the credentials are temporary.
-	// EndedRoles lists the roles that the client has had, and that Identity.Roles lacks. They grant nothing, but a
-	// Deny for such a role still applies. Otherwise the client's access would grow when the role ends.
+	// EndedRoles lists the roles that the client once had, and that are missing from Identity.Roles. They grant
+	// nothing, but a Deny for such a role still applies. Otherwise the client's access would grow when the role ends.
 	EndedRoles []string
 	// EndsWithLogin reports whether Expires is the end of a console login; see [Directory.ResolveLogin].
 	EndsWithLogin bool
@@ -69,7 +69,7 @@ type Client struct {
 	stored      bool          // stored reports whether the client has a record.
 	restricted  bool          // restricted reports whether a named key has a limit, a policy or an expiry.
 	maxDuration time.Duration // maxDuration is the longest session that one of the client's roles allows.
-	firstEnd    time.Time     // firstEnd is the earliest end of one of the client's present roles, or zero.
+	firstEnd    time.Time     // firstEnd is the time at which the first of the client's present roles ends, or zero.
 	minDuration time.Duration // minDuration is the longest session that all of the client's present roles allow, or zero.
 	keyEnd      time.Time     // keyEnd is the time at which a new key would lose its last role, or zero.
 	proofs      []proof       // proofs[i] recognizes Secrets[i].
@@ -108,8 +108,8 @@ type Identity struct {
 // RoleGrant is a role that a client has obtained.
 type RoleGrant struct {
 	Name string `json:"name"`
-	// Proof is a fingerprint of the role's ID, and of the ID of the rule or the membership that gave the role. It is
-	// empty if the role has ended for good.
+	// Proof is a fingerprint of two IDs: the role's ID, and the ID of the rule or membership that granted the role. It
+	// is empty if the role has ended for good.
 	Proof string `json:"proof"`
 	// Policies lists the role's policies at the time of the grant, separated by spaces. Their Deny statements apply after
 	// the role has been removed.
@@ -191,8 +191,8 @@ func (c *Client) MayManageKeys() bool {
 	return c.stored && c.Identity.KeyID == "" && !c.Identity.Temporary
 }
 
-// SessionLimit returns the latest expiry of a new session of the client, or zero if there is none. A session ends with
-// the first of its roles, because programs renew their credentials only shortly before the stated expiry.
+// SessionLimit returns the latest expiry of a new session of the client, or zero if there is none. A session ends as
+// soon as any of its roles ends, because programs renew their credentials only shortly before the stated expiry.
 func (c *Client) SessionLimit() time.Time { return earliest(c.Expires, c.firstEnd) }
 
 // FullIdentity returns the identity to store in a new session, login or key of the client. Unlike c.Identity, it

@@ -170,9 +170,9 @@ func (c *Client) provedBy(p proof) *Client {
 	return &proved
 }
 
-// Signer calls verify with each of the client's secrets, and returns the client as the holder of the first secret that
-// verify accepts. Pass that client to [Directory.Issue]. Otherwise the holder of a user's previous secret would get a
-// session that lasts as long as the current secret.
+// Signer calls verify with each of the client's secrets, and returns a copy of the client that is bound to the first
+// secret that verify accepts. Pass that client to [Directory.Issue]. Otherwise the holder of a user's previous secret
+// would get a session that lasts as long as the current secret.
 func (c *Client) Signer(verify func(*sigv4.Secrets) error) (*Client, error) {
 	err := foci.Errorf(foci.Denied, "%w", ErrWrongSecret)
 	for _, p := range c.proofs {

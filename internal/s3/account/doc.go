@@ -14,8 +14,8 @@
 //
 // A session, such as "tmp~~AB12", has no record. Its token holds an encrypted [Identity].
 //
-// An Identity names the records on which a client's access depends, each with a value that changes if the
-// record is removed and created again. The rights always come from the present records, so the removal of a
+// An Identity names the records on which a client's access depends. For each record, it also holds a value that changes
+// if the record is removed and created again. The rights always come from the present records, so the removal of a
 // record ends the keys, sessions and console logins that depend on it. Access that has ended never returns; see
 // lifetime.go and lost_roles.go. The name of a removed user or role is refused; see removed.go.
 //

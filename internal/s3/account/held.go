@@ -41,7 +41,7 @@ func (u Users) Release(ctx context.Context, name string, disable bool) error {
 	})
 }
 
-// HasSecretOf reports whether a user has the current secret from the content of a user's record.
+// HasSecretOf decodes content as a user's record, and reports whether this user has that record's current secret.
 func (user *User) HasSecretOf(content []byte) bool {
 	former := decodeUser(content)
 	return former != nil && slices.Contains(user.fingerprints(), former.fingerprints()[0])
@@ -57,13 +57,15 @@ func IsRestricted(content []byte) bool {
 // secret would otherwise fail long after the restore.
 const adoptedYears = 100
 
-// lastingSecrets returns the current secret, and the secrets that earlier restores have adopted. It leaves out a secret in
-// the grace period of a rotation, because all previous secrets share one end, and the adoption would extend that period.
+// lastingSecrets returns the current secret, and the secrets that earlier restores have adopted. It leaves out a secret
+// in the grace period of a rotation, because all previous secrets share one expiry time, so adopting that secret would
+// extend its grace period.
 func (user *User) lastingSecrets(now time.Time) []Secret {
 	return user.ValidSecrets(now.AddDate(adoptedYears/2, 0, 0))
 }
 
-// CountSecrets returns how many valid secrets in the content of a user's record [Users.AdoptSecret] adopts and leaves out.
+// CountSecrets decodes content as a user's record. It returns how many of the record's valid secrets
+// [Users.AdoptSecret] adopts, and how many it leaves out.
 func CountSecrets(content []byte, now time.Time) (adopted, leftOut int) {
 	former := decodeUser(content)
 	if former == nil {
@@ -102,7 +104,7 @@ func (u Users) MarkRemoved(ctx context.Context, name string) error {
 	return nil
 }
 
-// edit applies a change that can be repeated. It does nothing if the user does not exist.
+// edit applies an idempotent change to a user. It does nothing if the user does not exist.
 func (u Users) edit(ctx context.Context, name string, change func(*User)) error {
 	users := u.userTable()
 	users.RetryUnknown = true

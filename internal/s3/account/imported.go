@@ -18,9 +18,10 @@ import (
 // [Import.Changed], and a removal leaves a trace: the record of a removed user, the claim of a removed key, or an empty
 // record.
 //
-// The methods named Import create an identity, or update it if the provenance's State differs. They write nothing, and fail with
-// [ErrNotImported], [ErrChangedSinceImport] or [ErrRemovedName], if the identity is not theirs to write. The methods named
-// Imported fail in the same way. They return the present provenance, which is zero if the identity would be created.
+// The methods named Import create an identity, or update it if the provenance's State differs. They write nothing, and
+// fail with [ErrNotImported], [ErrChangedSinceImport] or [ErrRemovedName], if the import is not allowed to write the
+// identity. The methods named Imported fail in the same way. They return the present provenance, which is zero if the
+// identity would be created.
 
 // Import marks a user, a user group, a policy or a named key that comes from another store. It is zero for all others.
 type Import struct {

@@ -39,7 +39,7 @@ func (d durations) atMost(o durations) durations {
 }
 
 // end returns the time at which an identity loses a role. A person's key can outlast the login that created the key,
-// but each session and login of that key has the same maximum duration as any other.
+// but each session and login of that key has the same maximum duration as any other session or login.
 func (d durations) end(id *Identity) time.Time {
 	since := time.Unix(id.Since, 0).UTC()
 	switch {

@@ -299,7 +299,8 @@ func (u Users) findOwner(ctx context.Context, owner string, ring *keyring) (user
 	if ring.version.IsZero() || ring.belongsTo(user) {
 		return user, false, nil
 	}
-	// If a secret was rotated between the two reads, the user looks new. The keyring has then changed too.
+	// If a secret was rotated between the two reads, the user looks like a new user of the same name. A rotation also
+	// changes the keyring, so read the keyring again.
 	switch again, err := u.readKeyring(ctx, owner); {
 	case err != nil:
 		return nil, false, err
@@ -316,7 +317,8 @@ func (u Users) Keys(ctx context.Context, owner string) ([]Key, error) {
 	return u.lister().listKeys(ctx, owner)
 }
 
-// lister returns a resolver for one listing. Its clock stands still, so it reads each role and provider only once.
+// lister returns a resolver for one listing. The resolver's time is fixed, so it reads each role and provider only
+// once.
 func (u Users) lister() resolver {
 	return resolver{Directory: &Directory{users: u, reader: u.withWitnesses(), records: newRecordCaches()}, now: time.Now()}
 }

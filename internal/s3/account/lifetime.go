@@ -17,7 +17,8 @@ type formerID struct {
 // maxFormerIDs limits the former IDs of a role. The oldest ID is dropped first.
 const maxFormerIDs = 32
 
-// keepFormerIDs lets the grants of old last for the duration of old, although the role has a new ID.
+// keepFormerIDs records the IDs of old, the previous state of the role, in r. Grants made under those IDs then stay
+// valid, with their original durations.
 func (r *Role) keepFormerIDs(old *Role) {
 	keep := func(id string, d durations) formerID { return formerID{id, d.stored(d.key != d.session)} }
 	r.former = []formerID{keep(old.ID, old.durations())}

@@ -10,9 +10,9 @@ import (
 
 // ResolveLogin is like [Directory.Resolve] for a console login that ends at the given time.
 //
-// A later login can take a role from this login only if the person's history lists that role. Release 0.5.0 kept no
-// history, so its login may hold a role that the person is known to have lost. The [Client] of such a login expires
-// with the login, and so do the keys, sessions and links that the client creates.
+// A later login can revoke a role of this login only if the person's history lists that role. Release 0.5.0 kept no
+// history, so a login made under that release may hold a role that the person is known to have lost. The [Client] of
+// such a login expires with the login, and so do the keys, sessions and links that the client creates.
 func (b *Directory) ResolveLogin(ctx context.Context, id Identity, ends, now time.Time) (*Client, error) {
 	c, err := b.Resolve(ctx, id, now)
 	if err != nil || id.Provider == "" || id.KeyID != "" || !ends.Before(latest(c.Expires, c.keyEnd)) { // A key needs no history to lose its roles.

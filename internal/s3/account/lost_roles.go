@@ -54,8 +54,8 @@ func (o observation) asOf() int64 {
 	return min(o.person.AsOf.Unix(), o.id.Since) // The provider's clock may be ahead.
 }
 
-// isNewLoss reports whether the person lacks a held role. A token counts only once for each role, because the role stays in
-// Held, and every later token would show the same loss.
+// isNewLoss reports whether the observation shows that the person has lost a role that is listed in Held. A token
+// counts only once for each role, because the role stays in Held, and every later token would show the same loss.
 func (h *history) isNewLoss(o observation) bool {
 	return slices.ContainsFunc(h.Held, func(role string) bool {
 		at, isKnown := h.Lost[role]
@@ -98,7 +98,7 @@ func (h *history) noteHeld(o observation) (changed bool) {
 	return changed
 }
 
-// dropRoles takes the roles that a person lacks from the person's keys. It reports whether a key has changed.
+// dropRoles removes from a person's keys the roles that the person has lost. It reports whether a key has changed.
 func (r *keyring) dropRoles(o observation) (changed bool) {
 	newest := o.person.Login && !o.late // A program may send an old token.
 	for _, k := range r.Keys {
@@ -133,9 +133,9 @@ func (u Users) storeObservation(ctx context.Context, o observation) (lost bool, 
 	return lost || isNewLoss, errors.Join(err, historyErr)
 }
 
-// updateHistory stores an observation in the person's history. It reports whether the observation shows a new loss, even if
-// it fails. Only such a write may use the room that full disks keep for revocations, because the person can cause any
-// number of the other writes.
+// updateHistory stores an observation in the person's history. It reports whether the observation shows a new loss,
+// even if it fails. Only such a write may use the space that full disks reserve for revocations, because a person can
+// trigger any number of writes that show no new loss.
 func (u Users) updateHistory(ctx context.Context, o observation) (isNewLoss bool, err error) {
 	note := func(h *history, _ foci.Version) (table.Action, error) {
 		found := h.noteLosses(o)
@@ -160,9 +160,10 @@ func (u Users) updateHistory(ctx context.Context, o observation) (isNewLoss bool
 // ErrLossNotStored is the cause of a refused login or token. Its kind is NotReady.
 var ErrLossNotStored = errors.New("the person has lost a role, and the cluster cannot take that role from the person's earlier keys and sessions")
 
-// noteLostRoles takes the roles that a person lacks from the person's earlier access. After a failure, the server keeps
-// trying in the background. A server that restarts forgets those attempts, so a login that has found a lost role
-// also fails, and the person must log in again. Other logins succeed, because they must work on full disks.
+// noteLostRoles removes the roles that a person has lost from the person's earlier keys, logins and sessions. After a
+// failure, the server keeps trying in the background. A server that restarts forgets those attempts, so a login that
+// has found a lost role also fails, and the person must log in again. Other logins succeed, because they must work on
+// full disks.
 func (b *Directory) noteLostRoles(ctx context.Context, o observation) error {
 	if !o.person.Login && len(o.person.Lacks) == 0 {
 		return nil

@@ -23,10 +23,11 @@ type observationQueue struct {
 	users Users
 
 	mu      sync.Mutex
-	pending map[string]observation // pending is indexed by the owner and the lacking roles, and nil without a goroutine; guarded by mu
+	pending map[string]observation // pending is keyed by owner and lost roles. It is nil unless the goroutine runs. mu guards it.
 }
 
-// add queues an observation, unless the queue is full or has a later observation of the same kind.
+// add queues an observation, unless the queue is full or has a later observation with the same owner and the same lost
+// roles.
 func (q *observationQueue) add(o observation) {
 	key := o.id.Owner() + " " + strings.Join(slices.Sorted(slices.Values(o.person.Lacks)), " ")
 	o.late = true
@@ -56,7 +57,7 @@ func (q *observationQueue) run() {
 				continue // A full disk may still have room for the new losses in the batch.
 			}
 			if err != nil {
-				break // The others would probably fail too. The next round has another random order.
+				break // The remaining observations would probably fail too. The next round uses another random order.
 			}
 			q.remove(key, o)
 		}

@@ -7,9 +7,9 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Release 0.5.0 could not read a role that has a policy. It therefore left a removed user on such a role, and could then add
-// another user of the same name. The role stores the origin of each of its users, so that the new user does not inherit
-// the role.
+// Release 0.5.0 could not read a role that has a policy. When that release removed a user, it therefore left the user's
+// name in such a role, and it could later create another user of the same name. The role stores the origin of each of
+// its users, so that the new user does not inherit the role.
 
 // admits reports whether a user may assume the role.
 func (r *Role) admits(user *User) bool {
