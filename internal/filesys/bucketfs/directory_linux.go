@@ -147,7 +147,7 @@ func (fs *fileSystem) listPage(ctx context.Context, prefix, after string) (page 
 	return page, asked, err
 }
 
-// isMarker reports whether an object only makes its directory exist, and so needs no file.
+// isMarker reports whether an object is a directory marker, which is not shown as a file.
 func isMarker(key string, size int64) bool { return size == 0 && strings.HasSuffix(key, "/") }
 
 // isShadowed reports whether item i of a page is an object that has the name of a directory.

@@ -19,8 +19,9 @@ import (
 type diskState struct {
 	info   client.Info
 	permit *diskcache.Permit // permit confirms that the mount may still read the object.
-	// content is the whole object if it fits in one slot. An open in the cluster also holds that much content, so
-	// such a file stays readable in both cases after its version has been reclaimed.
+	// content is the whole object if it fits in one slot. An object that is opened in the cluster holds the same amount
+	// in memory. A small file therefore stays readable after its version has been reclaimed, whether it was opened from
+	// the disk cache or from the cluster.
 	content []byte
 
 	mu        sync.Mutex // guards the fields below
@@ -86,8 +87,8 @@ func (f *file) mayStore(ctx context.Context) (bool, error) {
 	return f.fs.mayCache(encrypted), nil
 }
 
-// openCached opens the current version of an object if that is the version of e, and if the disk cache has its first
-// slot. Otherwise openCached returns nil. Unlike an open in the cluster, it transfers no content.
+// openCached opens e if e is still the current version of its object and the disk cache has its first slot. Otherwise
+// openCached returns nil. Unlike opening the object in the cluster, it transfers no content.
 func (fs *fileSystem) openCached(ctx context.Context, e *entry) *file {
 	if e.size == 0 || !fs.mayCache(false) {
 		return nil

@@ -16,7 +16,7 @@ type identity struct {
 	key     string       // key ends in a slash for a directory, and is empty for the root.
 	isFile  bool         // isFile distinguishes an object whose key ends in a slash from its directory.
 	written foci.Version // written is when the content last changed. It is zero for a directory.
-	size    int64        // size reveals an append that an earlier release has stored, which leaves written unchanged.
+	size    int64        // size detects appends by earlier releases, which do not update written.
 }
 
 // entry describes a file or a directory. It never changes.
@@ -90,10 +90,10 @@ func (t *inodeTable) remember(parent uint64, e entry) uint64 {
 	n := t.byIdentity[e.identity]
 	if n == nil {
 		t.lastID++
-		e.key, e.name = strings.Clone(e.key), strings.Clone(e.name) // They may share their memory with a whole page.
+		e.key, e.name = strings.Clone(e.key), strings.Clone(e.name) // Substrings could keep a whole listing page in memory.
 		n = &inode{entry: e, id: t.lastID}
 		t.byID[n.id], t.byIdentity[n.identity] = n, n
-		// Inodes that are in use stay in the table, so do not scan the table for each new inode.
+		// Inodes in use can keep the table above its limit, so do not start a scan for every new inode.
 		if len(t.byID) > t.limit && t.lastID%uint64(t.limit/8+1) == 0 {
 			select {
 			case t.full <- struct{}{}:

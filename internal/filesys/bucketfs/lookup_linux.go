@@ -128,8 +128,8 @@ func (fs *fileSystem) hasKeys(ctx context.Context, prefix string) (found bool, e
 	return found, err
 }
 
-// fillEntry hands an entry to the kernel, which may cache it until the attribute timeout has passed
-// since the cluster was asked.
+// fillEntry passes an entry to the kernel. The kernel may cache the entry for the attribute timeout, counted from the
+// request to the cluster.
 func (fs *fileSystem) fillEntry(out *fuse.EntryOut, parent uint64, e entry, asked time.Time) {
 	out.NodeId = fs.inodes.remember(parent, e)
 	out.SetEntryTimeout(max(fs.opts.AttrTimeout-time.Since(asked), 0))

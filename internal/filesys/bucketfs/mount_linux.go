@@ -24,8 +24,7 @@ type Options struct {
 	// AttrTimeout is how long the kernel may cache the result of a lookup. Zero means one second, and a
 	// negative value disables caching.
 	AttrTimeout time.Duration
-	// MaxStale, if not 0, is how long ago the version that an open returns may have been replaced. It replaces
-	// AttrTimeout.
+	// MaxStale, if not 0, lets an open return a version that was replaced up to that long ago. It replaces AttrTimeout.
 	MaxStale time.Duration
 	// CacheBytes limits the memory for read-ahead of all open files. Zero means DefaultCacheBytes.
 	CacheBytes int64
@@ -95,7 +94,7 @@ type fileSystem struct {
 	files   handles[*file]
 	dirs    handles[*directory]
 	reopens reopens
-	permit  *diskcache.Permit   // permit ends the opens of openRecent when the mount has lost its rights.
+	permit  *diskcache.Permit   // permit makes openRecent fail once the mount has lost its rights.
 	memory  *semaphore.Weighted // memory limits the bytes that are read ahead.
 
 	usage                               atomic.Pointer[client.Usage] // usage is the last known usage of the bucket.

@@ -15,14 +15,14 @@ const (
 	longTag = "%long%" // longTag precedes the start of a long component, a percent sign and a hash of the component.
 
 	longStart = 200 // longStart limits the bytes of a long component that its name shows.
-	longHash  = 16  // longHash is the size of the hash in bytes. It is too large for a search for collisions.
+	longHash  = 16  // longHash is the size of the hash in bytes. The hash is long enough that nobody can find a collision.
 
 	// reservedName is a name in the top directory whose lookups go-fuse handles itself.
 	reservedName = ".go-fuse-epoll-hack"
 )
 
-// nameOf returns the name of a component in the directory with the given prefix. shadowed reports that the component
-// belongs to an object whose name a directory has taken.
+// nameOf returns the name of a component in the directory with the given prefix. shadowed reports that the component is
+// an object and that a directory has the same name.
 func nameOf(prefix, component string, shadowed bool) string {
 	name, isDir := strings.CutSuffix(component, "/")
 	tag := fileTag
@@ -40,7 +40,7 @@ func nameOf(prefix, component string, shadowed bool) string {
 	return fmt.Sprintf("%s%s%%%x", longTag, start, hash[:longHash])
 }
 
-// isPlain reports whether a name in the directory with the given prefix stands for itself.
+// isPlain reports whether a name needs no escaping in the directory with the given prefix.
 func isPlain(prefix, name string) bool {
 	switch {
 	case name == "", name == ".", name == "..", len(name) > maxName:

@@ -17,8 +17,8 @@ func (fs *fileSystem) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.Op
 	return fs.serve("open", cancel, in.Pid, func(ctx context.Context) error {
 		e := fs.inodes.get(in.NodeId)
 		f, err := fs.openCurrent(ctx, in.NodeId, e)
-		// The kernel repeats an open only once after ESTALE. The lookup before the repetition began during
-		// the same system call, so its version is recent enough even if the object has changed again.
+		// The kernel repeats an open only once after ESTALE. It looks the name up again within the same system call, so
+		// the version from that lookup is recent enough even if the object has changed again.
 		if repeated := fs.reopens.note(in.Pid, e.key, err == syscall.ESTALE); repeated {
 			f, err = fs.openVersion(ctx, e, e.selection())
 		}

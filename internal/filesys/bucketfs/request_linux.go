@@ -24,7 +24,7 @@ func (fs *fileSystem) serve(op string, interrupt <-chan struct{}, thread uint32,
 	start, call := time.Now(), fs.opts.Calls.Begin(calltrace.Request{Op: op, PID: thread})
 	ctx, cancel := context.WithCancel(fs.ctx)
 	defer cancel()
-	// The delay saves fast operations a goroutine.
+	// Start watching for signals only after a delay, so that a fast operation needs no extra goroutine.
 	defer time.AfterFunc(fusecall.SignalPoll, func() {
 		call.WaitsFor(mount.Wait{Kind: mount.WaitCluster})
 		select {
@@ -52,7 +52,7 @@ func (fs *fileSystem) serve(op string, interrupt <-chan struct{}, thread uint32,
 
 // errnoOf returns the errno that a program receives for err.
 func errnoOf(err error) syscall.Errno {
-	if errno, ok := err.(syscall.Errno); ok || err == nil { // A wrapped errno belongs to a connection.
+	if errno, ok := err.(syscall.Errno); ok || err == nil { // Do not unwrap: a wrapped errno comes from a socket.
 		return errno
 	}
 	switch foci.KindOf(err) {

@@ -39,7 +39,7 @@ type Record struct {
 	PID     uint32        `json:"pid,omitempty"` // PID is the calling thread.
 	Latency time.Duration `json:"latency_ns,omitempty"`
 	Errno   syscall.Errno `json:"errno,omitempty"`
-	// Wait is what the call waits for, or has waited for the longest. WaitText also names the holder.
+	// Wait is the reason for the call's current wait, or else for its longest wait. WaitText also names the holder.
 	Wait     mount.WaitKind `json:"wait,omitempty"`
 	WaitText string         `json:"wait_text,omitempty"`
 	Dropped  uint64         `json:"dropped,omitempty"`
@@ -121,7 +121,7 @@ func (r *reader) offer(s *sample) {
 	if s.age < r.minimum {
 		return
 	}
-	if len(r.records) < backlog { // A full queue does not need the path.
+	if len(r.records) < backlog { // If the queue is full, save the cost of finding the path.
 		select {
 		case r.records <- s.record(Done):
 			return

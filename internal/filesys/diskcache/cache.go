@@ -79,9 +79,9 @@ type disk interface {
 
 // occupancy describes the disk after a write.
 type occupancy struct {
-	known   bool  // known reports that the write has got far enough to set the other fields.
+	known   bool  // known reports whether the other fields are set. A write may fail before it sets them.
 	used    int64 // used is the space of all entries.
-	room    int64 // room is how much space the size limit and the disk's other files leave for entries.
+	room    int64 // room is the space available for entries, given the size limit and the disk's other files.
 	evicted int64
 }
 
@@ -167,8 +167,8 @@ func (c *Cache) Stats() Stats {
 	return c.stats
 }
 
-// Get returns the content from start on, or nil after a miss. The content reaches at least the offset need, and at most
-// the offset end. A result that stops before end says nothing about the content's length. The caller owns the buffer.
+// Get returns the content from start on, or nil after a miss. The result ends between the offsets need and end. If it
+// ends before end, the key may still have more content. The caller owns the buffer.
 func (c *Cache) Get(key Key, start, need, end int) *buffer.Buffer {
 	var data *buffer.Buffer
 	if isRange(start, end) && c.responsive() {

@@ -1,10 +1,10 @@
 // Package diskcache keeps immutable content in a local directory, so that mounts need not fetch it again.
 // It needs Linux.
 //
-// The caller names content by a [Key], which must never name other bytes, unless it names a [Cache.Label].
-// Each key has one sparse file, an entry, that consists of slots at fixed offsets. A slot holds up to [SlotSize] bytes
-// after a header with their length and a checksum. The checksum also covers the key and the slot's position. These
-// invariants follow:
+// The caller identifies content by a [Key]. A key must always refer to the same bytes, unless it is the key of a
+// [Cache.Label]. Each key has one sparse file, called an entry, that consists of slots at fixed offsets. A slot holds
+// up to [SlotSize] bytes after a header with their length and a checksum. The checksum also covers the key and the
+// slot's position. These invariants follow:
 //
 //  1. A slot that is torn, truncated, damaged or copied from elsewhere is a miss. Readers therefore take no lock, and
 //     writers need no fsync.
@@ -17,6 +17,6 @@
 //
 // Every operation opens the directory again and checks its owner, so the directory may be deleted at any time.
 //
-// Goroutines: one writes, and each read has its own. A goroutine that waits for a hung disk outlives [Cache.Close].
-// The package's locks are never nested.
+// One goroutine performs all writes, and each read runs on its own goroutine. A goroutine that waits for a hung disk
+// outlives [Cache.Close]. The package's locks are never nested.
 package diskcache

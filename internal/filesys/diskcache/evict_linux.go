@@ -20,7 +20,7 @@ const (
 
 var errFull = errors.New("the disk is full")
 
-// ledger is the usage of a cache whose lock the process holds.
+// ledger holds the content of the usage file while this process has the file locked.
 type ledger struct {
 	usage
 	root    int // root is the cache's directory.
@@ -106,7 +106,7 @@ func (l *ledger) makeRoom(ctx context.Context, need, limit int64) error {
 func (l *ledger) diskRoom() int64 {
 	var st unix.Statfs_t
 	if unix.Fstatfs(l.root, &st) != nil || st.Blocks == 0 {
-		return math.MaxInt64 // A write shows whether there is space.
+		return math.MaxInt64 // The free space is unknown, so let the write try.
 	}
 	unit := int64(st.Bsize)
 	reserve := min(int64(st.Blocks)*unit/reserveShare, maxReserve)
@@ -131,7 +131,8 @@ func (l *ledger) evict(ctx context.Context, target int64) error {
 		if excess <= 0 || len(sample) == 0 {
 			break
 		}
-		// Delete the sample's share of the excess, but at least enough to justify the cost of the listing.
+		// Delete a part of the excess in proportion to the sample's size, but at least enough to justify the cost of
+		// the listing.
 		goal := max(sampled/evictionShare, int64(float64(excess)*float64(sampled)/float64(l.total())))
 		if err := l.deleteOldest(sample, goal); err != nil {
 			return err

@@ -8,8 +8,8 @@ import (
 // permitLifetime is how long one response of the cluster allows a reader to use the cache.
 const permitLifetime = time.Second
 
-// Permit limits how long a reader that has lost its rights can use cached content. It repeats a request that needs
-// those rights. A Permit is safe for concurrent use.
+// Permit limits how long a reader that has lost its rights can use cached content. It checks the rights by periodically
+// repeating a request that needs them. A Permit is safe for concurrent use.
 type Permit struct {
 	request func(context.Context) error
 	lock    chan struct{} // lock guards the fields below. It is held during the request.

@@ -39,8 +39,9 @@ func requireCatalog(ctx context.Context, c *client.Client, bucket string) (fsfor
 	return catalog, err
 }
 
-// editSchedule changes the catalog by compare-and-set, and returns the result. It needs no session, because edit
-// must change only the schedule and the attempts. After an unknown outcome, edit may see its own change.
+// editSchedule changes the catalog by compare-and-set, and returns the result. It needs no session, because edit must
+// change only the schedule and the attempts. If the outcome of a write is unknown, edit runs again and may find that
+// its change has already been applied.
 func editSchedule(ctx context.Context, c *client.Client, bucket string, edit func(*fsformat.Catalog)) (fsformat.Catalog, error) {
 	const maxWrites = 8
 	var failure error

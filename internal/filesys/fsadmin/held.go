@@ -18,13 +18,13 @@ import (
 )
 
 const (
-	// flushWait is how long a mount usually needs to bring a deletion into its journal.
+	// flushWait is how long a mount usually takes to write a deletion to its journal.
 	flushWait = 250 * time.Millisecond
 	// parallelPages is how many pages are read at a time.
 	parallelPages = 64
 )
 
-// garbage holds the generation in which each item became unreachable.
+// garbage maps each item to the generation in which the item became unreachable.
 type garbage[ID comparable] map[ID]fsformat.Generation
 
 // add records items. The content of a deleted file is listed again when the file leaves the trash, so the lowest
@@ -59,7 +59,7 @@ func newHeldSpace(c *client.Client, bucket string) *heldSpace {
 	}
 }
 
-// countGarbage charges everything that has become unreachable.
+// countGarbage charges the size of each unreachable object to the snapshots that need it.
 func (h *heldSpace) countGarbage(ctx context.Context) error {
 	for _, step := range []func(context.Context) error{h.readGarbage, h.expandFiles, h.countPages, h.countBlocks} {
 		if err := step(ctx); err != nil {
@@ -84,8 +84,8 @@ func (h *heldSpace) charge(size int64, below fsformat.Generation, needs func(*fs
 	}
 }
 
-// readGarbage reads the lists in the order in which garbage moves through them. It first lets the mounts flush, so
-// that the result includes a file that the user has just deleted.
+// readGarbage reads the journals, the trash and the held lists, in that order, because garbage moves through them in
+// that order. It first lets the mounts flush, so that the result includes a file that the user has just deleted.
 func (h *heldSpace) readGarbage(ctx context.Context) error {
 	wait.For(ctx, flushWait)
 	for _, prefix := range []string{fsformat.JournalPrefix, fsformat.TrashPrefix, fsformat.HeldPrefix} {
@@ -197,7 +197,8 @@ func (h *heldSpace) readPages(ctx context.Context, ids iter.Seq[fsformat.PageID]
 	return eg.Wait()
 }
 
-// countBlocks takes the sizes of the unreachable blocks from a listing that skips the runs of other blocks.
+// countBlocks lists the bucket to get the sizes of the unreachable blocks. The listing skips ahead over the other
+// blocks.
 func (h *heldSpace) countBlocks(ctx context.Context) error {
 	var keys []string
 	for b := range h.blocks {

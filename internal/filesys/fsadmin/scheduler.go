@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// checkInterval is the average time between two checks of a file system, by all nodes together.
+	// checkInterval is the average time between two checks of a file system, counting the checks of all nodes.
 	checkInterval = 5 * time.Second
 	// sweepChecks is the number of checks per call of Sweep.
 	sweepChecks = 24

@@ -17,7 +17,7 @@ const (
 	sessionEndTimeout = 5 * time.Second
 )
 
-// withSession calls f with a writable volume. The purpose stands in for the mount point in the list of mounts.
+// withSession calls f with a writable volume. The list of mounts shows purpose in place of a mount point.
 func withSession(ctx context.Context, c *client.Client, bucket, purpose string, f func(*volume.Volume) error) error {
 	opening, cancel := context.WithTimeout(ctx, snapshotPatience)
 	defer cancel()
@@ -59,7 +59,7 @@ func RemoveSnapshots(ctx context.Context, c *client.Client, bucket string, names
 	return withSession(ctx, c, bucket, "(foci fs snapshot rm)", func(v *volume.Volume) error { return v.RemoveSnapshots(ctx, names...) })
 }
 
-// Snapshot describes a named snapshot. Its sizes are those of one replica, and leave out what the live files use.
+// Snapshot describes a named snapshot. Its sizes count one replica, and exclude the data that the live files use.
 type Snapshot struct {
 	Name      string    `json:"name"`
 	Created   time.Time `json:"created"`

@@ -83,7 +83,7 @@ type checker struct {
 
 	// writers holds the block prefixes of the sessions that had stored a block before the freeze.
 	writers map[string]bool
-	// lastSession is the highest session that a page number or a block in use names.
+	// lastSession is the highest session ID that appears in a page number or in the ID of a used block.
 	lastSession fsformat.SessionID
 
 	files map[fsformat.Ino]file
@@ -107,7 +107,7 @@ type checker struct {
 	unlistedBlocks []fsformat.BlockID
 }
 
-// pageState says what the check has found out about a stored page.
+// pageState records how a stored page is used, as far as the check knows.
 type pageState uint8
 
 const (

@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// controlObjects has a decoder for each kind of object that starting a session or a freeze may read.
+// controlObjects has a decoder for each kind of object that may be read when a session or a freeze starts.
 var controlObjects = []struct {
 	prefix string
 	decode func([]byte) error

@@ -38,8 +38,8 @@ func (c *checker) isRunning(id fsformat.SessionID) bool {
 	return ok && s.State < fsformat.Recovered || c.snap.Damaged[id.Key()] != nil
 }
 
-// isSettled reports whether the snapshot is enough to tell if a block is leaked. A block that is not
-// settled may belong to a change after the freeze, or may still be deleted by its session's cleanup.
+// isSettled reports whether the copied metadata is enough to decide that a block is leaked. A block that is not settled
+// may belong to a change after the freeze, or may still be deleted by its session's cleanup.
 func (c *checker) isSettled(b fsformat.BlockID) bool {
 	if s, ok := c.snap.Sessions[b.Session]; ok {
 		return s.State == fsformat.Swept || b.Seq < s.NextBlock
@@ -47,7 +47,7 @@ func (c *checker) isSettled(b fsformat.BlockID) bool {
 	return c.writers[b.Session.BlockPrefix()] && !c.isRunning(b.Session)
 }
 
-// findLeakedPages sorts the pages that the tree does not need into trash and leaks.
+// findLeakedPages classifies each page that the tree does not need as trash or as a leak.
 func (c *checker) findLeakedPages() {
 	for _, id := range slices.SortedFunc(maps.Keys(c.pages), fsformat.PageID.Compare) {
 		state := c.pages[id]
@@ -198,8 +198,8 @@ func (c *checker) emptyTrash() error {
 	return nil
 }
 
-// trashLeaks lists in the trash the leaks that cannot be deleted directly. Removing an inode needs the lease of its
-// page, and an unlisted block must wait for the snapshots from before the check.
+// trashLeaks moves leaks to the trash if they cannot be deleted directly. Removing an inode needs the lease of its
+// page. A block in unlistedBlocks must stay until the snapshots from before the check have been removed.
 func (c *checker) trashLeaks() error {
 	const perList = 4096
 	var lists []fsformat.Garbage

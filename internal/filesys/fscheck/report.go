@@ -50,8 +50,8 @@ type Report struct {
 	Bytes       int64 `json:"bytes"`  // Bytes is the total size of those files.
 	Blocks      int64 `json:"blocks"` // Blocks counts the blocks of those files.
 
-	// SparseBlocks counts the blocks of which holes or overwrites have left a large part unused. UnusedBytes is the
-	// total size of those parts.
+	// SparseBlocks counts the blocks that have a large unused part because of holes or overwrites. UnusedBytes is the
+	// total size of the unused parts.
 	SparseBlocks int64 `json:"sparse_blocks"`
 	UnusedBytes  int64 `json:"unused_bytes"`
 
@@ -65,8 +65,8 @@ type Report struct {
 	SnapshotBlocks int64 `json:"snapshot_blocks"`
 	SnapshotBytes  int64 `json:"snapshot_bytes"`
 
-	// The leak counts describe what neither the tree nor the trash accounts for. In a damaged file
-	// system, they may include parts of the damaged files.
+	// The leak counts describe the objects that are in neither the tree nor the trash. In a damaged file system, they
+	// may include parts of the damaged files.
 	LeakedBlocks int64 `json:"leaked_blocks"`
 	LeakedBytes  int64 `json:"leaked_bytes"` // LeakedBytes is the total size of the leaked blocks.
 	LeakedPages  int64 `json:"leaked_pages"`

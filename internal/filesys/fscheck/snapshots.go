@@ -39,8 +39,8 @@ type snapshotChecker struct {
 	lacks  map[fsformat.Generation]string     // lacks holds the key of one missing object for each incomplete snapshot.
 }
 
-// checkSnapshots verifies the named snapshots. It skips them if the tree is damaged, because it relies on the objects
-// that they share with the tree.
+// checkSnapshots verifies the named snapshots. It skips them if the tree is damaged, because it assumes that the
+// objects shared with the tree are intact.
 func (c *checker) checkSnapshots() {
 	var all snapshotSet
 	for _, s := range c.snap.Catalog.Visible() {

@@ -13,7 +13,7 @@ import (
 type directory struct {
 	nlink  uint32
 	size   int64
-	parent fsformat.Ino // parent is as the inode records it.
+	parent fsformat.Ino // parent is the parent directory that the inode records.
 
 	reached bool
 	// in and name identify the entry through which the walk reached the directory. in is 0 if a walk
@@ -170,7 +170,7 @@ func (c *checker) checkDirectoryEntry(dir fsformat.Ino, name string, e fsformat.
 		if d.parent != dir {
 			c.entryProblem(WrongParent, dir, name, e, page, "the directory's parent is inode %d, but its entry is in inode %d", d.parent, dir)
 		}
-		d.reached, d.in, d.name = true, dir, strings.Clone(name) // The name would keep its page in memory.
+		d.reached, d.in, d.name = true, dir, strings.Clone(name) // Copy the name, or it would keep its page in memory.
 		return true
 	}
 	return false

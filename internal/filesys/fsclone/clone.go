@@ -3,8 +3,8 @@
 // [Clone] takes these steps:
 //
 //  1. Copy the source's metadata with package fscopy, whose snapshot keeps the blocks.
-//  2. Create the bucket, or remove the objects that an interrupted call has left and that the copy does not need.
-//  3. Copy the missing blocks, and confirm that the snapshot has lasted.
+//  2. Create the bucket. If an interrupted call has created it, remove the objects that the copy does not need.
+//  3. Copy the missing blocks, and confirm that the snapshot still exists.
 //  4. Store the pages, set the quota, and store the superblock.
 //
 // A file system without a superblock cannot be mounted, so a partial clone is never used. The package starts goroutines
@@ -93,14 +93,16 @@ func (k *cloner) run(ctx context.Context) error {
 	if err == nil {
 		err = k.copyContent(ctx, tree.Blocks)
 	}
-	// A removal of the snapshot takes precedence over other errors, because it causes them. The copy may then also lack pages.
+	// If the snapshot has been removed, report the removal instead of the errors that it causes. The copy may then also
+	// lack pages.
 	if err = cmp.Or(k.copy.Release(ctx), err); err != nil {
 		return err
 	}
 	if err := k.storeMetadata(ctx, tree); err != nil {
 		return err
 	}
-	// The quota comes last, because the source may have exceeded an equal quota by a few seconds of writes.
+	// Set the quota last. The source may exceed its own quota by a few seconds of writes, and would then not fit under
+	// the same quota.
 	if k.options.Quota != nil {
 		if err := k.client.SetBucket(ctx, k.bucket, client.BucketSettings{Quota: k.options.Quota, Why: why}); err != nil {
 			return err

@@ -18,7 +18,7 @@ import (
 
 // Options are the settings of [Take].
 type Options struct {
-	// Purpose, such as "(foci backup)", stands in for the mount point in the list of mounts.
+	// Purpose, such as "(foci backup)", is shown in place of a mount point in the list of mounts.
 	Purpose string
 	// Patience is how long to wait for the mounts or the cluster, in addition to the wait for a silent
 	// mount. Zero means 2 minutes.
@@ -202,8 +202,8 @@ func (s *Copy) Read(key string) ([]byte, error) {
 // Version returns the version of a copied object.
 func (s *Copy) Version(key string) foci.Version { return s.objects[key].version }
 
-// ErrDisowned is the error for a page that a delayed writer stored after the page had been deleted.
-// The file system treats such a page as missing.
+// ErrDisowned is the error for a deleted page that a delayed write has stored again. The file system treats such a page
+// as missing.
 var ErrDisowned error = &foci.Error{Kind: foci.NotFound, Msg: "the page is a leftover of a recovered session"}
 
 // Page returns a decoded page. It fails like [Copy.Read], with Corrupt if the page is malformed,

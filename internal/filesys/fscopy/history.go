@@ -28,11 +28,13 @@ type History struct {
 
 	copy *Copy
 	tree Tree
-	// snapshots holds the named snapshots that outlasted step 1, oldest first. The fields below refer to its indexes.
+	// snapshots holds the named snapshots that still existed after step 1, oldest first. The fields below identify a
+	// snapshot by its index in this slice.
 	snapshots []fsformat.Snapshot
 	pages     map[fsformat.PageID]*big.Int // pages has a bit for each snapshot that needs the page.
 	damaged   big.Int                      // damaged has a bit for each snapshot that lacks a page.
-	// held holds the blocks that only snapshots need. A block that has left the files never returns to them.
+	// held holds the blocks that only snapshots need. The files never use a block again after they have dropped it, so
+	// the snapshots that need a block form one interval.
 	held map[fsformat.BlockID]interval
 }
 
@@ -96,10 +98,10 @@ func (h *History) Needs(id fsformat.BlockID) bool {
 // maxNesting is more than the longest chain of pages that list each other. Only a malformed page can form a cycle.
 const maxNesting = fsformat.MaxDepth + 2
 
-// endless is the end of the span of a page's current rows.
+// endless is the upper bound in the span of a page's current version.
 const endless = math.MaxUint32
 
-// spanAt returns the span of the version of a page that a snapshot reads.
+// spanAt finds the page version that a snapshot reads, and returns that version's span.
 func (s *Copy) spanAt(id fsformat.PageID, snapshot fsformat.Generation) (span fsformat.Span, existed bool) {
 	p := s.headers[id]
 	if p == nil {
@@ -115,7 +117,7 @@ func (s *Copy) spanAt(id fsformat.PageID, snapshot fsformat.Generation) (span fs
 	return p.Saved[at], true
 }
 
-// keyOfVersion returns the key of the object that holds the version of a page with a span.
+// keyOfVersion returns the object key of the page version that has the given span.
 func keyOfVersion(id fsformat.PageID, span fsformat.Span) string {
 	if span.To == endless {
 		return id.Key()

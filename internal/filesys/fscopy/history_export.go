@@ -28,11 +28,12 @@ const heldItems = 4096
 type version struct {
 	fsformat.Page
 	stored fsformat.Span // stored is the span of the object that the rows come from.
-	span   fsformat.Span // span covers the run. It is endless until the run has ended.
+	span   fsformat.Span // span covers the run. Its upper bound is endless until the run has ended.
 }
 
-// Export is like [Copy.Export], but the restored file system has the snapshots that have outlasted the copy. If a snapshot
-// was removed after [Copy.History], the restored file system frees that snapshot's objects, as after any removal.
+// Export is like [Copy.Export], but the restored file system also has the snapshots that were not removed during the
+// copy. If a snapshot was removed after [Copy.History], the restored file system frees that snapshot's objects, as
+// after any removal.
 func (h *History) Export(ctx context.Context, each func(Object) error) error {
 	s := h.copy
 	if len(h.snapshots) == 0 {
@@ -198,7 +199,7 @@ func (h *History) versions(id fsformat.PageID) (all []version, err error) {
 				continue
 			}
 			last.span.To = last.stored.To
-			if last.stored.Contains(h.generation(i)) { // The stored version lasts, but it has become garbage in part or in full.
+			if last.stored.Contains(h.generation(i)) { // The stored version is still valid, but some or all of its rows are garbage.
 				last.span.To = h.generation(i-1) + 1
 			}
 		}
@@ -214,7 +215,7 @@ func (h *History) versions(id fsformat.PageID) (all []version, err error) {
 	return all, nil
 }
 
-// versionReader returns the content of one page in one snapshot after the other, and decodes each stored version once.
+// versionReader returns a page's content for each snapshot in turn. It decodes each stored version only once.
 type versionReader struct {
 	*History
 	id fsformat.PageID

@@ -124,8 +124,8 @@ func (s *Copy) KeyAt(id fsformat.PageID, snapshot fsformat.Generation) (string, 
 	return "", false
 }
 
-// releaseSnapshot removes the temporary snapshot. A removed snapshot never returns, so a snapshot that still exists has
-// protected all earlier reads.
+// releaseSnapshot removes the temporary snapshot. A removed snapshot never returns. If the snapshot still exists at
+// this point, it has therefore protected all earlier reads.
 func (s *Copy) releaseSnapshot(ctx context.Context) error {
 	catalog, err := s.CurrentCatalog(ctx)
 	if err != nil {
@@ -146,6 +146,6 @@ func (s *Copy) releaseSnapshot(ctx context.Context) error {
 	if err := s.removeSnapshot(ctx); err != nil {
 		return err
 	}
-	_ = s.call(ctx, "free the snapshot", (*mount.Call).FreeSnapshots) // The mounts free whatever this call leaves.
+	_ = s.call(ctx, "free the snapshot", (*mount.Call).FreeSnapshots) // The mounts free any objects that this call leaves behind.
 	return nil
 }

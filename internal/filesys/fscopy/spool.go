@@ -43,7 +43,7 @@ func (s *spool) add(data []byte) (_ span, err error) {
 		}
 	}
 	at := span{s.written + int64(len(s.tail)), length}
-	s.tail = slices.Grow(s.tail, length) // Seal would copy the whole tail for each object.
+	s.tail = slices.Grow(s.tail, length) // Otherwise Seal would copy the whole tail for each object.
 	s.tail = s.aead.Seal(s.tail, nil, data, nil)
 	return at, nil
 }

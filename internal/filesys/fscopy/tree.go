@@ -16,11 +16,11 @@ func CompareBlocks(a, b fsformat.BlockID) int {
 	return cmp.Or(cmp.Compare(a.Session, b.Session), cmp.Compare(a.Seq, b.Seq))
 }
 
-// Content is the part of a page that belongs to files and directories with names.
+// Content is the part of a page that belongs to files and directories that have not been unlinked.
 type Content struct {
 	Rows   []fsformat.Row
 	Blocks []fsformat.BlockID
-	Pages  []fsformat.PageID // Pages are the children of a directory page, or the map pages and own pages of files.
+	Pages  []fsformat.PageID // Pages lists a directory page's children, or the files' map pages and their unshared inode pages.
 }
 
 // IsTop reports whether a page is a top page, which means that no other page lists it in its [Content].
@@ -28,7 +28,7 @@ func IsTop(id fsformat.PageID) bool {
 	return id.Kind != fsformat.MapPage && id.Depth == 0
 }
 
-// ContentOf returns the content of a top page, or of a page in the content of another page.
+// ContentOf returns the content of a page. The page must be a top page, or be listed in the content of another page.
 func ContentOf(p *fsformat.Page) (c Content) {
 	if p.ID.Kind == fsformat.DirectoryPage {
 		if inode := p.Get(p.ID.Ino(0).RowKey(fsformat.InodeRow)); inode != "" && fsformat.DecodeInode(inode).Nlink == 0 {
@@ -126,7 +126,8 @@ func (s *Copy) addToTree(t *Tree, id fsformat.PageID) error {
 	return err
 }
 
-// holdsInodes reports whether a page is garbage as soon as it has no content.
+// holdsInodes reports whether a page is an inode page or the first page of a directory. Such a page is garbage as soon
+// as it has no content.
 func holdsInodes(id fsformat.PageID) bool {
 	return id.Kind == fsformat.InodePage || id.Kind == fsformat.DirectoryPage && id.Depth == 0
 }

@@ -14,8 +14,8 @@ import (
 // waitReportInterval is the time between two calls of [Options.Waiting]. A freeze that meets no problem ends sooner.
 const waitReportInterval = 3 * time.Second
 
-// waitReporter tells the caller which mount a freeze is waiting for. It calls the caller from its own goroutine,
-// because the state of a freeze is visible only under the volume's lock.
+// waitReporter reports which mount a freeze is waiting for. The state of a freeze is visible only under the volume's
+// lock, so waitReporter records the state there and runs the callback on its own goroutine.
 type waitReporter struct {
 	reason atomic.Pointer[string]
 }

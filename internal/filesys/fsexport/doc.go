@@ -8,10 +8,11 @@
 //
 // # Keys
 //
-// A key is the path of a regular file below the export's directory, which the export's user may read. A path has no key if
-// it is not a valid key of a bucket, or if one of its names is .snapshots or a symbolic link. A link would let the writers of
-// one directory publish the files of another, which a policy for a prefix protects. Every call resolves the path of the
-// export's directory again. The user has no supplementary groups, and the user 0 may read everything.
+// A key is the path of a regular file that is below the export's directory and that the export's user may read. A path
+// has no key if it is not a valid key of a bucket, or if one of its names is .snapshots or a symbolic link. Following
+// links would let the writers of one directory publish the files of another directory, bypassing a policy that protects
+// that directory's prefix. Every call resolves the path of the export's directory again. The user has no supplementary
+// groups, and the user 0 may read everything.
 //
 // # Errors
 //

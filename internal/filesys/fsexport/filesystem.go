@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// callTimeout ends a call of the machine, which would wait forever for a quorum.
+	// callTimeout limits each call of the mount's state machine, which would otherwise wait forever for a quorum.
 	callTimeout = 20 * time.Second
 	// maxHeldPages limits the pages that waiting calls keep in memory, beyond the page cache.
 	maxHeldPages = 64
@@ -36,7 +36,7 @@ type fileSystem struct {
 
 func openFileSystem(ctx context.Context, c *client.Client, name string, log *slog.Logger) (*fileSystem, error) {
 	fs := &fileSystem{name: name, client: c, pages: semaphore.NewWeighted(maxHeldPages), versions: map[string]foci.Version{}}
-	// The volume of a mirror's destination shows the snapshot that is the newest when the volume is opened.
+	// For a mirror's destination, a volume keeps showing the snapshot that was newest when the volume was opened.
 	var err error
 	for _, key := range [...]string{volume.ReplicaKey, fsformat.CatalogKey} {
 		if fs.versions[key], err = volume.ObjectVersion(ctx, c, name, key); err != nil {

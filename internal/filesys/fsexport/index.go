@@ -34,7 +34,8 @@ const (
 	entryCost, pageCost = 48, 512
 	// maxBuilds is how many multi-page directories a pool reads at a time, with parallelPages requests each.
 	maxBuilds, parallelPages = 2, 8
-	// tokensTimeout limits the wait for the change tokens. They need more nodes than a read does, and are optional.
+	// tokensTimeout limits the wait for the change tokens. Getting the tokens needs more nodes than reading the pages
+	// does, and the index can be built without them.
 	tokensTimeout = 5 * time.Second
 )
 
@@ -92,8 +93,8 @@ func newDirCache() *dirCache {
 	return d
 }
 
-// get returns the cached index of a directory, or an empty index. It reports whether the index has all changes that were
-// made before a time. The directory's node must have been read after that time.
+// get returns the cached index of a directory, or an empty index. It reports whether the index includes all changes
+// that were made before the time since. The caller must have read dir after that time.
 func (d *dirCache) get(fs *fileSystem, dir *node, since time.Time) (x *index, current bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -17,12 +17,13 @@ import (
 const (
 	// MaxItems is the largest number of items in a page.
 	MaxItems = 1000
-	// maxWork ends a page early if few of the names yield an item. A name costs one unit, and visitCost more if it needs
-	// requests of its own.
+	// maxWork ends a page early if few of the names yield an item. Each name counts as one unit of work, plus visitCost
+	// units if the name needs its own requests.
 	maxWork, visitCost = 50_000, 10
 	// pagesPerCall is how many inode pages a listing reads at a time.
 	pagesPerCall = 16
-	// afterAll sorts after the rest of every key when it is appended to a prefix, because UTF-8 does not use this byte.
+	// afterAll is a byte that UTF-8 does not use. A prefix followed by afterAll therefore sorts after every key with
+	// that prefix.
 	afterAll = "\xff"
 )
 
@@ -157,8 +158,9 @@ func (l *lister) isPassed(key string) bool {
 	return key <= l.position
 }
 
-// nextBatch returns the next entries of a directory that follow the entry last. A batch ends with the first entry that may
-// yield any number of items, or may make the walk skip the entries after it.
+// nextBatch returns the next entries of a directory that follow the entry last. A batch ends at the first directory
+// that the walk may have to enter, because that directory may yield any number of items. It also ends at the first file
+// that has a common prefix, because the walk may then skip the entries after that file.
 func (l *lister) nextBatch(ctx context.Context, dir *node, base, last string) ([]entry, error) {
 	x, err := l.dirs.load(ctx, l.fs, dir, l.began)
 	if err != nil {
@@ -253,7 +255,8 @@ func (l *lister) visit(ctx context.Context, dir node, key string, e *entry, n no
 }
 
 func (l *lister) visitDir(ctx context.Context, dir node, key string) error {
-	// If the page starts within the directory, only a later file can justify the directory's common prefix.
+	// If the page starts inside the directory, return the directory's common prefix only if the walk finds a later file
+	// there.
 	if l.commonPrefix(key) != "" && key > l.After {
 		return l.add(key, nil)
 	}

@@ -5,7 +5,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// The permission bits of a mode's digit and of an ACL entry.
+// These are the permission bits in an ACL entry and in each octal digit of a mode.
 const (
 	mayRead   = 4
 	maySearch = 1

@@ -29,7 +29,7 @@ type Pool struct {
 	dirs   *dirCache
 
 	mu      sync.Mutex // guards the fields below
-	slots   []*slot    // slots is sorted by the start of the last use.
+	slots   []*slot    // slots is sorted by the time at which each slot's last use began.
 	closed  bool
 	changed chan struct{} // changed is closed when a slot has been opened or released. It is nil if no operation is waiting.
 	timer   *time.Timer   // timer closes idle file systems. It is nil while there are no slots.

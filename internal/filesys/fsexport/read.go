@@ -135,8 +135,8 @@ func (f *File) readAt(ctx context.Context, fs *fileSystem, p []byte, offset int6
 	for attempt := 1; ; attempt++ {
 		pieces, deleted, err := f.plan(ctx, fs, p, offset)
 		if isGone(err) {
-			// The volume may be newer than the File. If the inode exists only in a journal, a volume learns of that journal
-			// from the directories on the file's path.
+			// The volume may be newer than the File. If the inode exists only in a journal, the new volume discovers
+			// that journal by reading the directories on the file's path.
 			if _, err := (&export{f.spec, fs}).find(ctx, f.Key); err != nil && err != errNoFile && err != errDenied {
 				return err
 			}

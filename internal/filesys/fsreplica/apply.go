@@ -12,7 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// maxSwaps limits the attempts of a compare-and-set that another process also makes.
+// maxSwaps limits the attempts of a compare-and-set that races with another process.
 const maxSwaps = 8
 
 // apply makes a commit visible, unless it is nil or has been applied.
@@ -95,13 +95,13 @@ const (
 	// MaxKept is the number of snapshots that a replica can hold. It leaves room for the snapshots that users take
 	// after a promotion.
 	MaxKept = fsformat.MaxSnapshots - 124
-	// keptRecent is the number of newest snapshots that always stay.
+	// keptRecent is how many of the newest snapshots are always kept.
 	keptRecent = 4
 )
 
-// kept returns the snapshots that stay. Both lists are sorted by generation. Unless recentOnly is set, only a full
-// catalog loses a snapshot: the snapshot whose removal leaves the smallest gap in relation to its age. The oldest
-// snapshot always stays.
+// kept returns the snapshots to keep. The argument and the result are sorted by generation. If recentOnly is set, kept
+// keeps only the newest snapshots. Otherwise it drops a snapshot only if the catalog is full, and never drops the
+// oldest. It chooses the snapshot whose removal leaves the smallest time gap relative to that snapshot's age.
 func kept(snapshots []fsformat.Snapshot, recentOnly bool) []fsformat.Snapshot {
 	if recentOnly {
 		return snapshots[max(0, len(snapshots)-keptRecent):]

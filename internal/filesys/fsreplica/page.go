@@ -12,8 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// A replica's page has metadata, so that a listing shows which pages differ. The metadata is the digest of the
-// page's rows. A vacant page has the span of the snapshots that may need its saved copies instead.
+// A replica's page has metadata, so that a listing shows which pages differ. The metadata is the digest of the page's
+// rows. For a vacant page, the metadata is instead the span of the snapshots that may need the page's saved copies.
 
 // digest identifies a page and its rows. It is zero for a page without rows.
 type digest [16]byte
@@ -59,7 +59,7 @@ type storedPage struct {
 	object fscopy.Object
 }
 
-// page reads a page from the given key, which is that of the page itself or of a staged or saved copy.
+// page reads a page from the given key. The key may name the page itself, a staged copy or a saved copy.
 func (r *Replica) page(ctx context.Context, id fsformat.PageID, key string) (p storedPage, err error) {
 	if p.object, err = r.get(ctx, key); err == nil {
 		p.Page, err = fsformat.DecodePage(id, p.object.Data)

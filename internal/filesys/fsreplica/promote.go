@@ -26,7 +26,7 @@ func (r *Replica) Promote(ctx context.Context) (fsformat.Snapshot, error) {
 		func() error { return r.discardStaged(ctx, &s.Commit.Snapshot) },
 		func() error { return r.holdVacant(ctx) },
 		func() error { return r.create(ctx, fsformat.TallyKey, s.Commit.Tally) },
-		// New sessions start above all sessions whose blocks a sender may have copied.
+		// New session IDs must be higher than the session ID of any block that a sender may have copied.
 		func() error { return r.create(ctx, fsformat.CounterKey, fsformat.Counter{Last: s.Sessions}.Encode()) },
 		func() error { return r.remove(ctx, volume.ReplicaKey) },
 	} {

@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// originKey is a random name in the source. A backup leaves it out, because a restored file system
-	// reuses block IDs, and must not continue its former replica.
+	// originKey is the key of an object in the source that holds a random identifier. A backup leaves it out, because a
+	// restored file system reuses block IDs, and must not continue its former replica.
 	originKey = "origin"
 	// parallel is the number of objects that are copied or deleted at a time.
 	parallel = 16
@@ -63,7 +63,8 @@ func decodeState(data []byte) (*state, error) {
 type Replica struct {
 	client *client.Client
 	bucket string
-	// The session data obeys the quota. The session meta may use the disks' reserve, so that a commit can always be applied.
+	// data is a session that obeys the quota. meta is a session that may use the disks' reserve, so that a commit can
+	// always be applied.
 	data, meta *client.Session
 }
 

@@ -20,7 +20,8 @@ import (
 
 // SendOptions are the settings of [Replica.Send].
 type SendOptions struct {
-	// Encrypt returns the encryption for the copy of an object that the source encrypts with the named master key.
+	// Encrypt returns the encryption for an object's copy, given the name of the master key that encrypts the object in
+	// the source.
 	Encrypt func(ctx context.Context, key string) (client.Encryption, error)
 	// Report is called often with a phrase that describes the progress. It may be called concurrently.
 	Report func(activity string)
@@ -74,7 +75,7 @@ func (r *Replica) Send(ctx context.Context, from *client.Client, bucket string, 
 	if err == nil {
 		err = d.copyBlocks(ctx)
 	}
-	if ctx.Err() == nil { // An expired snapshot explains the other errors, and may have hidden pages.
+	if ctx.Err() == nil { // Report an expired snapshot first: the expiry causes the other errors, and the copy may lack pages.
 		err = cmp.Or(snap.Release(ctx), err)
 	}
 	sent := Sent{Pages: d.pages.Load(), Blocks: d.blocks.Load()}
@@ -169,7 +170,8 @@ func (d *round) stage(ctx context.Context) (vacant []client.Item, err error) {
 	return vacant, err
 }
 
-// export yields the snapshot's pages that differ from the held pages, and removes all its pages from held.
+// export yields the snapshot's pages that differ from the replica's pages, which held lists. It deletes every page of
+// the snapshot from held.
 func (d *round) export(ctx context.Context, held map[string]client.Item, yield func(*change, error) bool) error {
 	return d.snap.Export(ctx, d.tree, func(o fscopy.Object) error {
 		if o.Key == fsformat.TallyKey {

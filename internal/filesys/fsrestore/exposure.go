@@ -32,7 +32,7 @@ func admitsMore(found, saved *mount.Attr) bool {
 	switch {
 	case allowed&(groupEntry|otherEntry) == groupEntry|otherEntry && (saved.ACL == "" || found.ACL != saved.ACL):
 		return false
-	case found.UID != saved.UID && found.UID != 0: // No permission has ever kept out root.
+	case found.UID != saved.UID && found.UID != 0: // Root could enter the saved directory in any case.
 		return true
 	case sameGroup:
 		return found.Mode&(groupEntry|otherEntry)&^allowed != 0
@@ -62,7 +62,7 @@ func (r *Restore) exposureBelow(parents []mount.Attr) (exposure string) {
 		}
 	}
 	for i := range parents {
-		if !r.isCommon(i) && isOwnerOnly(&parents[i]) { // The user has chosen this directory, and so its owner.
+		if !r.isCommon(i) && isOwnerOnly(&parents[i]) { // By choosing this directory, the user has accepted its owner.
 			return ""
 		}
 	}

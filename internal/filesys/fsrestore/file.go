@@ -84,8 +84,8 @@ func (r *Restore) isSame(ctx context.Context, saved, found *mount.Attr) (bool, e
 	return true, nil
 }
 
-// hasSameContent compares two files of equal size, and skips the holes that they share. Times prove nothing, because any
-// writer can set them.
+// hasSameContent compares two files of equal size, and skips the holes that they share. Equal timestamps would not
+// prove equal content, because any writer can set them.
 func (r *Restore) hasSameContent(ctx context.Context, saved, found *mount.Attr) (bool, error) {
 	from, err := r.from.open(ctx, saved.Ino)
 	if err != nil {
@@ -112,7 +112,7 @@ func (r *Restore) hasSameContent(ctx context.Context, saved, found *mount.Attr) 
 			return false, err
 		}
 		got, err := to.read(ctx, gotBuf, off)
-		if err == mount.EIO { // A damaged file is a reason for a restore.
+		if err == mount.EIO { // A damaged file in the target counts as different, so that it can be restored.
 			return false, nil
 		}
 		if err != nil || !bytes.Equal(got, want) {

@@ -183,8 +183,9 @@ func (r *Restore) restoreTop(ctx context.Context) error {
 	return r.restore(ctx, item{*r.top(), parents[len(parents)-1].Ino, r.names[len(r.names)-1], r.ToPath, r.exposureBelow(parents)})
 }
 
-// makeParent creates the next directory below some parents of ToPath. If the directory is also a parent of Path, it gets
-// its saved attributes. Any other directory stands in for parents that may have been private, and admits only the owner.
+// makeParent creates the next directory below some parents of ToPath. If the directory is also a parent of Path, it
+// gets its saved attributes. Any other directory admits only its owner, because it takes the place of saved parents
+// that may have been private.
 func (r *Restore) makeParent(ctx context.Context, parents []mount.Attr) (mount.Attr, error) {
 	n := len(parents)
 	it := item{dir: parents[n-1].Ino, name: r.names[n-1], path: path.Join(r.names[:n]...)}
@@ -223,7 +224,7 @@ func (r *Restore) restore(ctx context.Context, it item) error {
 	switch {
 	case it.saved.Ino.IsDir():
 		return r.restoreDirectory(ctx, it)
-	case it.saved.Nlink > 1: // The other names need the result, and only this goroutine may use r.links.
+	case it.saved.Nlink > 1: // Other hard links need the restored inode, and only this goroutine may use r.links.
 		return r.restoreFile(ctx, it)
 	}
 	r.files.Go(func() error { return r.restoreFile(ctx, it) })

@@ -114,7 +114,7 @@ func (r *request) dropsSetgid(c *mount.Call, flags uint32) (bool, error) {
 func (r *request) setACL(name string, value []byte, flags uint32) error {
 	fs := r.fs
 	if !fs.kernelOffers(fuse.CAP_POSIX_ACL) {
-		return mount.EOPNOTSUPP // Such a kernel has not checked that the caller owns the inode.
+		return mount.EOPNOTSUPP // Without ACL support, the kernel has not checked that the caller owns the inode.
 	}
 	format2 := false
 	err := r.commit(func(c *mount.Call) error {
@@ -129,8 +129,9 @@ func (r *request) setACL(name string, value []byte, flags uint32) error {
 		fs.logger.Warn("refused to set an ACL, because the file system has format 1; ACLs work once the nodes have upgraded it")
 	}
 	if err == nil && name == fsformat.AccessACL {
-		// The notification makes the kernel discard the old mode, also in responses that are on their way. Only then
-		// may the sentACL change. If getAttr fails, the kernel's next GetAttr makes that change.
+		// The notification makes the kernel discard the old mode, including the mode in responses that are still in
+		// flight. The sentACL may change only after that. If getAttr fails, the kernel's next GetAttr updates the
+		// sentACL.
 		fs.dropAttrs(r.ino)
 		_, _ = r.getAttr()
 	}

@@ -23,9 +23,9 @@ type appendRest struct {
 
 // restOfAppend returns the part of the caller's append that follows this request, or nil.
 //
-// A request holds a fixed number of pages, and each buffer of a writev takes at least one. The kernel therefore
-// splits even a small writev with many buffers, and does not mark the parts. Only the system call has the total.
-// The kernel locks the inode for the whole call, so the parts arrive in order.
+// A request holds a fixed number of pages, and each buffer of a writev takes at least one page. The kernel therefore
+// splits even a small writev with many buffers, and does not mark the parts. Only the system call has the total. The
+// kernel locks the inode for the whole call, so the parts arrive in order.
 func (r *request) restOfAppend(h *handle, in *fuse.WriteIn) *appendRest {
 	size, total := uint64(in.Size), uint64(0)
 	if rest := h.rest.Swap(nil); rest != nil && rest.thread == in.Pid && rest.offset == in.Offset {

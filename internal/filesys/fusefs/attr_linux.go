@@ -146,8 +146,9 @@ const (
 	capabilities                        // the attribute security.capability
 )
 
-// modify applies a change to the request's inode, and then removes privileges from it. It returns the mode
-// bits that it has cleared. The change takes the inode's lease, so both steps nearly always succeed in one attempt.
+// modify applies a change to the request's inode, and then removes privileges from it. It returns the mode bits that it
+// has cleared. The change acquires the inode's lease, so the removal of the privileges nearly always succeeds in the
+// same attempt.
 func (r *request) modify(lose privileges, change func(c *mount.Call) error) (cleared uint32, err error) {
 	return r.modifyWith(r.do, lose, change)
 }
@@ -176,7 +177,8 @@ func (r *request) modifyWith(run func(func(*mount.Call) error) error, lose privi
 		finished = err == nil
 		return err
 	}
-	// After a finished attempt, only the wait for the commit was interrupted. Another attempt could wait for a quorum.
+	// Do not repeat an attempt that has finished. The signal then interrupted only the wait for the commit, and another
+	// attempt could block until there is a quorum.
 	if err = run(attempt); changed && !finished && interrupted(err) {
 		err = r.fs.volume.DoCancel(nil, attempt) // A signal must not leave a changed file with its privileges.
 	}
@@ -214,9 +216,9 @@ func (r *request) dropSetID(c *mount.Call) (cleared uint32, err error) {
 func (fs *fileSystem) StatFs(cancel <-chan struct{}, in *fuse.InHeader, out *fuse.StatfsOut) fuse.Status {
 	r := fs.begin("statfs", cancel, in)
 	r.noticeGanesha()
-	// The kernel tells a FUSE server about an unmount only afterwards, and never about syncfs. The last
-	// request of umount(8) is statfs, so this is the only chance to make that command wait for the flush.
-	// umount ignores the result, so a loss is left for the next fsync or the end of the mount to report.
+	// The kernel tells a FUSE server about an unmount only afterwards, and never about syncfs. The last request of
+	// umount(8) is statfs, so this is the only chance to make that command wait for the flush. umount ignores the
+	// result, so a lost write is reported by the next fsync or when the mount ends.
 	if !fs.readOnly && r.caller.status().Field("Name") == "umount" {
 		if err := r.do((*mount.Call).Drain); err != nil {
 			fs.logger.Error("could not flush before unmounting", "error", err)
@@ -228,7 +230,7 @@ func (fs *fileSystem) StatFs(cancel <-chan struct{}, in *fuse.InHeader, out *fus
 	err := r.wait(func(cancel <-chan struct{}) (err error) {
 		ctx := &fuse.Context{Cancel: cancel}
 		if space, err = fs.volume.Space(ctx); err == nil {
-			inodes, _ = fs.volume.Inodes(ctx, time.Second) // The sizes are useful without the count.
+			inodes, _ = fs.volume.Inodes(ctx, time.Second) // Report the sizes even if the inode count is unknown.
 		}
 		return err
 	})

@@ -25,7 +25,7 @@ import (
 // a path meanwhile. The mount therefore supplies a path itself before it responds to "." or "..". The kernel's own
 // search is needed only if the mount cannot look up the path, for example after a lazy unmount.
 //
-// Clients can make up handles, so step 1 trusts nothing about the node ID.
+// Clients can forge handles, so the mount does not trust the node ID in step 1.
 
 // generationSeed identifies the files that a volume shows. Inode numbers recur after a restore, in a clone and in
 // snapshots, and the generation keeps the handles of those files apart. A change of this function invalidates the
@@ -45,7 +45,8 @@ func (fs *fileSystem) generation(snapshot fsformat.Generation, ino mount.Ino) ui
 	return x >> 32
 }
 
-// isDot reports whether a lookup is a step of opening a handle. The kernel resolves the dots of a path itself.
+// isDot reports whether a lookup is a step of opening a handle. The kernel resolves "." and ".." in an ordinary path
+// without a lookup.
 func isDot(name string) bool { return name == "." || name == ".." }
 
 // lookupDot responds to a lookup of "." or ".." outside .snapshots.

@@ -75,8 +75,9 @@ func (t *nodeTable) opened(h *handle, a *mount.Attr) (keep bool) {
 	return false
 }
 
-// used records a request on a handle. The kernel drops a file's pages after the response to the open, so
-// only a later request proves that they are gone. Until then, concurrent opens must drop them too.
+// used records a request on a handle. The kernel drops a file's pages after it receives the response to the open, so
+// only a later request proves that the pages are gone. Until then, the responses to concurrent opens must also tell the
+// kernel to drop the pages.
 func (t *nodeTable) used(h *handle) {
 	if h.dropping.Load() && h.dropping.Swap(false) {
 		t.update(h.file.ino, func(n *node) { n.pages = h.stamp })
@@ -111,8 +112,9 @@ func (t *nodeTable) pagesOutdated(a *mount.Attr) bool {
 	return f != nil && f.readers > 0 && f.stamp != a.Stamp
 }
 
-// sending records that the kernel is about to receive attributes, and returns how long it may cache them. While
-// a file's pages are outdated, every stat must reach GetAttr, which drops them. The same holds for an ACL.
+// sending records that the kernel is about to receive attributes, and returns how long it may cache them. While the
+// kernel's pages or ACL of a file are outdated, the kernel may not cache the attributes. Every stat then causes a
+// GetAttr, which gets rid of the outdated data.
 func (t *nodeTable) sending(a *mount.Attr) time.Duration {
 	valid := t.ganesha.attrTimeout(a)
 	t.update(a.Ino, func(n *node) {
@@ -133,10 +135,10 @@ func (t *nodeTable) sending(a *mount.Attr) time.Duration {
 // revealChange drops outdated pages before GetAttr responds, so that a program which has seen the new attributes
 // reads the new content. For a directory, it updates the parent.
 //
-// Dropping the pages takes a notification, after which the kernel passes the response to a stat but does not
-// cache it. The notification is therefore left to the next request in two cases. If the size has changed, the
-// kernel must cache the response, and then drops the pages itself. If the mode or an owner has changed, a
-// permission check must see the new values.
+// Dropping the pages takes a notification. After that notification, the kernel passes the GetAttr response on to a
+// stat, but does not cache the response. In two cases the kernel must cache it, so revealChange leaves the notification
+// to the next request. First, if the size has changed, the kernel needs the new size, and then drops the pages itself.
+// Second, if the mode or an owner has changed, a permission check must see the new values.
 func (r *request) revealChange(a *mount.Attr) {
 	if a.Ino.IsDir() {
 		r.followMove(a)
@@ -198,9 +200,8 @@ func (fs *fileSystem) bypassed(f *openFile, off, length int64) {
 	}
 }
 
-// dropMisplaced drops the pages from off on, after an append was stored at a different offset than the
-// kernel assumed. The writer holds the lock of such a page until it has the response, so this happens in
-// the background.
+// dropMisplaced drops the pages from off on, after an append was stored at a different offset than the kernel assumed.
+// The writing thread keeps such a page locked until it has the response, so the pages are dropped in the background.
 func (fs *fileSystem) dropMisplaced(f *openFile, off int64) {
 	t := fs.nodes
 	t.mu.Lock()

@@ -57,8 +57,8 @@ func (fs *fileSystem) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Statu
 	h, owner := fs.handles.get(in.Fh), in.LockOwner
 	fs.nodes.used(h)
 	if h.writes {
-		// The kernel may have written this process's mapped pages through another handle. If the volume is closed, the
-		// flush below reports the error.
+		// The kernel may have written back this process's memory-mapped pages through another handle. If the volume is
+		// closed, the flush below reports the error.
 		_ = fs.volume.DoCancel(nil, func(c *mount.Call) error { return c.MarkClose(h.Handle) })
 	}
 	previous, done := fs.nodes.flushing(h, owner)

@@ -16,8 +16,10 @@ import (
 // therefore checks the inodes of every request:
 //
 //  1. An inode must be in the subtree. Like a permission check, this check may use cached pages.
-//  2. Programs keep the files and directories that they have open, their working directory, and everything below.
-//  3. open_by_handle_at gets no such exception, and uses current pages, unless it only describes an entry of a listing.
+//  2. As an exception, programs keep access to their open files and directories, their working directory, and
+//     everything below those directories.
+//  3. open_by_handle_at gets no such exception. Its check uses current pages, unless the call only serves to describe
+//     an entry of a listing.
 
 const (
 	// foundGrace is how long a file counts as part of the subtree after a lookup has found it there. A system call
@@ -79,8 +81,8 @@ func (t *nodeTable) isOpen(ino mount.Ino) bool {
 	return t.files[ino] != nil
 }
 
-// justFound reports whether the kernel may have had a cached name of the inode within foundGrace. The removal of the
-// last name that the kernel has found does not matter, because the kernel may have cached other hard links.
+// justFound reports whether the kernel may have had a cached name of the inode within foundGrace. The result holds even
+// if the name from the last lookup has been removed, because the kernel may have cached other hard links.
 func (t *nodeTable) justFound(ino mount.Ino) (found bool) {
 	t.update(ino, func(n *node) {
 		longest := instant(max(t.cachedUntil-time.Since(t.start), 0)/tick) + 2*foundGrace

@@ -14,8 +14,9 @@
 // A mount of a snapshot and a mount with a bound on staleness need no name lease. The volume says how long the kernel
 // may cache their names.
 //
-// Two requests check their path afterwards. A stat does so before it reports a missing name. An open does so
-// while the kernel caches names, because mounts of release 0.4.0 do not wait for the name lease.
+// Two requests revalidate their path after the kernel has resolved it. A stat revalidates the path before it reports a
+// missing name. An open revalidates the path while the kernel caches names, because mounts of release 0.4.0 do not wait
+// for the name lease.
 //
 //  1. The node table remembers the names that the kernel knows, and the volume revalidates them.
 //  2. If a name is outdated, the request fails with ESTALE. The kernel then repeats the system call once and

@@ -40,7 +40,7 @@ func (r *request) write(h *handle, in *fuse.WriteIn, data []byte) error {
 	off, size := int64(in.Offset), int64(len(data))
 	var lose privileges
 	if direct {
-		lose = capabilities // The kernel removes them only for a write through the page cache.
+		lose = capabilities // The kernel removes capabilities only for a write through the page cache.
 	}
 	if in.WriteFlags&fuse.WRITE_KILL_SUIDGID != 0 {
 		lose |= setID

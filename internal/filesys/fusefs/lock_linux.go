@@ -118,7 +118,7 @@ func (r *request) setLock(h *handle, l mount.Lock, wait bool) error {
 	})
 	if err == nil && l.Type != mount.Unlock {
 		fs.nodes.locked(h, l)
-		r.interruptible = false // The caller has the lock, and must not continue with an old size.
+		r.interruptible = false // The caller now holds the lock, so it must not see an outdated file size.
 		r.refresh(h.Handle, &a)
 	}
 	return err

@@ -29,8 +29,8 @@ func (fs *fileSystem) Lookup(cancel <-chan struct{}, in *fuse.InHeader, name str
 		return r.end(r.probe(ino, out))
 	}
 	state, retrying := fs.retries.take(in.Pid)
-	// A stat or a similar query may use old names. With the name lease, using current names is cheaper than
-	// identifying the call.
+	// A stat or a similar query may use cached names that are out of date. If the mount has the name lease, getting
+	// current names is cheaper than finding out which system call is running.
 	stat := !retrying && !fs.nodes.cachesNames() && r.inQuery()
 	err := r.do(func(c *mount.Call) error {
 		if retrying {

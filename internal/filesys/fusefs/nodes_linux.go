@@ -22,8 +22,8 @@ const (
 	maxPath = 1024
 )
 
-// instant is a time in ticks. It wraps around, so a name that is 248 days old may look cached again, which costs
-// only a revalidation.
+// instant is a time in ticks. The counter wraps around, so a name that expired 248 days ago may appear to be cached.
+// That mistake costs only a revalidation.
 type instant uint32
 
 func (i instant) before(other instant) bool { return int32(other-i) > 0 }
@@ -99,7 +99,7 @@ func (t *nodeTable) found(l link, a *mount.Attr) {
 			t.removeAlias(a.Ino, l)
 			t.demote(a.Ino, n)
 		}
-		n.link = link{l.dir, strings.Clone(l.name)} // The name may be part of a much larger page.
+		n.link = link{l.dir, strings.Clone(l.name)} // A substring could keep a much larger page in memory.
 	}
 	if a.NameValid > 0 {
 		t.cachedUntil = max(t.cachedUntil, time.Since(t.start)+a.NameValid+time.Duration(aliasGrace)*tick)
@@ -138,9 +138,9 @@ func (t *nodeTable) moved(ino mount.Ino, from, to link) {
 	}
 }
 
-// outdated records that another mount has changed a name. The name stays an alias until it expires, because
-// the kernel's retry may take another path and leave the name in its cache. If the thread has no ID, its
-// retry cannot be recognized, so the name is dropped at once.
+// outdated records that another mount has changed a name. The name stays an alias until it expires, because the
+// kernel's retry may take another path and leave the name in its cache. If the request has no thread ID, the mount
+// cannot recognize the retry, so it drops the name at once.
 func (t *nodeTable) outdated(ino mount.Ino, l link, thread uint32) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

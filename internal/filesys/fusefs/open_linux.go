@@ -178,9 +178,10 @@ func (fs *fileSystem) Create(cancel <-chan struct{}, in *fuse.CreateIn, name str
 	}
 }
 
-// openExisting opens a file that another mount has created since the kernel looked for it. The kernel
-// assumes that the file is new, so it neither checks permissions nor truncates. Unless the caller clearly
-// has access to a regular file, ESTALE makes the kernel start over and decide.
+// openExisting opens a file that another mount has created since the kernel looked for it. The kernel assumes that the
+// file is new, so it neither checks permissions nor truncates. openExisting therefore succeeds only for a regular file
+// to which the caller clearly has access. Otherwise it returns ESTALE, so that the kernel repeats the open and checks
+// the permissions itself.
 func (r *request) openExisting(name string, flags uint32) (h *mount.Handle, a mount.Attr, err error) {
 	err = r.do(func(c *mount.Call) (err error) {
 		c.Fresh()

@@ -17,7 +17,7 @@ const (
 // retry describes a thread that is repeating a system call after ESTALE.
 type retry struct {
 	opening bool      // opening reports that the system call is an open.
-	ino     mount.Ino // ino is the result of the last lookup. Before the first, it is the inode that failed.
+	ino     mount.Ino // ino is the result of the last lookup, or the stale inode before the first lookup.
 	lookups int
 	expires time.Time
 }

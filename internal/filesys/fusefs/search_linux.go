@@ -19,8 +19,9 @@ const (
 	// minSearch is the number of entries that a search reads even if it finds its file earlier.
 	minSearch = 4096
 
-	// NFS clients retry stale handles. A failed search that has read minMissEntries is therefore not repeated for
-	// missFactor times its duration, and at least for minMissTime.
+	// NFS clients retry stale handles. If a failed search has read at least minMissEntries entries, the mount therefore
+	// does not repeat that search for a while. The pause is missFactor times the duration of the search, but at least
+	// minMissTime.
 	minMissEntries = 256
 	missFactor     = 20
 	minMissTime    = 2 * time.Minute
@@ -61,7 +62,7 @@ func (t *hintTable) add(ino mount.Ino, l link) {
 			break
 		}
 	}
-	t.names[ino] = link{l.dir, strings.Clone(l.name)} // The name may be part of a much larger page.
+	t.names[ino] = link{l.dir, strings.Clone(l.name)} // A substring could keep a much larger page in memory.
 }
 
 // beginSearch waits for the end of other searches, whose hints may make another search unnecessary.
@@ -131,8 +132,9 @@ func (t subtree) search(a *mount.Attr) (inside bool, err error) {
 	return false, nil
 }
 
-// collectHints lists the subtree until it has found a file. It then reads as many entries again, so that the searches
-// for all files of the subtree take linear time together. It returns the number of entries that it has read.
+// collectHints lists the subtree until it has found a file. It then continues until it has read twice as many entries,
+// so that searching for every file of the subtree takes linear time in total. It returns the number of entries that it
+// has read.
 func (t subtree) collectHints(file mount.Ino) (read int, err error) {
 	fs := t.r.fs
 	queue, queued := []mount.Ino{fs.volume.Root()}, map[mount.Ino]bool{}

@@ -62,7 +62,8 @@ func (t *probeTable) find(name string) (mount.Ino, bool) {
 }
 
 // sizeState compares the kernel's size of a file with the attributes, if another mount has changed the file. The size
-// is doubtful if it is wrong, or if the file is open, because the kernel may then have discarded a response.
+// is doubtful if it is wrong. It is also doubtful if the file is open, because the kernel may then have discarded a
+// response.
 func (t *nodeTable) sizeState(a *mount.Attr) (wrong, doubtful bool) {
 	t.update(a.Ino, func(n *node) {
 		if n.sized != fold(a.Stamp) {

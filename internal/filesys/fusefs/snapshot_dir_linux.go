@@ -76,7 +76,7 @@ func (fs *fileSystem) describeSnapshotsDir(out *fuse.Attr) time.Duration {
 	created := fsformat.TimestampOf(fs.volume.Superblock().Created)
 	fs.fillAttr(out, &mount.Attr{
 		Ino: mount.Ino(snapshotsDirID), Mode: fsformat.ModeDir | 0o555, Atime: created, Mtime: created, Ctime: created,
-		Nlink: 1, // By convention, the number of subdirectories is then unknown.
+		Nlink: 1, // By convention, 1 means that the number of subdirectories is unknown.
 	})
 	return time.Hour
 }
@@ -109,7 +109,7 @@ func (s *snapshotFS) lookupSnapshot(r *request, name string, out *fuse.EntryOut)
 	return err
 }
 
-// listSnapshots lists the directory of snapshots. An entry's offset follows from its generation.
+// listSnapshots lists the directory of snapshots. An entry's offset is derived from its snapshot's generation.
 func (s *snapshotFS) listSnapshots(r *request, in *fuse.ReadIn, out listing) error {
 	v, h := s.live.volume, s.handle(in.Fh)
 	if in.Offset == 0 || h.snapshots.Load() == nil {

@@ -14,12 +14,14 @@ import (
 // should also be the same in every mount.
 //
 // A snapshot's generation and an inode number do not always fit into 64 bits, but their parts are counters that are
-// usually small. A packed ID stores the generation and the session with their lengths and without their leading ones:
+// usually small. A packed ID stores the bit lengths of the generation and the session, and omits the leading 1 bit of
+// each:
 //
 //	1 | length of generation | length of session | page counter | session | generation | position in the page
 //
 // If the three counters need more than 48 bits, the mount numbers the snapshots and the ranges of inode numbers that it
-// has seen. Such an ID lasts until the unmount. Afterwards, the generation in a handle tells its inodes apart.
+// has seen. A numbered ID is valid only until the unmount. A later mount may give the ID to another inode, but the
+// generation in a file handle distinguishes the two inodes.
 //
 //	1 | 00000 | number of the snapshot | number of the range | position in the range
 //

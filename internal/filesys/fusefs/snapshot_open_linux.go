@@ -115,8 +115,8 @@ func (s *snapshotFS) seek(r *request, in *fuse.LseekIn, out *fuse.LseekOut) erro
 	return s.doOpen(r, in.Fh, func(c *mount.Call, f *viewFile) error { return seek(c, f.handle, in, out) })
 }
 
-// lockInSnapshot returns the result of a lock request. Programs such as SQLite need shared locks to read a file. Those
-// locks need no record, because exclusive locks are refused.
+// lockInSnapshot returns the result of a lock request. Programs such as SQLite need shared locks to read a file. The
+// mount need not track shared locks, because it refuses all exclusive locks.
 func lockInSnapshot(in *fuse.LkIn) error {
 	if in.Lk.Typ == syscall.F_WRLCK {
 		return mount.ENOLCK

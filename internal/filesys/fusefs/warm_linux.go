@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/filesys/volume"
 )
 
-// Ioctl serves [diskcache.WarmCommand]. A caller needs a file that is open for reading, and so could cause the same
-// requests by reading the file.
+// Ioctl serves [diskcache.WarmCommand]. The caller must have the file open for reading, so it could cause the same
+// requests by simply reading the file.
 func (fs *router) Ioctl(cancel <-chan struct{}, in *fuse.IoctlIn, request []byte, _ *fuse.IoctlOut, response []byte) fuse.Status {
 	r := fs.begin("ioctl", cancel, &in.InHeader)
 	return r.end(fs.volume.DiskCache().ServeWarm(in.Cmd, request, response, func(w *diskcache.Warming) error {

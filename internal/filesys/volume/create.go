@@ -25,7 +25,8 @@ const (
 // MinTTL is the shortest lease TTL. A mount could not renew a shorter lease in time.
 const MinTTL = 100 * time.Millisecond
 
-// MaxTTL is the longest lease TTL that foci fs create and the nodes accept. A dead mount blocks the others for that long.
+// MaxTTL is the longest lease TTL that foci fs create and the nodes accept. A dead mount blocks the other mounts for
+// one TTL.
 const MaxTTL = time.Hour
 
 // CreateOptions configure a new file system. The zero value of each field selects its default.
@@ -161,8 +162,8 @@ func ensureBucket(ctx context.Context, c *client.Client, bucket string, o *Creat
 	return c.AwaitBucket(ctx, bucket)
 }
 
-// refuseOrdinaryBucket fails if a bucket exists through its marker. The keepers cannot refuse such a bucket, because it has no
-// entry in the layout.
+// refuseOrdinaryBucket fails if a marker object shows that an ordinary bucket has the name. The keepers cannot refuse
+// such a bucket, because it has no entry in the layout.
 func refuseOrdinaryBucket(ctx context.Context, c *client.Client, bucket string) error {
 	switch _, err := session(c).Stat(ctx, reserved.Name(reserved.Marker, bucket)); {
 	case err == nil && !c.HasBucket(bucket): // The read has refreshed an outdated layout.
@@ -174,8 +175,9 @@ func refuseOrdinaryBucket(ctx context.Context, c *client.Client, bucket string) 
 	}
 }
 
-// awaitOtherCreator waits briefly for the bucket to appear in the client's layout. The keepers may have
-// refused to create it because another client has just done so, in a layout that is still on its way.
+// awaitOtherCreator waits briefly for the bucket to appear in the client's layout. The keepers may have refused to
+// create the bucket because another client has just created it, and the new layout may not have reached this client
+// yet.
 func awaitOtherCreator(ctx context.Context, c *client.Client, bucket string) {
 	const wait, pause = time.Second, 20 * time.Millisecond
 	ctx, cancel := context.WithTimeout(ctx, wait)
@@ -199,7 +201,8 @@ func leftovers(ctx context.Context, s *client.Session, bucket string, objects []
 	if err != nil {
 		return nil, err
 	}
-	// The superblock is checked after the listing. If it is absent, no mount wrote the listed versions.
+	// Check the superblock after the listing. If the superblock is still absent, no mount can have written the listed
+	// versions.
 	_, err = s.Stat(ctx, foci.Name{Bucket: bucket, Key: fsformat.SuperKey})
 	if err == nil {
 		return nil, bucketError(foci.Invalid, bucket, ErrExists, "use another name, or remove it with foci fs rm")

@@ -1,5 +1,5 @@
-// Package volume is the shell around [mount.Machine]. It connects the machine to a cluster through
-// the Go client, and gives the FUSE server, the public package and the administrative commands one
+// Package volume performs the I/O for [mount.Machine], the state machine of a mount. It connects the machine to a
+// cluster through the Go client, and gives the FUSE server, the public package and the administrative commands one
 // concurrent interface to a file system.
 //
 // [Create] makes a file system, and [Open] starts a session on it. [Volume.Do] runs one operation
@@ -16,9 +16,8 @@
 //
 //   - One runs the machine after a call has given it work, and when its timer fires.
 //   - One polls the quota and the free space.
-//   - One for each request of the machine performs the request, delivers the response, and runs the
-//     machine.
-//   - One for each range of a block fetches that range.
+//   - One goroutine per request of the machine performs the request, delivers the response, and runs the machine.
+//   - One goroutine per block range fetches that range.
 //
 // The machine's background tasks are coroutines, which must not be resumed on a locked OS thread.
 // Callers may have locked their thread, so only the package's own goroutines run or stop the machine.

@@ -46,7 +46,7 @@ func Errno(err error) syscall.Errno {
 		}
 		return syscall.EIO
 	}
-	// An errno deeper in the chain belongs to a socket, so only the error itself counts.
+	// Do not unwrap the error, because a wrapped errno comes from a socket.
 	if errno, ok := err.(syscall.Errno); ok {
 		return errno
 	}

@@ -17,8 +17,9 @@ const maxReferrers = 8
 // label is a small entry of the disk cache that says which version of a block the cache has.
 //
 // A block's name does not identify its content, because names recur after a rollback of all nodes. The key of the
-// content therefore includes the version of the block's object. Extents have no such version, so the label lists the
-// referrers for which the cluster has reported it. Any other referrer costs one request without content.
+// content therefore includes the version of the block's object. A file's extents do not record that version. The label
+// therefore lists the referrers (see mount.Referrer) for which the cluster has confirmed the version. A read through
+// any other referrer first costs one Stat request.
 //
 // The stored form is a series of hashes: the key of the content, and then the referrers, newest first.
 type label struct {

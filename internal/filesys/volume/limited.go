@@ -18,7 +18,8 @@ import (
 const (
 	// MaxLimitedObject is the size of the largest object that a limited volume reads.
 	MaxLimitedObject = 8 << 20
-	// The objects above largeObject may have maxLargeBytes in all, because the machine reads many objects at once.
+	// maxLargeBytes limits the total size of the objects that are larger than largeObject, because the machine reads
+	// many objects at once.
 	largeObject, maxLargeBytes = 1 << 20, 64 << 20
 	// limitedCache is the size of the page cache.
 	limitedCache = 32 << 20
@@ -86,8 +87,8 @@ func (v *Volume) pace(r *mount.Request) {
 	}
 }
 
-// checkSize is the sizeCheck for the machine's requests. A limited volume stops before the machine sees a refusal,
-// because the machine would take an intact object for damaged.
+// checkSize is the sizeCheck for the machine's requests. If an object is too large, a limited volume stops before the
+// machine sees the error. The machine would otherwise treat an intact object as damaged.
 func (v *Volume) checkSize(n foci.Name, size int64) error {
 	if !v.limited {
 		return upTo(maxObject)(n, size)

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// originPrefix starts the metadata of a superblock's object that records an origin.
+	// originPrefix starts the object metadata of a superblock if that metadata records an origin.
 	originPrefix = "origin "
 	// randomPrefix starts the origins of [NewOrigin].
 	randomPrefix = originPrefix + "random "

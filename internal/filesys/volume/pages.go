@@ -71,7 +71,8 @@ func (s *store) cachedPage(key string, version foci.Version) []byte {
 	return nil
 }
 
-// getLocal serves [mount.GetLocal]. It needs no permit, because the result equals a page that the machine has kept in memory.
+// getLocal serves [mount.GetLocal]. It needs no check of the permit, because the result is the same as if the machine
+// had kept the page in memory.
 func (s *store) getLocal(r *mount.Request) mount.Response {
 	if s.mayCache(false) {
 		if page := s.cachedPage(r.Key, r.Version); page != nil {

@@ -199,7 +199,7 @@ func (r *Reader) fill(ctx context.Context, p []byte, off int64, plan *readPlan) 
 // reader is interrupted, because other readers may wait for the same span.
 func (v *Volume) fetch(s *span, referrer mount.Referrer, need int) {
 	started := false
-	v.update(func(*mount.Machine) { // Under the lock, no goroutine starts after Close has begun to wait.
+	v.update(func(*mount.Machine) { // The lock ensures that no goroutine starts after Close has begun to wait.
 		started = true
 		v.goroutines.Go(func() {
 			data, status := v.store.load(v.ctx, s, &referrer, need)

@@ -21,8 +21,8 @@ type stream struct {
 	dropped int64 // dropped is the end of the range that was dropped from the cache.
 }
 
-// advance records a read, and returns the range to read ahead, which may be empty. The window is at
-// most limit bytes. A large window ends with a stripe, so that whole blocks are fetched.
+// advance records a read, and returns the range to read ahead, which may be empty. The window is at most limit bytes. A
+// large window ends at a stripe boundary, so that whole blocks are fetched.
 func (s *stream) advance(off, n, stripe, limit int64) (from, to int64) {
 	slack := min(s.length, maxReorder)
 	if off < s.next-slack || off > s.next+slack+n {

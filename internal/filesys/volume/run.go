@@ -181,7 +181,7 @@ func (v *Volume) runLocked(prepare func(m *mount.Machine) bool) (events []mount.
 	for _, r := range out.Requests {
 		v.goroutines.Go(func() { v.perform(&r) })
 	}
-	// A timer that fires too early causes only an idle run, so the timer is never postponed.
+	// The timer is never postponed, because firing early only causes a run that does nothing.
 	if out.Wake > 0 && (v.wake == 0 || out.Wake < v.wake) {
 		v.wake = out.Wake
 		v.timer.Reset(out.Wake - now)

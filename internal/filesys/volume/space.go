@@ -109,7 +109,7 @@ func (p *spacePoller) poll() (low bool) {
 	return err == nil && report.Free < mount.LowSpace
 }
 
-// lessStored takes some bytes from a report's free space first, and then from its pending space.
+// lessStored subtracts stored bytes from a report: first from its free space, and then from its pending space.
 func lessStored(r mount.SpaceReport, bytes int64) mount.SpaceReport {
 	fromFree := min(bytes, r.Free)
 	r.Free -= fromFree

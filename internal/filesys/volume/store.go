@@ -151,8 +151,8 @@ func getWithInfo(ctx context.Context, s *client.Session, n foci.Name, check size
 	return data, r.Info, readFull(r, data)
 }
 
-// readFull fills p from an object that was found. The object may have been replaced since, which
-// must not look as if it did not exist.
+// readFull fills p from an object that was found. If the object has been replaced since then, the error must not
+// suggest that the object does not exist.
 func readFull(r *client.Reader, p []byte) error {
 	_, err := io.ReadFull(r, p)
 	if foci.KindOf(err) == foci.NotFound {
@@ -284,8 +284,9 @@ func statusOf(r *mount.Request, err error) mount.Status {
 
 // isRefused reports whether a write failed because replicas refused it with the given cause.
 //
-// One refusal is enough for a block of normal priority, because the machine only retries the block with a higher
-// priority. After any other refusal the machine fails calls, so the refusals alone must rule out a quorum.
+// For a block of normal priority, a refusal by one replica is enough, because the machine merely retries the block with
+// a higher priority. For any other write, a refusal makes the machine fail calls, so the replicas that refused must be
+// enough to rule out a quorum.
 func isRefused(r *mount.Request, err, cause error) bool {
 	if !errors.Is(err, cause) {
 		return false

@@ -35,7 +35,7 @@ type viewPool struct {
 	closing sync.WaitGroup // closing counts the closed views that still have goroutines.
 
 	mu    wait.Mutex
-	open  []*view     // open is sorted by the start of the last use.
+	open  []*view     // open is sorted by the time at which each view's last use began.
 	timer *time.Timer // timer closes idle views. It is nil while no view is open.
 }
 
@@ -62,7 +62,7 @@ func (p *viewPool) acquire(v *Volume, snapshot fsformat.Generation) (w *view, er
 		w = p.open[i]
 		p.open = slices.Delete(p.open, i, i+1)
 	} else if v.removed() {
-		return nil, mount.ESTALE // A new view would read the pages of the bucket's next file system.
+		return nil, mount.ESTALE // A new view could read the pages of a file system that has replaced this one in the bucket.
 	} else {
 		w = &view{Volume: launch(v.store, v.blocks, mount.Config{
 			Super: v.super, Origin: v.store.origin, ReadOnly: true, Snapshot: snapshot, Nonce: rand.Uint64(), AttrTimeout: DefaultAttrTimeout,
@@ -104,7 +104,7 @@ func (p *viewPool) trim(now time.Time) {
 		}
 		count, bytes = count-1, bytes-w.bytes
 		w.stop(ErrClosed)
-		p.closing.Go(w.goroutines.Wait) // A fetch may have to wait for its turn before it can fail.
+		p.closing.Go(w.goroutines.Wait) // Wait in the background, because a queued fetch fails only when its turn comes.
 		return true
 	})
 	if p.timer == nil && len(p.open) > 0 {

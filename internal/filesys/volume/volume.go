@@ -118,7 +118,7 @@ func Open(ctx context.Context, c *client.Client, bucket string, o Options) (*Vol
 	if err != nil {
 		return nil, err
 	}
-	if o.Limited && (super.TTL < MinTTL || super.TTL > MaxTTL) { // The timers would keep the node busy, or overflow.
+	if o.Limited && (super.TTL < MinTTL || super.TTL > MaxTTL) { // A short TTL would keep the node busy, and a long TTL could overflow the timers.
 		return nil, foci.Errorf(foci.Invalid, "file system %s has a lease TTL of %v, but the nodes need %v to %v", bucket, super.TTL, MinTTL, MaxTTL)
 	}
 	snapshot, err := snapshotToShow(ctx, c, bucket, &super, &o)
@@ -214,10 +214,11 @@ func (v *Volume) ReadOnly() bool { return v.readOnly }
 // Superblock returns the file system's superblock.
 func (v *Volume) Superblock() fsformat.Superblock { return v.super }
 
-// Incarnation returns the version that the superblock's object had when the volume was opened. A restore keeps the
+// Incarnation returns the object version that the superblock had when the volume was opened. A restore keeps the
 // superblock's content and lets block names and inode numbers recur, but it stores the superblock under a new version.
-// A block name or an inode number is therefore unique within one incarnation. The version can also change without
-// a restore, as in an upgrade to format 2. An open volume then continues, but it stops with ESTALE after a restore.
+// A block name or an inode number is therefore unique within one incarnation. The version can also change without a
+// restore, as in an upgrade to format 2. An open volume keeps working after such a change, but stops with ESTALE after
+// a restore.
 func (v *Volume) Incarnation() foci.Version { return v.store.incarnation }
 
 // Close stores all changes, ends the session and stops the volume's goroutines. If ctx ends first,
