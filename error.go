@@ -82,11 +82,12 @@ var ErrQuotaExceeded = errors.New("the bucket's quota is exceeded")
 // have stored the write.
 var ErrNoSpace = errors.New("the disk of a replica is full")
 
-// ErrNoReserve is an [ErrNoSpace] after which deletions fail too, because a deletion must first write a small record.
+// ErrNoReserve is an [ErrNoSpace] for a disk so full that deletions fail too, because a deletion must first write a
+// small record.
 var ErrNoReserve = fmt.Errorf("other files have used up the disk's reserve%.0w", ErrNoSpace)
 
-// ErrFileSystem is the cause of an error if an operation was refused because the bucket holds a
-// file system, which only a mount may change, or is an export of one. Test for it with [errors.Is].
+// ErrFileSystem is the cause of an error if an operation was refused because the bucket holds a file system, which only
+// a mount may change, or because the bucket is an export of a file system. Test for it with [errors.Is].
 var ErrFileSystem = errors.New("the bucket holds a file system")
 
 // ErrLocked is the cause of an error if object lock forbids an operation, for example the deletion of

@@ -100,7 +100,7 @@ func (e Entry) line() []byte {
 		return append(text, '\n')
 	}
 	line := make([]byte, 0, len(text)+1)
-	// Package json leaves DEL, the C1 controls and the marks that reorder text unescaped.
+	// Package json leaves DEL, the C1 controls and the bidirectional text controls unescaped.
 	for _, r := range string(text) {
 		if unicode.IsPrint(r) {
 			line = append(line, string(r)...)

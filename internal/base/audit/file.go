@@ -20,7 +20,7 @@ const (
 	suffix       = ".log"
 )
 
-// file is the current file of one kind, NAME.log, with its rotated files, NAME.NUMBER.log.
+// file manages the files for one kind of line: the current file NAME.log and the rotated files NAME.NUMBER.log.
 type file struct {
 	dir, name string
 	maxSize   int64

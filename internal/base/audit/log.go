@@ -1,10 +1,10 @@
 // Package audit writes a node's audit log: one line of JSON for each administrative change, denied
 // request, share link and session. docs/internals/audit-log.md describes the lines.
 //
-// The four kinds go to separate files, so a flood of other lines cannot displace a change. Each
-// file has a bounded queue and one goroutine, which does all of its I/O. Callers only append to the
-// queue, and never wait for the disk. A line that does not fit in the queue is dropped and counted.
-// A queue's mutex is never held during I/O or while another lock is taken.
+// These four kinds of line go to separate files, so a flood of other lines cannot displace a change. Each file has a
+// bounded queue and one goroutine, which does all of its I/O. Callers only append to the queue, and never wait for the
+// disk. A line that does not fit in the queue is dropped and counted. A queue's mutex is never held during I/O or while
+// another lock is taken.
 package audit
 
 import (
@@ -155,9 +155,10 @@ func startQueue(write func([]byte) error, log *slog.Logger) *queue {
 	return q
 }
 
-// add queues an entry, or drops it if the queue is full. The last line may exceed maxQueued.
+// add queues an entry, or drops it if the queue is full. The last line that is queued may take the queue above
+// maxQueued.
 func (q *queue) add(e *Entry) {
-	if !q.dropIfFull(nil) { // A flood is dropped without the cost of encoding it.
+	if !q.dropIfFull(nil) { // Check first, so that dropped entries cost no encoding during a flood.
 		e.Time = time.Now().UTC()
 		q.dropIfFull(e.line())
 	}

@@ -13,8 +13,8 @@ const Poisoned = true
 // poison is the byte value that overwrites freed buffers.
 const poison = 0xDB
 
-// block is the unit of fill and intact. They assign and compare arrays, because the race detector checks
-// calls of copy and conversions to string even in a norace function.
+// block is the unit in which the functions fill and intact work. They assign and compare arrays, because the race
+// detector checks calls of copy and conversions to string even in a norace function.
 type block [256]byte
 
 var pattern = block(bytes.Repeat([]byte{poison}, len(block{})))

@@ -45,8 +45,7 @@ const partKey = "part"
 // Of returns a logger that labels its lines with the part p.
 func Of(log *slog.Logger, p Part) *slog.Logger { return log.With(partKey, string(p)) }
 
-// These limits keep a ring below 1.5 MB, whatever peers cause the process to
-// log.
+// These limits keep a ring below 1.5 MB, no matter how much logging its peers provoke.
 const (
 	maxEvents = 512
 	maxText   = 300 // maximum bytes of each text

@@ -15,8 +15,8 @@ import (
 
 // SyncDir makes creations, renames and removals in a directory durable.
 func SyncDir(dir string) error {
-	// Flushing needs the right to add a file or a subdirectory. In the root of a drive,
-	// ordinary users have only the second.
+	// Flushing needs the right to add a file or a subdirectory. In the root of a drive, ordinary users may add only
+	// subdirectories.
 	d, err := open(dir, windows.FILE_WRITE_DATA, nil, windows.OPEN_EXISTING, windows.FILE_FLAG_BACKUP_SEMANTICS)
 	if errors.Is(err, fs.ErrPermission) {
 		d, err = open(dir, windows.FILE_APPEND_DATA, nil, windows.OPEN_EXISTING, windows.FILE_FLAG_BACKUP_SEMANTICS)

@@ -72,7 +72,8 @@ func toUTF8(raw []byte) ([]byte, error) {
 	case bytes.IndexByte(text[:min(len(text), 2)], 0) >= 0:
 		return nil, wrongEncoding("UTF-32, or UTF-16 without a byte order mark")
 	case isUTF16 && (len(raw)%2 != 0 || raw[last] == '\n' && raw[last-1] != 0):
-		// A shell that appends "a\n" in UTF-8 produces the unit U+0A61, so the line could silently become part of a comment.
+		// If a shell appends "a\n" in UTF-8, the two bytes decode as the one character U+0A61. The appended line could
+		// then silently become part of a comment.
 		return nil, wrongEncoding("UTF-16 that is truncated, or has a line appended in another encoding")
 	}
 	return text, nil

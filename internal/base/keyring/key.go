@@ -94,7 +94,7 @@ func (id *ID) UnmarshalText(text []byte) error {
 type DataKey struct {
 	ID   ID     `json:"id"`
 	Name string `json:"name"` // Name is the name of the master key.
-	// Master is the fingerprint of the generation of the master key that wraps the data key.
+	// Master is the fingerprint of the master key generation that wraps this data key.
 	Master  ID     `json:"master"`
 	Wrapped []byte `json:"wrapped"`
 	// Retired marks a key that only decrypts. Each name has exactly one key that is not retired.

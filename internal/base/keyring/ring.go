@@ -71,8 +71,8 @@ func (r *Ring) SetDataKeys(wrapped []DataKey) {
 	r.view.Store(newView(r.load().masters, wrapped))
 }
 
-// SetMasters replaces the master keys. It fails, and changes nothing, if m lacks a master key that the ring
-// has and that a data key needs. A mistake in the file therefore does not make a running node lose a key.
+// SetMasters replaces the master keys. It fails, and changes nothing, if m cannot unwrap a data key that the ring can
+// currently unwrap. A mistake in the file therefore does not make a running node lose a key.
 func (r *Ring) SetMasters(m *Masters) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -111,8 +111,8 @@ func (r *Ring) ByID(id ID) (Key, error) {
 	return e.key, e.err
 }
 
-// Name returns the name of the master key of a data key. It needs no master key. It returns false if the
-// layout has no such data key.
+// Name returns the name of the master key that wraps a data key. It works even if that master key is missing. It
+// returns false if the layout has no such data key.
 func (r *Ring) Name(id ID) (string, bool) {
 	if e := r.load().byID[id]; e != nil {
 		return e.name, true

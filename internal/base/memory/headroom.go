@@ -17,8 +17,8 @@ const (
 	busyRate  = 4 << 20
 
 	defaultPercent = 100
-	maxPercent     = 400 // At this value, the runtime's minimum heap equals headroom.
-	percentStep    = 25  // Changing the value stops the world, so small changes are not worth it.
+	maxPercent     = 400 // At this GOGC, the runtime's minimum heap equals headroom.
+	percentStep    = 25  // Changing GOGC stops the world, so small changes are not worth it.
 )
 
 // cycle describes the time between two collections.
@@ -37,10 +37,10 @@ func (c cycle) nextPercent() int {
 	return min(max(percent-percent%percentStep, defaultPercent), maxPercent)
 }
 
-// KeepHeadroom makes collections less frequent while the process is busy and its heap is small, until
-// ctx is done. With a live heap of 6 MiB, the runtime would otherwise collect after every 300 small
-// requests. The pace of an idle process or of a heap above 16 MiB stays as it is. KeepHeadroom returns
-// at once if the environment sets GOGC.
+// KeepHeadroom makes collections less frequent while the process is busy and its heap is small, until ctx is done. With
+// a live heap of 6 MiB, the runtime would otherwise collect after every 300 small requests. The collection rate does
+// not change for an idle process, or for a heap above 16 MiB. KeepHeadroom returns at once if the environment sets
+// GOGC.
 func KeepHeadroom(ctx context.Context) {
 	if os.Getenv("GOGC") != "" {
 		return

@@ -21,7 +21,7 @@ var limit atomic.Int64
 // SetLimit declares how many bytes the process may use. Zero means no limit. Call SetLimit before the users of [Size] start.
 func SetLimit(bytes int64) { limit.Store(bytes) }
 
-// IsScarce reports whether [Size] returns less than the ample sizes.
+// IsScarce reports whether [Size] returns less than its argument ample.
 func IsScarce() bool {
 	bytes := limit.Load()
 	return bytes > 0 && bytes < ampleLimit
@@ -41,8 +41,8 @@ func Size(small, ample int64) int64 {
 	return small + int64(float64(ample-small)*float64(bytes-smallLimit)/(ampleLimit-smallLimit))
 }
 
-// Surplus returns the extra bytes that a pool for large transfers gets: 1/24 of the memory above 6 GiB. The limit is 128 MiB
-// per CPU, counting at least four CPUs, because more transfers would only wait for a CPU.
+// Surplus returns the extra bytes that a pool for large transfers gets: 1/24 of the memory above 6 GiB. The result is
+// capped at 128 MiB per CPU, counting at least four CPUs, because more transfers would only wait for a CPU.
 func Surplus() int64 {
 	const share, bytesPerCPU, minCPUs = 24, 128 << 20, 4
 	return min(max(limit.Load()-ampleLimit, 0)/share, int64(max(runtime.GOMAXPROCS(0), minCPUs))*bytesPerCPU)

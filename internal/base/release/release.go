@@ -25,7 +25,7 @@ var Earlier = []Release{
 	{"0.8.0", "01b94baf2f25161f14588ccfeb6af1808e6c3b44"},
 }
 
-// Since returns the rows of Earlier from the given version on, or nil if the version has no row.
+// Since returns the rows of Earlier that start at the given version, or nil if the version has no row.
 func Since(version string) []Release {
 	for i, r := range Earlier {
 		if r.Version == version {

@@ -60,6 +60,6 @@ func Within(host, domain string) bool {
 
 var domainPattern = regexp.MustCompile(`^([a-z0-9]([a-z0-9-]*[a-z0-9])?\.)+[a-z]([a-z0-9-]*[a-z0-9])?$`)
 
-// IsDomain reports whether text can be the domain of websites, or the host of one site. The domain needs two labels, and its last label starts
-// with a letter, so it contains neither localhost nor an IP address.
+// IsDomain reports whether text can be the domain of websites, or the host of one site. The domain needs two labels,
+// and its last label starts with a letter, so neither localhost nor an IP address can lie within the domain.
 func IsDomain(text string) bool { return domainPattern.MatchString(text) }

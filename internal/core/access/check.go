@@ -7,7 +7,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Requester is a request's sender and its rights. For a relayed request, that is the original client.
+// Requester is a request's sender and its rights. For a relayed request, the sender is the original client.
 type Requester struct {
 	Principal rights.Principal
 	Rights    rights.Rights

@@ -27,11 +27,12 @@ import (
 
 // The thresholds count checks.
 const (
-	// A finding scores seenScore in a check that has it, and loses one point in a check that lacks it. It is reported at
-	// reportScore: after three checks in a row, or later if it is present in more than a third of the checks.
+	// A finding gains seenScore points in each check that observes it, and loses one point in each check that does not.
+	// The finding is reported when its score reaches reportScore. That takes three checks in a row, or longer for an
+	// intermittent finding, which must be present in more than a third of the checks.
 	seenScore, reportScore = 2, 6
-	// endChecks is the number of checks in a row that must lack a finding before it has ended. The number doubles
-	// whenever the finding returns within flapChecks of its end, at most maxFlaps times.
+	// endChecks is the number of consecutive checks without a finding after which the finding counts as ended. The
+	// number doubles whenever the finding returns within flapChecks of its end, at most maxFlaps times.
 	endChecks  = 4
 	flapChecks = 240
 	maxFlaps   = 4
@@ -48,7 +49,7 @@ type Check struct {
 	// Header describes the messages that the check causes. Its ID must be unique, and its events are ignored.
 	Header   Message
 	Findings []Finding
-	// Blind reports whether a finding of a scope may exist although Findings lacks it.
+	// Blind reports whether the check may have missed findings in the given scope.
 	Blind func(scope string) bool
 	// Fits reports whether a message is small enough to send. If Fits is nil, only [MaxBatch] limits a message.
 	Fits func(*Message) bool
@@ -65,7 +66,7 @@ type Action struct {
 // Machine turns checks into messages. The zero value has reported nothing.
 type Machine struct {
 	State State
-	// Base is the shared state that State derives from.
+	// Base is the shared state on which State is based.
 	Base State
 
 	trends map[string]*trend // trends has an entry for each key that was seen or open recently.

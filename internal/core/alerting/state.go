@@ -89,8 +89,8 @@ func (s *State) Remove(id string) {
 	s.Outbox = slices.DeleteFunc(slices.Clone(s.Outbox), func(m Message) bool { return m.ID == id })
 }
 
-// enqueue adds messages to the outbox. If the outbox overflows, the oldest messages make room, and the newest
-// message counts their events.
+// enqueue adds messages to the outbox. If the outbox overflows, the oldest messages are dropped, and the newest message
+// reports the number of dropped events.
 func (s *State) enqueue(messages []Message) {
 	if len(messages) == 0 {
 		return

@@ -160,7 +160,8 @@ func recordPlan(p quorum.Plan) quorum.Plan {
 	return quorum.Plan{Epoch: p.Epoch, Groups: p.Groups, Merging: p.Merging, Unsettled: p.Unsettled}
 }
 
-// unversioned is a stage that works on a record, and so keeps a record's plan when the layout changes.
+// unversioned wraps a stage that works on a record. When the layout changes, it converts the bucket's new plan to the
+// plan of a record.
 type unversioned struct{ quorum.Machine }
 
 func (u unversioned) Replan(now time.Duration, p quorum.Plan) quorum.Out {

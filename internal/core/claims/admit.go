@@ -29,8 +29,9 @@ type Admission struct {
 	HeldSince int64
 	// Chunks is the version of the upload's chunks, which is the time at which the upload began.
 	Chunks foci.Version
-	// Age is the time within which an upload must be completed. The upload is behind the fence if the replicas of its record have seen a version that is at least
-	// Age newer than Chunks. Use zero if some object must already reference the upload. A negative Age means no fence.
+	// Age is the time within which an upload must be completed. The upload is behind the fence (see the package
+	// comment) if the replicas of its reference record have seen a version that is at least Age newer than Chunks. Use
+	// zero if some object must already reference the upload. A negative Age means no fence.
 	Age time.Duration
 	// Unproven reports that the upload is so old that its chunks may have been freed without a reference record. The
 	// upload then counts as being behind the fence.
@@ -39,7 +40,8 @@ type Admission struct {
 	Used bool
 }
 
-// isBehindFence reports whether a missing record may have been removed, or may never have noted that the chunks were freed.
+// isBehindFence reports whether the chunks may have been freed even though no reference record says so. Either a dead
+// record may have been removed, or the chunks may have been freed without a record.
 func (a *Admission) isBehindFence(s *casrecord.Stored) bool {
 	return a.Unproven || a.Age >= 0 && s.Seen.Time-a.Chunks.Time >= int64(a.Age) && !mutant.On(mutant.FenceIgnored)
 }
@@ -55,10 +57,12 @@ type admission struct {
 // NewAdmit returns a machine that makes sure that an object has an active claim on an upload. It writes nothing if the
 // claim exists, or if the reference record is missing and the manifest record is not shared. It takes these steps:
 //
-//  1. Read the reference record. If it is missing, cannot have been removed, and the manifest record is not shared, succeed.
-//  2. Behind the fence, ask whether the origin references the upload, unless a manifest record has already made a claim.
+//  1. Read the reference record. Succeed if that record has never existed and the manifest record is not shared.
+//  2. If the upload is behind the fence, ask whether the origin references the upload, unless a manifest record has
+//     already made a claim.
 //  3. Make the claim.
-//  4. Check that the first chunk has content. The record may have been removed since step 2, and written anew in step 3.
+//  4. Check that the first chunk has content. A dead reference record may have been removed since step 2, in which case
+//     step 3 has created a new record for freed chunks.
 //
 // The result is false if step 2 or 4 finds no proof that the chunks exist. The machine fails with [ErrDead],
 // [ErrTooManyClaims] or the errors of a read and a compare-and-set.
@@ -92,7 +96,8 @@ func (m *admission) decide(now time.Duration, s *snapshot) quorum.Out {
 	return m.write(now, s, m.checkFirstChunk, m.start)
 }
 
-// askOrigin asks whether the origin references the upload, and starts again. A copy may have made a claim meanwhile.
+// askOrigin asks whether the origin references the upload. It then restarts the admission, because a copy of the object
+// may have claimed the upload meanwhile.
 func (m *admission) askOrigin(now time.Duration) quorum.Out {
 	m.asked = true
 	ask := func(now time.Duration, origin foci.ID) quorum.Out {

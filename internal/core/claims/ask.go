@@ -9,9 +9,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// NewAsk returns a machine that reports whether any replica keeps a record of the object that
-// references the upload. It changes nothing, so the result false can be outdated at once. The machine
-// fails if no group reports a reference and some group does not respond.
+// NewAsk returns a machine that reports whether any replica keeps a record of the object that references the upload. It
+// changes nothing, so a result of false may be stale by the time it is returned. The machine fails if no group reports
+// a reference and some group does not respond.
 func NewAsk(cfg quorum.Config, u Upload, object foci.ID) *Machine[bool] {
 	m := newMachine[bool](cfg, u)
 	m.start = func(now time.Duration) quorum.Out {
@@ -38,7 +38,7 @@ func (o *operation) ask(now time.Duration, object foci.ID, next func(time.Durati
 	})
 }
 
-// unreferenced finds out whether no replica references the upload, and no repair can change that.
+// unreferenced checks that no replica references the upload, and ensures that no repair can bring a reference back.
 func (o *operation) unreferenced(now time.Duration, object foci.ID, next func(time.Duration, bool) quorum.Out) quorum.Out {
 	return o.ask(now, object, func(now time.Duration, p *poll) quorum.Out {
 		if p.referenced || !p.basesDiffer || mutant.On(mutant.BasesUncompared) {

@@ -1,9 +1,10 @@
 // Package claims decides when the chunks of an upload may be freed, although the manifest records of several
 // objects may reference them. ADR 0084 explains the design.
 //
-// An upload may have a reference [Record], a small object that changes only by compare-and-set. It
-// lists the objects that claim the upload. A missing record stands for one claim by the origin, the
-// object whose name is in the chunks. A record without claims is dead, and accepts no claim again.
+// An upload may have a reference [Record], a small object that changes only by compare-and-set. It lists the objects
+// that claim the upload. A missing record implies a single claim by the *origin*, which is the object whose name is
+// stored in the chunks. A record without claims is *dead*, and never accepts another claim. A claim is *closing* while
+// a collector checks whether it can be removed.
 //
 // [NewRemove] removes a dead record once the upload is too old to be completed. The upload is then *behind the fence*:
 // a missing record proves nothing, and a manifest record needs a proof that the chunks exist. ADR 0172 explains the proofs.
@@ -34,8 +35,8 @@
 //  4. A dead record is removed only after every replica has freed the first chunk, and only by a
 //     tombstone that puts the upload behind the fence.
 //
-// The machines send requests about both the record and the object, so they need the rights of a
-// member. Their scope is that of the record, and their plan is that of the upload's bucket.
+// The machines send requests about both the record and the object, so they need the rights of a member. They run with
+// the scope of the reference record and the plan of the upload's bucket.
 //
 // The package has no goroutines, locks or clock.
 package claims

@@ -15,8 +15,8 @@ const (
 	// MaxClaims is the number of claims at which an upload cannot be shared with another object.
 	MaxClaims = 1000
 
-	// maxStored limits a record. The room above MaxClaims is for manifest records that cannot fall back to copying
-	// the content, such as confirmations and restored manifest records.
+	// maxStored limits the number of claims in a record. The room above MaxClaims is for manifest records that cannot
+	// fall back to copying the content, such as confirmations and restored manifest records.
 	maxStored = 2 * MaxClaims
 
 	recordFormat = 1
@@ -38,8 +38,8 @@ func (u Upload) firstChunk() foci.ID { return foci.ChunkID(u.Bucket, u.ID, 0) }
 
 // Claim says that an object may reference an upload.
 type Claim struct {
-	// Object is the object's ID. The zero ID stands for the upload's origin, which a replica that
-	// admits a copy does not know.
+	// Object is the object's ID. The zero ID stands for the upload's origin, because a replica does not know the
+	// origin's ID when it admits a copy.
 	Object foci.ID
 	// Closing is zero while the claim is active. A collector sets it to a random number before it asks
 	// the object's replicas.
@@ -59,9 +59,9 @@ func implied() Record { return Record{Claims: []Claim{{}}} }
 // when it closes that claim, so the record does not prove that the chunks are complete.
 func (r *Record) hasOnlyOrigin() bool { return len(r.Claims) == 1 && r.Claims[0].Object == foci.ID{} }
 
-// Holder returns the ID under which a multipart upload to n holds the chunks of its copied parts. No
-// object has this ID, because a valid key contains no NUL. Manifest records and other uploads of the same key
-// therefore cannot end the hold.
+// Holder returns the ID under which a multipart upload to n holds the chunks of its copied parts. No object has this
+// ID, because a valid key contains no NUL. Manifest records and other uploads of the same key therefore cannot release
+// this claim.
 func Holder(n foci.Name, multipart string) foci.ID {
 	if !mutant.On(mutant.HeldByKey) {
 		n.Key += "\x00" + multipart

@@ -80,7 +80,8 @@ func remove(m *Machine[Outcome], now time.Duration, r *Release, closed []Claim) 
 	})
 }
 
-// claimsOf returns the positions of an object's claims. The origin may have two.
+// claimsOf returns the positions of an object's claims. The origin may have two claims: one under its own ID and one
+// under the zero ID.
 func (r *Record) claimsOf(of *Release) (at []int) {
 	for i := range r.Claims {
 		if id := r.Claims[i].Object; id == of.Object || of.Origin && id == (foci.ID{}) {

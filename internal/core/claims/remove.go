@@ -12,11 +12,12 @@ import (
 var errUnfreed = foci.Errorf(foci.Busy, "the upload's first chunk has not been freed yet")
 
 // NewRemove returns a machine that removes the record of a dead upload, and leaves any other record alone. The chunks
-// argument is the version of the upload's chunks, and age is the time within which an upload must be completed. The
-// caller's clock must have passed that time. The result reports whether the machine has found a dead record.
+// argument is the version of the upload's chunks, and age is the time within which an upload must be completed. By the
+// caller's clock, the upload must already be older than age. The result reports whether the machine has found a dead
+// record.
 //
-// The record's tombstone puts the upload behind the fence, and the watermark keeps it there after the tombstone is
-// destroyed. The machine fails with Busy if the first chunk has content, and needs a response from every group.
+// The record's tombstone puts the upload behind the fence, and after the tombstone is destroyed, the watermark has the
+// same effect. The machine fails with Busy if the first chunk has content, and needs a response from every group.
 func NewRemove(cfg quorum.Config, u Upload, chunks foci.Version, age time.Duration) *Machine[bool] {
 	m := newMachine[bool](cfg, u)
 	fence := foci.Version{Time: chunks.Time + int64(age), Nonce: math.MaxUint64}

@@ -20,7 +20,8 @@ type Subject struct {
 	Hash record.Hash
 	// Down lists the groups that probably cannot respond. [Census] skips them, and a read asks them last.
 	Down []foci.Group
-	// Former is the former owner that stands in for a group whose owner is merging. It is zero if there is none.
+	// Former is the backend to ask in a group whose new owner is still merging the token range: the range's former
+	// owner. It is zero if there is none.
 	Former wire.Target
 }
 

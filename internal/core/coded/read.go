@@ -74,7 +74,7 @@ type fragment struct {
 	group    foci.Group
 	position int
 	from, to uint32
-	complete bool // complete reports whether the fragment is all the content of its shard.
+	complete bool // complete reports whether the fragment covers its entire shard.
 	failed   bool
 	source   // source is zero until the fragment has arrived.
 }
@@ -191,8 +191,8 @@ func (r *Read) hedgeCost() int {
 	return r.decodingCost()
 }
 
-// rank orders the groups whose stored forms may be requested. A group that has been asked for a fragment is either
-// slow, or has nothing more to offer.
+// rank orders the groups from which the read may request a stored form. Lower ranks come first. A group that has been
+// asked for a fragment is either slow, or has nothing more to offer.
 func (r *Read) rank(g foci.Group) int {
 	switch at := slices.Index(r.copies, g); {
 	case at >= 0:
@@ -308,11 +308,11 @@ func (r *Read) advance(now time.Duration) {
 	}
 }
 
-// maxRepeats covers the two steps of a conversion that take sources away.
+// maxRepeats allows one extra round for each of the two conversion steps that can replace a form that the read needs.
 const maxRepeats = 2
 
-// askAgain begins another round if the working groups have sent too few shards during a conversion between two codes. The
-// responses may be from different steps of the record's conversion.
+// askAgain begins another round if the working groups have sent too few shards during a conversion between two codes.
+// The record may have been converted between the responses, so that they do not fit together.
 func (r *Read) askAgain() bool {
 	isWaiting := r.open-r.openDown+r.pendingFragments(false) > 0
 	if isWaiting || !r.Config().Plan.Erasure.IsRecoding() || r.repeats == maxRepeats || mutant.On(mutant.TornReadFails) {
@@ -380,8 +380,9 @@ func (r *Read) Woken(now time.Duration, expired bool) {
 	r.advance(now)
 }
 
-// end finishes a read for which no further response is expected. A fragment may come from a full copy, so the record is
-// reported as not found only if every group that holds the record has sent its stored form.
+// end finishes a read for which no further response is expected. A fragment does not reveal whether its group holds a
+// shard or a full copy, so the record is reported as not found only if every group that holds the record has sent its
+// stored form.
 func (r *Read) end() {
 	switch _, have, need := r.shards(); {
 	case have >= need:

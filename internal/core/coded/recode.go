@@ -11,8 +11,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Recode converts one record to the bucket's new code on all replicas; see [erasure.Census.RecodeSteps]. It ends at the first
-// failure. The record is safe after any part of the steps, so the caller simply starts again with a new census.
+// Recode converts one record to the bucket's new code on all replicas; see [erasure.Census.RecodeSteps]. It ends at the
+// first failure. The record stays safe wherever the conversion stops, so the caller simply starts again with a new
+// census.
 type Recode struct {
 	*quorum.Driver
 	epoch  foci.Epoch

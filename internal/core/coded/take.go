@@ -7,11 +7,12 @@ import (
 	"github.com/foci-store/foci/internal/core/erasure"
 )
 
-// Take returns the [Want] with which a replica in group g reads the form that an action needs. It picks the sources from
-// the action's census: first a replica that has the shard, then the full copies, and then the other shards.
+// Take returns the [Want] for the read that a replica in group g must make to carry out an action. It picks the sources
+// from the action's census: first a replica that has the shard, then the full copies, and then the other shards.
 func Take(s Subject, g foci.Group, a erasure.Action, c *erasure.Census) Want {
 	w := Want{Subject: s, Length: uint32(s.Size), Shard: a.Form(c.Scheme, g), IsOld: c.Scheme.IsRecoding() && a != erasure.TakeShard}
-	// A conversion overwrites every replica, and a client can forge one replica's full copy.
+	// A conversion prefers to decode the shards. A client can forge one replica's full copy, and the conversion would
+	// spread the forged content to every replica.
 	avoidsCopies := a == erasure.Recode && c.Spare() >= c.Fulls()
 	w.Down = slices.Clone(c.Groups)
 	for i := range c.Reports {

@@ -71,7 +71,8 @@ func (w *Write) Result() (coded bool, err error) {
 const (
 	// minPatience is the shortest time for which a write of shards waits for the last groups, once a quorum has responded.
 	minPatience = 500 * time.Millisecond
-	// chunkPatience is added for each earlier chunk. It is the time that a hard disk needs for a shard in a batch of its own, with a margin.
+	// chunkPatience is added for each earlier chunk. It is the time that a hard disk needs to write a batch that holds
+	// a single shard, plus a margin.
 	chunkPatience = 100 * time.Millisecond
 )
 

@@ -122,8 +122,8 @@ func (w *shardWrite) copyCost(g foci.Group, chosen []foci.Group) (cost int) {
 	return cost
 }
 
-// hintMissed requests a hint for each group that lacks the chunk, preferably from a group with a shard. Such a group
-// delivers a stub, so the receiver stores only its shard.
+// hintMissed requests a hint for each group that lacks the chunk, preferably from a group with a shard. A group with a
+// shard delivers the hint as a stub, so the receiver ends up storing only its own shard.
 func (w *shardWrite) hintMissed() {
 	o := w.outage
 	holders := slices.Concat(filter(w.acked, func(g foci.Group) bool { return !slices.Contains(o.asked, g) }), o.holders)

@@ -22,7 +22,8 @@ func (s *Segment) garbage() uint64 { return s.Bytes - min(s.Live, s.Bytes) }
 type Space struct {
 	Free  uint64 // Free is the number of bytes available for copied records.
 	Tight bool   // Tight means that the disk is nearly full, which lowers the garbage threshold.
-	// Crowded means that moves may soon wait for the space of ranges that have moved away.
+	// Crowded means that incoming moves may soon have to wait until compaction frees the space of token ranges that
+	// have moved away.
 	Crowded bool
 	// Critical means that writes or deletes depend on any space that compaction can free, whatever the cost.
 	Critical bool
@@ -32,8 +33,8 @@ type Space struct {
 
 func (s Space) fits(bytes uint64) bool { return s.Steps || bytes <= s.Free }
 
-// CriticalGarbageBytes is the garbage threshold if space is critical. It exceeds the garbage that a
-// compaction itself writes, so compaction ends.
+// CriticalGarbageBytes is the garbage threshold if space is critical. It exceeds the garbage that a compaction itself
+// writes, so compaction cannot loop forever.
 const CriticalGarbageBytes = 64 << 10
 
 // Chooser chooses the segment to compact next: the one with the lowest share of live data among
@@ -43,7 +44,8 @@ type Chooser struct {
 	// Recheck is the delay before a segment with little to drop is examined again. The delay
 	// doubles each time, up to a day.
 	Recheck time.Duration
-	// MovedThrough, if not zero, is the newest segment that has a lower threshold because token ranges have moved away.
+	// MovedThrough, if not zero, is a segment number. The segments up to that number have a lower garbage threshold,
+	// because token ranges have moved away.
 	MovedThrough uint64
 
 	excluded map[uint64]string
@@ -84,7 +86,8 @@ func (c *Chooser) Choose(now time.Duration, all []Segment, space Space) (best Se
 		if !c.eligible(now, &s, space) {
 			continue
 		}
-		// The garbage of a move does not grow, so it does not count towards the backlog that slows down clients.
+		// The garbage that a move leaves behind does not keep growing, so it does not count towards the backlog that
+		// slows down clients.
 		if !c.hasMoved(s.Number) || s.garbage()*100 >= uint64(c.Least)*s.Bytes {
 			pendingBytes += s.garbage()
 		}

@@ -9,8 +9,8 @@ import (
 // MaxFormer limits the former history limits that are remembered for one bucket.
 const MaxFormer = 64
 
-// Former is a history limit that a higher limit has replaced. History that expired under a former limit
-// stays expired, because some of its records or chunks may be gone.
+// Former is a past history limit, which has since been replaced by a higher limit. History that expired under a former
+// limit stays expired, because some of its records or chunks may be gone.
 type Former struct {
 	HistoryLimit
 	// Ended is a time after which no replica applied the history limit. It is 0 while a replica may still apply the limit.
@@ -30,8 +30,9 @@ func (f Former) Cut(now int64, versioned bool) Cut {
 }
 
 // Droppable returns the Cut below which a replica may drop records and free chunks. Unlike [HistoryLimit.Cut], it does
-// not count bases that are far ahead of the clock. If the history limit ended, [Former.Cut] would take such bases for
-// later writes, and readers would trust the history that those bases had pushed out.
+// not count bases that are far ahead of the clock. If it did, those bases could push older records out of the history.
+// After the limit is raised, [Former.Cut] would mistake the bases for writes made after the raise, and readers would
+// trust history that has been dropped.
 func (r HistoryLimit) Droppable(now int64) Cut {
 	c := r.Cut(now)
 	c.last = now + int64(foci.MaxClockAhead)
@@ -46,8 +47,8 @@ func (f Former) covers(g Former) bool {
 	return f.Versions <= g.Versions && f.Until() >= g.Until() && f.Ended >= g.Ended && (!g.Versioned || f.Versioned && f.Age <= g.Age)
 }
 
-// AddFormer returns a copy of a list of ended history limits with f added. It omits a limit that another
-// limit covers. Beyond MaxFormer, the two oldest limits are merged into one that covers both.
+// AddFormer returns a copy of a list of ended history limits with f added. It omits a limit that another limit covers.
+// If the list would exceed MaxFormer, the two oldest limits are merged into one that covers both.
 func AddFormer(all []Former, f Former) []Former {
 	all = slices.Clone(all)
 	if slices.ContainsFunc(all, func(g Former) bool { return g.covers(f) }) {

@@ -110,7 +110,7 @@ type Reach struct {
 	hasKept    bool
 
 	base        foci.Version          // base is the newest base so far.
-	staleTokens bool                  // staleTokens reports whether a fenced record remains that no ballot has followed yet.
+	staleTokens bool                  // staleTokens reports that a fenced record will remain, and that no later ballot has been added yet.
 	separators  map[foci.Version]bool // separators holds the bases that must outlast all older records.
 }
 
@@ -160,8 +160,8 @@ func (r *Reach) Waits(e *record.Entry) bool { return r.droppable(e) && !r.Drops(
 //
 //   - A base with a remaining append. The append would otherwise attach to the older record.
 //   - The first unfenced ballot above a fenced record. It shows that the record's tokens do not apply.
-//   - A base that the history limit counts again if versions are deleted. Without the base, the cut would move
-//     back to the older record, and readers would trust a history with gaps.
+//   - A base that would count toward the history limit again if the object's versions were deleted. Without the base,
+//     the cut would move back to the older record, and readers would trust a history with gaps.
 func (r *Reach) Drops(e *record.Entry) bool {
 	if !r.droppable(e) {
 		return false

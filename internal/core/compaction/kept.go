@@ -2,7 +2,7 @@ package compaction
 
 import "math"
 
-// Kept holds, by segment number, the bytes that are not current content and that compaction still cannot drop.
+// Kept holds, by segment number, the bytes that compaction must keep although they are not current content.
 type Kept map[uint64]uint64
 
 // Kept returns the history that the examined segments must keep. An unreadable segment keeps everything.

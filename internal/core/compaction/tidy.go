@@ -5,13 +5,14 @@ import (
 	"slices"
 )
 
-// Until its segment is compacted, a deleted record keeps its index row, and no replica can destroy its tombstone or erasure.
-// A segment with little garbage may never reach the threshold. A tidy therefore compacts segments because of their rows.
+// Until its segment is compacted, a deleted record keeps its index row, and no replica can destroy its tombstone or
+// erasure. A segment with little garbage may never reach the threshold. A "tidy" is therefore a pass that compacts
+// segments to free index rows rather than bytes.
 
 const (
 	// TidyBytesPerRow is the most that a tidy copies for each row that it frees.
 	TidyBytesPerRow = 1 << 20
-	// One tidy examines segments of at most tidyBytes, or one part in tidyShare of a larger log.
+	// One tidy examines segments that total at most tidyBytes, or 1/tidyShare of the log if that is more.
 	tidyBytes = 4 << 30
 	tidyShare = 128
 )
@@ -19,7 +20,7 @@ const (
 // Waiting counts the index rows that wait for the compaction of a segment.
 type Waiting struct {
 	Dead uint64 // Dead counts the segment's own records that compaction would drop.
-	Held uint64 // Held counts the tombstones and erasures that must outlast a record without a row in the segment.
+	Held uint64 // Held counts the tombstones and erasures that must stay as long as the segment holds an unindexed record.
 }
 
 // IsWorthTidying reports whether the rows justify copying the given bytes.
@@ -51,8 +52,8 @@ func (c *Chooser) Tidy(all []Segment, waiting map[uint64]Waiting) {
 	}
 }
 
-// endTidy reports whether an examined segment is compacted because of its rows. It uses the number of records that would really be
-// dropped, because the history limit or an older record may keep some of the counted ones.
+// endTidy reports whether an examined segment frees enough index rows to be worth compacting. It uses the number of
+// records that would really be dropped, because the history limit or an older record may keep some of the counted ones.
 func (c *Chooser) endTidy(s *Segment, keepBytes uint64) bool {
 	w, chosen := c.untidy[s.Number]
 	delete(c.untidy, s.Number)

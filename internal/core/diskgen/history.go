@@ -35,9 +35,9 @@ func (h History) RunAt(end wire.LogPos) uint64 {
 	return 0
 }
 
-// Contains reports whether the log has everything that the given run had written up to a position. A later position alone
-// proves nothing, because a copy's log can grow independently of the original. If either run is unknown, only the positions
-// are compared, so a directory that has lost its list of runs stays in quorum.
+// Contains reports whether the log has everything that the given run had written up to a position. A log that merely
+// extends past that position proves nothing, because a copy's log can grow independently of the original. If either run
+// is unknown, only the positions are compared, so a directory that has lost its list of runs stays in quorum.
 func (h History) Contains(run uint64, end wire.LogPos) bool {
 	if h.End.Before(end) {
 		return false
@@ -64,10 +64,10 @@ func (h History) recent(end wire.LogPos) (runs wire.Runs) {
 // containsSyncPoint is like [History.Contains] for an observer's sync point.
 func (h History) containsSyncPoint(m *wire.Generation) bool { return h.Contains(m.Runs[0].ID, m.End) }
 
-// divergesFrom reports whether the log lacks a sync point, and is not known to be a prefix of the log that has reached that
-// sync point either. It is a prefix if the same run has reached its end in both logs. A log that ends before all of the
-// sync point's runs counts as diverged, because a needless refill is safe and a wrong merge is not. A log without runs can
-// be compared only by its position.
+// divergesFrom reports whether this log lacks a sync point and may also have writes of its own. It has no such writes
+// if it is a prefix of the log that reached the sync point. That is the case if, in both logs, the same run wrote the
+// bytes before this log's end position. A log that ends before all of the sync point's runs counts as diverged, because
+// a needless refill is safe and a wrong merge is not. A log without runs can be compared only by its position.
 func (h History) divergesFrom(m *wire.Generation) bool {
 	own := h.RunAt(h.End)
 	if own == 0 || m.Runs[0].ID == 0 || h.containsSyncPoint(m) {

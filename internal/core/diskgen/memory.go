@@ -25,8 +25,8 @@ type Known struct {
 // Memory holds the last known state of the cluster's backends.
 type Memory map[foci.BackendID]Known
 
-// Observe records another node's report about one of its backends, and reports whether the memory has changed. It returns the
-// sync points that the other node must check, which are those of other openings.
+// Observe records another node's report about one of its backends, and reports whether the memory has changed. It also
+// returns the sync points from other openings of the backend, which the reporting node must check against its log.
 //
 // Observe accepts another generation only if the layout names that generation, or if the remembered directory has never been
 // complete and the reported directory has.

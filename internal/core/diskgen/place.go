@@ -7,7 +7,7 @@ type Label struct {
 	Birth   foci.Birth
 	Created foci.Epoch // Created is the epoch at which the directory got its generation, or zero if that is unknown.
 	Former  foci.Birth // Former is the last accepted generation of a renewed directory, or zero if that is unknown.
-	IsNew   bool       // IsNew reports that no refill has completed the directory under its generation.
+	IsNew   bool       // IsNew reports that no refill of the directory has finished since it got its generation.
 	// IsDiverged reports that the directory has received the verdict [Diverged]. Only an operator's merge clears it.
 	IsDiverged bool
 }
@@ -43,15 +43,16 @@ type Place struct {
 
 // Screen returns the part of the verdict that needs only the label: [Obsolete], [Diverged], [Outdated], or else [Undecided].
 //
-// An outdated directory must not be merged with the other groups. It may be the only holder of a failed write, and the
-// cluster may since have confirmed other content with the promises of all owners. The failed write would then replace content
-// that readers have seen.
+// An outdated directory must not be merged with the other groups. It may hold the only copy of a failed write, and all
+// current owners may since have promised and confirmed other content for that object. In a merge, the failed write
+// would then replace content that readers have seen.
 //
 // A directory is not outdated while its successor is being refilled, because it may have the only copy of some data.
 // Nothing is confirmed in place during a refill, so that merge is safe.
 func (p Place) Screen(l Label) Verdict {
-	// A directory gets its generation before the layout can name that generation. Such a directory is either empty, or succeeds
-	// the directory that the layout names. A replaced machine can also get a new generation before it learns of its replacement.
+	// A directory gets its generation before the layout can name that generation. Until the layout does, the directory
+	// is either empty or the successor of the directory that the layout names. A machine that has been replaced can
+	// also give a directory a new generation before it learns of the replacement.
 	awaitsClaim := l.IsNew && (l.Former.IsZero() || l.Former == p.Birth)
 	switch {
 	case l.Created < p.ObsoleteBefore:
@@ -70,8 +71,8 @@ func (p Place) Screen(l Label) Verdict {
 	return Outdated
 }
 
-// MayReturn reports whether a directory has the generation that served before the running refill. Of a backend's
-// directories that the layout has never named, only the first has served.
+// MayReturn reports whether a directory has the generation that served before the running refill. If the layout has
+// never named a generation for the backend, only the backend's first directory can have served.
 func (p Place) MayReturn(l Label) bool {
 	if !p.AdmitsReturn || l.Birth.IsZero() {
 		return false

@@ -15,8 +15,8 @@ type Copy struct {
 	History History
 	// WasNamed reports that the layout named the directory's generation at the open.
 	WasNamed bool
-	// IsReplacement reports that the node knows of the loss without an observer, because the node has created the directory in place
-	// of a lost directory, or has found a gap in the log.
+	// IsReplacement reports that the node needs no observer to know that data was lost. Either the node has created the
+	// directory in place of a lost directory, or it has found a gap in the log.
 	IsReplacement bool
 	// HasAcknowledged and Accused are the stored fields of an earlier [Decision].
 	HasAcknowledged bool
@@ -32,10 +32,10 @@ type openCopy struct {
 	lacksSyncPoint bool // lacksSyncPoint reports that the log lacks a sync point of its generation.
 	isConfirmed    bool // isConfirmed reports that the log contains a sync point of an earlier opening.
 	hasRival       bool // hasRival reports that an observer remembers another generation.
-	// divergesFromSyncPoint and divergesFromRival report that the log has writes that the log of a sync point lacks. The sync point is of the same
-	// generation and of another generation, respectively.
+	// divergesFromSyncPoint reports that the log has diverged from a sync point of its own generation.
+	// divergesFromRival reports that it has diverged from a sync point of another generation. See History.divergesFrom.
 	divergesFromSyncPoint, divergesFromRival bool
-	// rivalEpoch is the newest layout of an observer that remembers another generation.
+	// rivalEpoch is the newest layout epoch among the observers that remember another generation (a "rival").
 	rivalEpoch foci.Epoch
 
 	isStale    bool // isStale reports that this backend or a sibling lacks a sync point. It is never cleared.
@@ -126,8 +126,9 @@ func (v *Validator) Report(id foci.BackendID, verdict Verdict, run uint64, end w
 	return gen
 }
 
-// Acknowledge returns the reports that must be repeated after a recorded response, so that the observer advances its sync points.
-// Pass the present reports. Do not call it if a directory was added after the observer's sync points were requested.
+// Acknowledge returns the reports to send again after an observer's response has been recorded. They confirm that the
+// logs contain the observer's sync points, so that the observer advances those sync points. Pass the present reports.
+// Do not call it if a directory was added after the observer's sync points were requested.
 func (v *Validator) Acknowledge(reports, syncPoints []wire.Generation) (again []wire.Generation) {
 	for _, gen := range reports {
 		c := v.copies[gen.Backend]
@@ -140,8 +141,8 @@ func (v *Validator) Acknowledge(reports, syncPoints []wire.Generation) (again []
 	return again
 }
 
-// Recall returns the sync points that the node's own memory holds of earlier openings, and reports whether the memory has changed.
-// A single machine has no other observer.
+// Recall returns the sync points of earlier openings from the node's own memory, and reports whether the memory has
+// changed. A single machine has no other observer.
 //
 // Recall does not advance any sync point, because a later backend may show that the whole disk is a wrong copy.
 func (v *Validator) Recall(m Memory, place func(foci.BackendID) *Place) (syncPoints []wire.Generation, changed bool) {
@@ -163,8 +164,9 @@ func (v *Validator) Remember(m Memory, reports, syncPoints []wire.Generation, pl
 	return changed
 }
 
-// observeOwn accepts more generations than [Memory.Observe]. A new directory has its own checks, and a directory that is
-// not older than the layout shows that the node's directory may have been restored from a backup.
+// observeOwn accepts more generations than [Memory.Observe]. It accepts a new directory, which is checked separately.
+// It also accepts a directory that is not older than the layout, because the node directory, which holds the memory,
+// may then have been restored from a backup.
 func (v *Validator) observeOwn(m Memory, gen *wire.Generation, p *Place) (syncPoints []wire.Generation, changed bool) {
 	isNewer := gen.New || v.copies[gen.Backend].Label.Created >= p.Epoch
 	return m.observe(gen, p, isNewer || p.names(gen.Birth) || m[gen.Backend].New)

@@ -39,7 +39,7 @@ const (
 	Close            // Close the directory, and leave its data untouched. First store the verdict if it is [Diverged].
 )
 
-// NeedsNode reports whether the action changes more than the directory.
+// NeedsNode reports whether the node must perform the action, because it affects more than the directory's own files.
 func (a Action) NeedsNode() bool { return a >= Claim }
 
 // Decision is the verdict on a copy, with the next step.
@@ -71,8 +71,8 @@ func (v *Validator) Decide(id foci.BackendID, p *Place) Decision {
 	return d
 }
 
-// spreadDivergence applies the divergence of any open backend of the disk to all of them. It does so at once, because a
-// backend accuses no sibling after it has been closed.
+// spreadDivergence marks all open backends of a disk as diverged if any of them has diverged. It does so at once,
+// because a backend accuses no sibling after it has been closed.
 func (v *Validator) spreadDivergence(c *openCopy, p *Place) {
 	if c.isClosed {
 		return
@@ -93,7 +93,8 @@ func (v *Validator) spreadDivergence(c *openCopy, p *Place) {
 
 // wasRefilledElsewhere reports whether the directory has served under a generation that this cluster has never had.
 func (c *openCopy) wasRefilledElsewhere(p *Place) bool {
-	// During a refill, the rival may be the wrong copy. A newer layout may show such a refill, or name this directory.
+	// The rival generation may itself be the wrong copy if a refill is running. An observer's newer layout may show
+	// such a refill, or may name this directory.
 	isRivalRight := !p.IsRefilling && c.rivalEpoch <= p.Epoch && !p.names(c.birth)
 	return c.divergesFromRival && isRivalRight && !c.isNew && !c.isConfirmed && !p.Screen(c.labelAtOpen()).Lost()
 }
@@ -114,7 +115,8 @@ func (v *Validator) verdict(c *openCopy, p *Place) Verdict {
 	case c.isRenewed:
 		return Replaced
 	case c.isNew && !c.Label.Former.IsZero():
-		// An earlier opening has renewed the directory. A single machine has no observer that would object to it.
+		// The directory was renewed during an earlier opening. On a single machine, no observer would report the lost
+		// data.
 		return Replaced
 	case p.MayReturn(c.Label) && (c.isConfirmed || !v.AllResponded(p.Others)):
 		// A renewal cannot be undone, so an unconfirmed copy waits for every node that could confirm it.
@@ -148,7 +150,8 @@ func (c *openCopy) action(v Verdict, p *Place) Action {
 			return Renew
 		}
 	case RolledBack:
-		// Even a new directory needs another generation, because the observers keep the later sync point of its present generation.
+		// Even a new directory needs another generation, because the observers would keep a sync point of its present
+		// generation that its log lacks.
 		if c.isRenewed {
 			return Claim
 		}
@@ -194,10 +197,11 @@ func (c *openCopy) needsRenewal() bool {
 	return !c.isRenewed && (c.lacksSyncPoint || !isCreated)
 }
 
-// labelAtOpen ignores a renewal, which would make a replaced directory look as if it were newer than its successor.
+// labelAtOpen returns the label that the directory had when it was opened. The label after a renewal would make a
+// replaced directory look as if it were newer than its successor.
 func (c *openCopy) labelAtOpen() Label {
 	l := c.Label
-	l.IsNew = l.IsNew && !c.WasNamed // No claim is pending for a directory that the layout has accepted.
+	l.IsNew = l.IsNew && !c.WasNamed // A directory that the layout has named does not wait for the action Claim.
 	return l
 }
 

@@ -39,7 +39,8 @@ func (p Place) IsOwnTmpfs() bool { return p.IsInMemory && p.Depth == 0 && !p.IsP
 // Guard decides whether a node may create a disk in a directory. The directory may be the mount point of a disk that is not
 // mounted. Data that is stored there would fill the system disk, lie beside the keys, or vanish at the next reboot.
 type Guard struct {
-	// HasList reports that the node has a list of disks. Any other node may store data in its own directory.
+	// HasList reports that the node has a list of disks. A node without such a list may store data in its node
+	// directory.
 	HasList bool
 	// AllowsSystemDisk reports that the operator has turned the guard off. Setting names the flag or variable for that.
 	AllowsSystemDisk bool
@@ -53,8 +54,9 @@ func (g Guard) Allows(dir string) bool {
 	return g.AllowsSystemDisk || dir != "" && dir == g.AcceptedDir
 }
 
-// Check returns an error unless the node may create a disk in dir. A replacement takes the path of a lost disk. It may share
-// a physical disk with a key, because its predecessor did. For the same reason, it may lie on a container's storage.
+// Check returns an error unless the node may create a disk in dir. The argument isReplacement reports that the disk
+// takes over the path of a lost disk. A replacement may share a physical disk with a key, or lie on a container's
+// storage, because the lost disk did too.
 func (g Guard) Check(dir string, p Place, isReplacement bool) error {
 	const stolen = ", and a stolen data disk must not hold a key"
 	e := &foci.Error{Kind: foci.Invalid, Where: dir}
@@ -84,8 +86,9 @@ func (g Guard) Check(dir string, p Place, isReplacement bool) error {
 	return e
 }
 
-// isChosen reports whether the operator has deliberately put a directory in memory. The backend of a node without a list
-// may also lie directly below its disk's mount point, or in the node's own directory.
+// isChosen reports whether the operator has deliberately put a directory in memory. If the node has a list of disks, a
+// tmpfs must be mounted exactly at the directory. Otherwise the directory may also lie directly below the mount point,
+// or in the node directory.
 func (g Guard) isChosen(p Place) bool {
 	if g.HasList {
 		return p.IsOwnTmpfs()

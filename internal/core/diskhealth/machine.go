@@ -57,8 +57,8 @@ type Verdict struct {
 	Ticks int64
 	// Probe asks the caller to probe the disk.
 	Probe bool
-	// Wakes reports that a call is waiting for the sleeping disk. The caller wakes the machine's other disks, so that a request
-	// does not wait for one disk after the other.
+	// Wakes reports that a call is waiting for the sleeping disk. The caller wakes the host's other disks, so that a
+	// request does not wait for one disk after the other.
 	Wakes bool
 }
 
@@ -71,14 +71,15 @@ type Machine struct {
 	readProgress  int64
 	writeProgress int64
 	hungAt        int64 // 0 while the disk is not hung
-	used          int64 // used is the last sync other than a probe's, or the last call that has waited for the disk.
+	used          int64 // used is the tick of the last use: a sync other than a probe's, or a call that waited for the disk.
 
 	tick     time.Duration // tick is the argument of AllowSleep.
 	mustWake bool          // mustWake asks for one probe of the sleeping disk.
 	hasRead  bool          // hasRead reports that a read has returned since the last tick.
 }
 
-// AllowSleep ends the probes of an unused disk, except for one probe a day. The argument is the time between two calls of Tick. An argument of zero keeps the disk awake.
+// AllowSleep lets an unused disk spin down, by probing it only once a day. The argument is the time between two calls
+// of Tick. An argument of zero keeps the disk awake.
 func (m *Machine) AllowSleep(tick time.Duration) { m.tick = tick }
 
 // Wake asks for a probe if the disk sleeps.

@@ -59,5 +59,6 @@ func (s *Service) Roll() {
 // Time returns the lowest median service time among the last five periods, or 0 before the fifth period.
 func (s *Service) Time() time.Duration { return slices.Min(s.medians[:]) }
 
-// Best returns the lowest service time that the disk has kept for five consecutive periods, or 0 before the fifth period.
+// Best returns the lowest service time that the disk has sustained for five consecutive periods, or 0 before the fifth
+// period.
 func (s *Service) Best() time.Duration { return s.best }

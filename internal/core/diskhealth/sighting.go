@@ -34,11 +34,12 @@ type Sighting struct {
 	// IsStart reports that this is the node's first attempt to open the backend. The operator may have moved the files.
 	IsStart bool
 
-	// Recorded is the mount that held the backend when it was last open, and Present is the mount that its path leads to.
+	// Recorded is the mount that held the backend when the backend was last open. Present is the mount that holds the
+	// backend's path now.
 	Recorded, Present Mount
 	// IsMounted reports that a file system is mounted at the recorded point.
 	IsMounted bool
-	// IsOuter reports that the recorded point lies in the present mount.
+	// IsOuter reports that the recorded mount point is a path within the present mount.
 	IsOuter bool
 	// IsPartial reports that the present mount shows only a part of its file system, as a bind mount of a directory does.
 	IsPartial bool
@@ -83,7 +84,8 @@ func (f Finding) IsProven() bool { return f >= Blank }
 var volatileTypes = []string{"tmpfs", "ramfs", "rootfs", "devtmpfs", "overlay", "autofs"}
 
 // Classify decides what to do about a backend. An empty directory may be the mount point of a disk that is merely
-// unmounted. A refill there would fill the wrong file system and disown the real disk, so [Blank] needs positive proof.
+// unmounted. A refill there would fill the wrong file system and make the cluster give up the real disk, so [Blank]
+// needs positive proof.
 func (s *Sighting) Classify() Finding {
 	hasRecord := s.Recorded.Point != "" && s.Present.Point != ""
 	switch {
@@ -105,7 +107,7 @@ func (s *Sighting) Classify() Finding {
 		return Unwritable
 	case s.Content == Discarded:
 		return Emptied
-	case !s.IsKnown: // A node that has lost its own directory also creates its other backends wherever it is told to.
+	case !s.IsKnown: // A node that has lost its node directory trusts the configured path, as it does for its other backends.
 		return Blank
 	case !hasRecord:
 		return NoRecord

@@ -24,7 +24,7 @@ const (
 	Retired          // Healing would not take the disk back.
 	HealingOff       // An operator has turned healing off.
 	Maintenance      // The node or the cluster is in maintenance.
-	Settling         // The disk has not worked for the disk delay.
+	Settling         // The disk has not yet worked for as long as healing's disk delay.
 	Polling          // The node is about to ask the other nodes.
 	Unverified       // The node may not have the newest layout.
 	Unreadable       // Some objects are unreadable, or may be. The disk may have their last copies.
@@ -40,8 +40,9 @@ type StatusPoll struct {
 	IsReadable bool
 }
 
-// stepReturned handles a disk with the obsolete data of a vacant backend. The time for which the disk has worked is not
-// stored, so a restart begins the delay again, and no clock can shorten the delay.
+// stepReturned handles a disk with the obsolete data of a vacant backend. The data is erased only after the disk has
+// worked for healing's disk delay. The elapsed time is not stored, so a restart begins the delay again, and a wrong
+// clock cannot shorten the delay.
 func (m *Machine) stepReturned(f *Facts, s Seen, h *diskhealth.History) Decision {
 	if s != m.Seen {
 		*m = Machine{Seen: s, inspectedAt: f.Now}
@@ -103,7 +104,7 @@ func (m *Machine) holdOf(f *Facts, h *diskhealth.History) Hold {
 	return NoHold
 }
 
-// resumeErasing finishes an interrupted erasure. No hold applies, because the remains can never be opened.
+// resumeErasing finishes an interrupted erasure. No hold applies, because a partly erased backend can never be opened.
 func (m *Machine) resumeErasing(f *Facts, s Seen) Decision {
 	switch {
 	case m.failure == Erase:

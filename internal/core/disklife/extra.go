@@ -46,7 +46,8 @@ func seeExtra(f *Facts, found diskhealth.Finding) diskhealth.Finding {
 	return diskhealth.NoRecord
 }
 
-// awaitsMain reports whether an extra backend only repeats the state of its main backend.
+// awaitsMain reports whether an extra backend must wait for its main backend, and meanwhile takes on the main backend's
+// state.
 func awaitsMain(f *Facts, s Seen) bool {
 	switch {
 	case f.Main == nil, f.Main.IsServed:
@@ -68,8 +69,9 @@ type Leftover struct {
 }
 
 // MayBeNeeded reports whether the directory may hold the only copy of some data. Such a directory is never deleted.
-// An ID never returns within a lineage, so any layout that is at least as new as the directory proves that the backend has
-// left. A keeper recovery or an accepted loss can remove a backend without moving its data.
+// Within one lineage of layouts, the ID of a removed backend is never listed again. Any layout that is at least as new
+// as the directory therefore proves that the backend has left. However, a keeper recovery or an accepted loss can
+// remove a backend without moving its data.
 func (l *Leftover) MayBeNeeded() bool {
 	r := &l.Record
 	return l.Created > l.Main.Epoch || r.Recoveries != l.Main.Recoveries || r.IsSpared || r.SparedAt != l.Main.SparedAt

@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci/internal/core/diskhealth"
 )
 
-// slowRetryFactor is the pause after a slow open has failed, as a multiple of the open's duration. Healing and the refill
-// command can act on the failure only between two attempts.
+// slowRetryFactor sets the pause after a slow attempt to open a backend has failed, as a multiple of the attempt's
+// duration. Healing and the refill command can act on the failure only between two attempts.
 const slowRetryFactor = 10
 
 type fault uint8
@@ -93,7 +93,7 @@ func Check(t Test, h *diskhealth.History) Cause {
 	return DiskRecovered
 }
 
-// Closed returns the machine of a backend that has been closed.
+// Closed returns the Machine for a backend that has been closed.
 func (m Machine) Closed(c Cause) Machine {
 	next := Machine{State: Failed, Seen: m.Seen}
 	switch c {

@@ -53,7 +53,8 @@ type Decision struct {
 
 // Sight describes the content and the mount at the backend's path.
 type Sight struct {
-	// Sighting has the content OwnData for any data of the backend. The machine sets IsVacant and IsStart.
+	// In Sighting, the caller sets Content to OwnData for any data of the backend, and leaves IsVacant and IsStart to
+	// the machine.
 	diskhealth.Sighting
 	Label      diskgen.Label
 	MountID    string // MountID identifies the present mount, or is empty.
@@ -126,7 +127,7 @@ func (m Machine) NeedsWriteTest(f *Facts) bool {
 	if awaitsMain(f, s) {
 		return false
 	}
-	if s.Finding == diskhealth.Unneeded { // On a hung disk, an erasure would begin long after the holds were checked.
+	if s.Finding == diskhealth.Unneeded { // Without the test, an erasure on a hung disk could begin long after the holds were checked.
 		return !f.Layout.IsRetired
 	}
 	isIntact := s.Finding == diskhealth.Usable && s.Content == diskhealth.OwnData
@@ -141,7 +142,7 @@ func (m Machine) IsExplainedByInspection() bool {
 
 // Step decides what to do about a backend that is not open, and that the layout lists or knows as vacant.
 func (m *Machine) Step(f *Facts, h *diskhealth.History) Decision {
-	if r := f.Record.vacated(f.Layout); r != f.Record { // The disk may return after the vacancy has ended.
+	if r := f.Record.vacated(f.Layout); r != f.Record { // Record the vacancy now, because the disk may return after it has ended.
 		return Decision{Action: Save, Record: r}
 	}
 	s := m.see(f)
@@ -155,7 +156,8 @@ func (m *Machine) Step(f *Facts, h *diskhealth.History) Decision {
 	if s.Finding != diskhealth.Usable && !s.Finding.IsProven() {
 		h.Absent()
 	}
-	// A node that has no record of the directory finds an empty directory usable, but a refill needs its own generation.
+	// If the node has no record of the directory, an empty directory is classified as usable. A refill must not simply
+	// open it, because a refill needs its own generation.
 	isWanted := f.Order == Refill || m.isAccepted(f.Layout) && s.mountID == m.Seen.mountID
 	switch {
 	case s.Finding == diskhealth.Unneeded:
@@ -197,7 +199,7 @@ func (m *Machine) stepUsable(f *Facts, s Seen, h *diskhealth.History) Decision {
 		return Decision{Action: SetAside}
 	}
 	isDue := m.State == Unseen || f.Now >= m.retryAt && h.TryOpen(f.Now, f.Interval)
-	if !isDue && m.failure != Wait { // Any other state is out of date, and may hold the offer of a disk that has gone.
+	if !isDue && m.failure != Wait { // Keep only a failure's state. Any other state is stale, and may hold the offer of a removed disk.
 		return Decision{}
 	}
 	*m = Machine{State: InUse, Seen: s}
@@ -210,11 +212,11 @@ func (m Machine) isAccepted(l Listing) bool {
 }
 
 func (m *Machine) stepEmpty(f *Facts, s Seen, h *diskhealth.History) Decision {
-	if m.failure == Create && s.Finding.IsProven() && !h.TryOpen(f.Now, f.Interval) { // Each new offer causes a layout change.
+	if m.failure == Create && s.Finding.IsProven() && !h.TryOpen(f.Now, f.Interval) { // Back off, because each new offer causes a layout change.
 		return Decision{}
 	}
-	// An order reuses an offer that the layout does not name. Healing may be about to commit that offer, and the
-	// directory then matches the layout whether healing or the command commits first.
+	// An operator's order reuses the current offer unless the layout already names it. Healing may be about to commit
+	// that offer, and the directory then matches the layout whether healing or the command commits first.
 	offer, isOrdered := m.Offer, f.Order == Refill && !f.Layout.IsVacant
 	isSame := s == m.Seen || s.Finding == diskhealth.Usable && s.mountID == m.Seen.mountID
 	isSpent := offer == f.Layout.Birth && (isOrdered || !m.isAccepted(f.Layout))

@@ -51,14 +51,14 @@ type Request struct {
 	IsLost   bool       // IsLost reports that the directory is known to have lost data.
 }
 
-// Change is the change of the layout that serves a [Request].
+// Change is the layout change that a [Request] needs.
 type Change uint8
 
 // These are the changes.
 const (
 	Impossible Change = iota // The state of the disk prevents a refill.
 	Unneeded                 // The directory has lost nothing.
-	Underway                 // The refill is running, or healing has finished it.
+	Underway                 // The refill is already running, or healing has finished it.
 	NameOffer                // Take the vacant backend back with its offer.
 	NameNew                  // Name a new generation, because the directory has none yet.
 	NameOpen                 // Name the generation of the open directory.

@@ -25,7 +25,7 @@ type Listing struct {
 
 	IsVacant   bool
 	HasVacancy bool // HasVacancy reports that healing is moving the backend's ranges away, or has once done so.
-	IsRetired  bool // IsRetired reports that healing does not take the backend's disk back.
+	IsRetired  bool // IsRetired reports that healing will not put the backend's disk back into service.
 
 	IsExtra    bool
 	IsDraining bool       // IsDraining reports that healing is moving the backend's ranges away.
@@ -51,11 +51,12 @@ type Record struct {
 	Offered foci.Birth `json:"offered,omitzero"`
 	// Complete names the last directory that a refill or a move has completed.
 	Complete diskgen.Complete `json:"complete,omitzero"`
-	// SparedAt comes from the last layout in which an extra backend owned or received ranges.
+	// SparedAt is Listing.SparedAt from the last layout in which an extra backend owned or received ranges.
 	SparedAt foci.Epoch `json:"spared_at,omitempty"`
 	// IsSpared reports that an extra backend has been a source of a move whose loss was accepted.
 	IsSpared bool `json:"spared,omitempty"`
-	// IsHandedOver reports that an extra backend had no ranges when it was last listed, and that healing had not taken them.
+	// IsHandedOver reports that an extra backend had no ranges when it was last listed, and that it had not lost its
+	// ranges through healing.
 	IsHandedOver bool `json:"handed_over,omitempty"`
 }
 
@@ -63,7 +64,8 @@ type Record struct {
 func (r Record) Listed(l Listing) Record {
 	r.Recoveries = l.Recoveries
 	r.IsHandedOver = l.IsExtra && !l.HasRanges && !l.IsFilling && !l.IsDraining
-	// The accepted move may end while the backend is still the source of other moves, so the flag is permanent.
+	// The move whose loss was accepted may end while the backend is still the source of other moves, so the flag is
+	// permanent.
 	r.IsSpared = r.IsSpared || l.IsExtra && l.IsSpared
 	if l.IsExtra && (l.HasRanges || l.IsFilling) {
 		r.SparedAt = l.SparedAt
@@ -85,8 +87,9 @@ func (r Record) Served(l Listing, birth foci.Birth) Record {
 	return r
 }
 
-// vacated returns the record with the backend's vacancy, if there is one. A recovery may have restored an old vacancy,
-// after which the disk was filled again. The data therefore becomes obsolete only if the backend was listed since the recovery.
+// vacated returns the record with the backend's data marked as obsolete, if the backend is vacant. A keeper recovery
+// may have restored an old layout in which the backend was vacant, although the disk has been filled again since. The
+// data therefore becomes obsolete only if a layout has listed the backend since the recovery.
 func (r Record) vacated(l Listing) Record {
 	if l.IsVacant && r.Recoveries == l.Recoveries {
 		r.ObsoleteBefore = max(r.ObsoleteBefore, l.Epoch)
@@ -106,7 +109,8 @@ func (r Record) accepted(l Listing) Record {
 // Place returns the facts by which package diskgen validates a closed directory of the backend.
 func (l Listing) Place(r Record) diskgen.Place {
 	isTakenBack := l.HasVacancy && !l.HasRanges // The cluster needs none of the former data.
-	// The node may have missed the vacancy. The directory of an earlier, unfinished move would then pass for a new one.
+	// The node may have missed the layouts in which the backend was vacant. Without this entry, it would mistake the
+	// directory of an earlier, unfinished move for a new directory.
 	if isTakenBack && l.IsFilling {
 		r.Complete = diskgen.Complete{Birth: l.Birth, Since: l.MoveBegan}
 	}

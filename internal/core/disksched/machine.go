@@ -10,7 +10,7 @@ type Priority uint8
 
 // The priorities.
 const (
-	Low     Priority = iota // Low is for work that has time, such as a scrub that is on schedule.
+	Low     Priority = iota // Low is for work that is not urgent, such as a scrub that is on schedule.
 	Normal                  // Normal is for moves, conversions and compaction.
 	Backlog                 // Backlog is for compaction that falls behind the writes of clients.
 	Restore                 // Restore is for work that restores lost redundancy.
@@ -36,13 +36,14 @@ var policies = [numPriorities]struct {
 func (p Priority) String() string { return policies[p].name }
 
 const (
-	// outrankedParts is like policies.parts, for work that yields to work of a higher rank.
+	// Work that yields to work of a higher rank gets 1/outrankedParts of the time.
 	outrankedParts = 16
 
 	// clientLinger is how long the device stays reserved after a client's request. A client often sends its next
 	// request within this time.
 	clientLinger = 10 * time.Millisecond
-	// workLinger is how long work outranks other work after a step. The time covers a network request between two steps.
+	// workLinger is how long work of a lower rank keeps yielding after a step has ended. The time covers a network
+	// request between two steps.
 	workLinger = 100 * time.Millisecond
 	// clientMemory is how long steps stay small after a client's request.
 	clientMemory = 5 * time.Second
@@ -61,8 +62,8 @@ const (
 	maxSharedStep = 10 * time.Millisecond
 	minSharedStep = 1250 * time.Microsecond
 
-	// idleStepBytes is the amount that a hard disk transfers in idleStep. Shorter steps are smaller in proportion.
-	// A write also needs about 40 ms of seeks and flushes, so a smaller step would waste half of the disk.
+	// idleStepBytes is the amount that a hard disk transfers in idleStep. Shorter steps transfer proportionally less. A
+	// write also needs about 40 ms of seeks and flushes, so a smaller step would waste half of the disk.
 	idleStepBytes = 16 << 20
 
 	// latencyWeight is roughly the number of requests that the moving average of client latency covers.

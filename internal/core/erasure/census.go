@@ -87,8 +87,9 @@ func (c *Census) Outnumbers(wrong []foci.Group) bool {
 	return c.count(func(r *Report) bool { return r.HasShard() && !slices.Contains(wrong, r.Group) }) >= int(c.Scheme.Code.Data)
 }
 
-// rulesOutFulls reports whether enough replicas have responded, and none of them holds a full copy. The record then cannot have
-// the full copies that an acknowledged write may depend on (invariant 1). A quorum is enough, but a wide code needs all groups except m.
+// rulesOutFulls reports whether enough replicas have responded, and none of them holds a full copy. That proves that
+// the record has fewer full copies than invariant 1 requires of a record that depends on full copies. Responses from a
+// quorum are normally enough, but a wide code needs responses from all but m groups.
 //
 // While the bucket's groups change, all full copies may be in the groups of [Scheme.Keep], so enough of those groups must also
 // respond. This condition ends when one of those groups has left the bucket, because the new groups then hold full copies.
@@ -121,8 +122,9 @@ func (c *Census) IsUnneeded(e *record.Entry) bool {
 	return incomplete && c.rulesOutFulls() && c.count(func(r *Report) bool { return r.Replaced || r.Unknown }) > n-foci.Quorum.Need(n)
 }
 
-// isIncomplete reports whether the record's shards cannot have replaced its last full copies. That step needs every position, so
-// one position that never stored the record rules the step out. The argument is the code of the replica's own shard or stub.
+// isIncomplete reports whether the record cannot have been reduced to shards alone. The last full copies shrink only
+// once every position holds the record, so a single position that never stored the record proves that they did not
+// shrink. The argument is the code of the replica's own shard or stub.
 func (c *Census) isIncomplete(own record.Code) bool {
 	switch s := c.Scheme; {
 	case !s.reliesOnShards():
@@ -149,7 +151,7 @@ func (c *Census) neverStored(r *Report) bool {
 // DecodeError returns the error for a requester whose record could not be decoded because of err. The error is Gone if no reader
 // can need the record. It is never NotFound, from which the requester would conclude that the record does not exist.
 func (c *Census) DecodeError(e record.Entry, err error) error {
-	if e.Shard.IsFull() && c.Scheme != nil { // The response to a fetch hides the form.
+	if e.Shard.IsFull() && c.Scheme != nil { // The response to a fetch does not say which form the replica holds.
 		e.Shard.Code = c.Scheme.Code
 	}
 	switch {

@@ -6,15 +6,17 @@
 // the same version and hash, so replication, repair and garbage collection treat them alike. A quorum is q = n/2+1 groups.
 // A code is wide if k > q.
 //
-// A bucket codes the records above its [Scheme.Threshold]. If the threshold falls, the replicas shrink their copies by the
-// usual rule. If it rises, they replace their shards by full copies, which never lowers the tolerance.
+// A bucket codes the records above its [Scheme.Threshold]. If the threshold falls, the replicas shrink the affected
+// full copies (replace them by shards) as they do for any other record. If it rises, they replace their shards by full
+// copies, which never lowers the fault tolerance.
 //
 // A bucket can change its code in place. two_codes.go has the states of that conversion, and recode.go has the steps for one record.
 //
 // # Invariants
 //
-//  1. Unless disks have failed, an acknowledged record has n−max(q, k)+1 full copies, or every position has a shard or a full copy.
-//     A bucket that grows into its code keeps at least the full copies that it had.
+//  1. Unless disks have failed, an acknowledged record has n−max(q, k)+1 full copies, or every position has a shard or
+//     a full copy. While a bucket gains the groups that its code needs, a record keeps at least the full copies that it
+//     had.
 //  2. A quorum holds each acknowledged record in some form. Any max(q, k) groups can decode the record.
 //  3. A full copy replaces a shard, and a shard replaces a stub. Only the replica itself, or a change of the code,
 //     replaces a form by a smaller one.

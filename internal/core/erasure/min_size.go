@@ -18,8 +18,9 @@ func CheckMinSize(size int64) error {
 	}
 }
 
-// DefaultMinSize returns the minimum size of a new bucket with a code. The full copies of small objects would cost a wide
-// code more space than the code saves. A file system rewrites its small records too often for a lower size.
+// DefaultMinSize returns the default size above which a new coded bucket stores objects as shards. A wide code gets a
+// lower threshold, because the full copies of small objects would cost more space than the code saves. A file system
+// keeps the higher threshold, because it rewrites its small records too often.
 func DefaultMinSize(c record.Code, isFileSystem bool) uint32 {
 	if c.IsWide() && !isFileSystem {
 		return record.MinCodable

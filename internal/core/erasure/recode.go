@@ -44,7 +44,7 @@ func (r *Replica) decideRecoding(c *Census) Action {
 		return TakeFull
 	case r.Merging, !s.IsOutdated(held), rebuild == TakeShard:
 		return rebuild
-	case !c.IsComplete(): // Without all groups, the full copies could not shrink, and would delay a rebuild.
+	case !c.IsComplete(): // While a group is missing, the conversion's full copies could not shrink, and would delay a rebuild.
 		return Wait
 	case c.RecodeSteps(&r.Entry) == nil:
 		return TakeFull
@@ -160,7 +160,7 @@ func CheckReplacement(held record.Shard, isHeld bool, s *wire.Store) error {
 	case s.Recode && held != s.From && !held.Satisfies(sent) && !mutant.On(mutant.RecodeIgnoresMismatch):
 		return errFormChanged
 	case !isHeld, s.Repair, s.Reform, sent.Form != record.FormShard, held.IsFull(), held.Form.IsLossMarker():
-	case held.Code != sent.Code && !mutant.On(mutant.WriteMixesCodes): // The refusal of a resent chunk makes its writer store full copies.
+	case held.Code != sent.Code && !mutant.On(mutant.WriteMixesCodes): // If a resent chunk is refused, its writer falls back to full copies.
 		return errOtherCode
 	}
 	return nil

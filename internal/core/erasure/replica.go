@@ -122,7 +122,8 @@ func (r *Replica) verifyMoved(c *Census) Action {
 	case c.Fulls() > 0:
 		return TakeFull
 	case c.count(func(o *Report) bool { return o.Group != r.Group && !(o.Held && o.Shard.IsFull()) })+r.OtherMerges == len(c.Groups)-1:
-		// Only merging replicas may have a full copy, and they keep it. Waiting for them would make the merges wait for each other.
+		// If a full copy exists at all, it is on another merging replica, which keeps it. Waiting for those replicas
+		// would make the merges wait for each other.
 		return Keep
 	}
 	return Wait

@@ -24,8 +24,8 @@ const (
 	Expanding State = "expanding"
 	// Leaving means that the bucket is moving to the groups in [Scheme.Keep], which have expanded their shards.
 	Leaving State = "leaving"
-	// Regrouping means that the further groups of the larger code [Scheme.Other] are joining or leaving. No record depends
-	// on that code. Writers store shards.
+	// Regrouping means that [Scheme.Other] is the larger code, and that the groups that only it uses are joining or
+	// leaving. No record depends on that code. Writers store shards.
 	Regrouping State = "regrouping"
 	// Recoding means that the replicas convert their records from the code [Scheme.Other]. Writers store shards.
 	Recoding State = "recoding"
@@ -161,14 +161,15 @@ func (s *Scheme) growsByShards(g foci.Group) bool {
 	return s.keepsShards(g) && s.State == Growing && !slices.ContainsFunc(s.Keep, func(old foci.Group) bool { return !slices.Contains(s.Groups, old) })
 }
 
-// MayGrowBy reports whether a census allows a joining group to take only its shard. The record must have n−q+1 full copies,
-// counted for the code's n groups. Alternatively, every current group must hold the record, with at least one full copy for each
-// original group. Each group that joins later then gets the record from the current groups.
+// MayGrowBy reports whether a census allows a joining group to take only its shard. The record must have n−q+1 full
+// copies, where n is the number of the code's groups and q is their quorum. Alternatively, every current group must
+// hold the record, and there must be at least as many full copies as original groups. Each group that joins later then
+// gets the record from the current groups.
 func (s *Scheme) MayGrowBy(c *Census) bool { return s.mayGrowWithout(0, c) }
 
 // mayGrowWithout is like [Scheme.MayGrowBy], but ignores group g, whose owner is being replaced.
 func (s *Scheme) mayGrowWithout(g foci.Group, c *Census) bool {
-	if s.HasTwoCodes() { // The group takes a stub, so the positions must hold the content.
+	if s.HasTwoCodes() { // The group gets only a stub, so the groups that have a position must hold the content.
 		return c.IsCovered(g)
 	}
 	n, fulls := len(s.Groups), c.count(func(r *Report) bool { return r.Group != g && r.HasFull() })

@@ -60,8 +60,8 @@ func (s *Scheme) ExpectsStub(g foci.Group, held record.Shard) bool {
 	return s.HasTwoCodes() && held.Form.IsStub() && (held == s.ShardOf(g) || held == s.Reverse().ShardOf(g))
 }
 
-// StaysComplete reports whether group g keeps its position throughout the running change of groups. If a complete replica of that
-// group pulls a stub, it has never stored the record, so it must call [MarkUnwritten].
+// StaysComplete reports whether group g keeps its position throughout the running change of groups. If an in-sync
+// replica of such a group pulls a stub, the replica has never stored the record, so it must call [MarkUnwritten].
 func (s *Scheme) StaysComplete(g foci.Group) bool {
 	return s.HasTwoCodes() && slices.Contains(s.Groups, g)
 }

@@ -12,9 +12,9 @@ import (
 type Cursor struct {
 	// Through is the last [Batch.Through]. It is zero until the feed has started.
 	Through int64
-	// Visible is the number of replicas that made a record visible to every quorum when the feed started.
+	// Visible is how many replicas had to hold a record for every quorum to see it, when the feed started.
 	Visible uint8
-	// Holders is the number of replicas that made a record visible to every quorum at the time Through.
+	// Holders is how many replicas had to hold a record for every quorum to see it, at the time Through.
 	Holders uint8
 	Groups  []GroupCursor
 }
@@ -24,7 +24,7 @@ type GroupCursor struct {
 	Group foci.Group
 	// Epoch is the last layout under which the follower had accounted for the group's former owners, or zero.
 	Epoch      foci.Epoch
-	Watermarks uint64 // Watermarks is the group's sum when the group was last drained.
+	Watermarks uint64 // Watermarks is the sum of the group's watermarks when the group was last drained.
 	// Shrunk reports that a backend with unread records has left the group, or has missed the feed's start, since the
 	// group was last drained.
 	Shrunk bool

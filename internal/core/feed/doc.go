@@ -6,11 +6,12 @@
 //  1. Read the next page of each backend's log ([wire.Changes]).
 //  2. Ask the owners of each record whether they hold it ([wire.Locate]). Report the record once a quorum holds it.
 //
-// The follower keeps these invariants:
+// A backend is "drained" in a round if its page reaches the end of its log. A listed record is "open" until it is
+// "settled", which means that the follower has finished with it. The follower keeps these invariants:
 //
 //  1. A record is settled only after it was reported while a quorum held it, or if it predates the feed. A read
 //     that follows the report therefore sees the record, or a later one.
-//  2. The saved cursor passes only settled records.
+//  2. The saved cursor never advances past a record that is not settled.
 //  3. [Batch.Through] advances only if a quorum of each token range's owners had no more records, and every unsettled record
 //     that may have been acknowledged by that time has been reported.
 //  4. If a token range's owners with complete logs do not intersect every quorum, the follower reports a gap.

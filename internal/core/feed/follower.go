@@ -55,7 +55,8 @@ type Follower struct {
 	open   []*openRecord
 	recent recentSet
 	trails map[foci.Group]*trail // trails has an entry for each group of the last round.
-	// shortSince is when the follower first found too few owners that are not suspect, or zero.
+	// shortSince is when the follower first found that a token range has too few drained owners that are not suspect,
+	// or zero.
 	shortSince time.Duration
 }
 
@@ -164,7 +165,8 @@ type recordKey struct {
 
 func keyOf(c *wire.Changed) recordKey { return recordKey{c.Key, c.Record, c.Kind == wire.ChangeLock} }
 
-// recentSet holds the versions of records that were settled lately, so that other replicas' copies cost no request.
+// recentSet holds the versions of records that were settled lately, so that the follower sends no request when another
+// replica's log lists the same record.
 type recentSet struct {
 	current, previous map[recordKey]struct{}
 	bytes             int // bytes estimates the memory of current.

@@ -50,8 +50,9 @@ func (r *Round) undrained(g *GroupCursor) (all []wire.TokenRange) {
 
 // examine marks a group as suspect if the group may have lost records that the follower has not read.
 //
-// A new owner receives every record of its range, except for the tombstones that were destroyed earlier. Those remain only in
-// the former owner's log. After two switches, the follower may never have heard of a former owner.
+// A new owner receives every record of its range, except for the tombstones that were destroyed earlier. Those remain
+// only in the former owner's log. If a range has changed owners twice, the follower may never have heard of a former
+// owner.
 func (r *Round) examine(g *GroupCursor) {
 	t := r.f.trails[g.Group]
 	var lost []wire.TokenRange
@@ -79,8 +80,9 @@ func (r *Round) examine(g *GroupCursor) {
 	}
 }
 
-// formerOwnersDrained reports whether the follower has drained every backend that gave up a token range after the group's
-// epoch. The watermark sum of an incomplete group is unknown, so it cannot reveal what an unread former owner has destroyed.
+// formerOwnersDrained reports whether the follower has drained every backend that gave up a token range after the
+// group's epoch. The check is needed while a group is only partly drained. The group's watermark sum is then unknown,
+// so the sum cannot reveal that an unread former owner has destroyed tombstones.
 func (r *Round) formerOwnersDrained(g *GroupCursor) bool {
 	if g.Epoch != 0 && !r.layout.Switched(g.Epoch) {
 		return true
@@ -111,7 +113,8 @@ func (r *Round) conclude(now time.Duration) {
 		}
 		unread, suspect, unsound = append(unread, lacking), append(suspect, t.lost), append(unsound, union(lacking, t.lost))
 	}
-	// A quorum of an even set of groups contains a quorum of each neighboring odd set, so the lower number covers both.
+	// The number of groups may have changed since the time Through. A quorum of an even number of groups contains a
+	// quorum of the set with one group more or one group fewer, so the lower number of holders is enough for both sets.
 	needDrained, need := r.quorum(), int(min(c.Holders, r.holders()))
 	if mutant.On(mutant.ThroughByOneGroup) && leavesEnough(suspect, len(suspect)) {
 		needDrained, need = 1, 1

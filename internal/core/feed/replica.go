@@ -46,12 +46,14 @@ func (p *Page) From() wire.LogPosition { return p.from.Next }
 // hasHole reports whether compaction may have removed unread records.
 func (p *Page) hasHole() bool { return p.from.Base < p.from.Next || p.from.Next < p.log.Intact }
 
-// WantsCopy reports whether the page needs a compaction copy of a record with the given arrival.
+// WantsCopy reports whether the page must list a record that compaction has copied. The argument is the log position at
+// which the record first arrived.
 func (p *Page) WantsCopy(arrival wire.LogPosition) bool {
 	return p.hasHole() && arrival >= p.from.Base && !mutant.On(mutant.CopiesUnreported)
 }
 
-// Destroyed notes that the backend has destroyed tombstones, the newest of which had the given arrival.
+// Destroyed notes that the backend has destroyed tombstones, the newest of which first arrived at the given log
+// position.
 func (p *Page) Destroyed(arrival wire.LogPosition) {
 	p.reply.Lost = p.reply.Lost || p.hasHole() && arrival >= p.from.Base && !mutant.On(mutant.DestructionUnreported)
 }
@@ -116,8 +118,8 @@ func describeVersion(c *wire.Changed, r *record.Record, h *record.VersionHeader)
 	}
 }
 
-// describeKeep describes a Keep fact, and reports whether the fact may add or change a version. Most facts only repeat
-// a record that was current, and that record is reported itself.
+// describeKeep describes a Keep fact, and reports whether the fact may add or change a version. Most facts only name a
+// record that was once current, and the feed reports that record directly.
 func (p *Page) describeKeep(c *wire.Changed, r, kept *record.Record) bool {
 	k, _ := record.KeepOf(r.Meta)
 	if c.At, c.ID = k.At, k.ID; kept == nil {
@@ -125,15 +127,16 @@ func (p *Page) describeKeep(c *wire.Changed, r, kept *record.Record) bool {
 	}
 	h, _ := record.VersionHeaderOf(kept.Meta)
 	describeVersion(c, kept, &h)
-	// After a hole, the record that added the version may be gone unread, so the new metadata must stand for it.
+	// After a hole, compaction may have removed the record that added the version before the follower read it. The
+	// metadata update must then be reported as if it added the version.
 	if l, _ := record.LineageOf(kept.Meta); h.Imported && !l.Blind.IsZero() && !p.hasHole() {
 		c.Kind = wire.ChangeVersionUpdate
 	}
 	return h.Imported && !mutant.On(mutant.ImportsUnreported)
 }
 
-// dropFloor removes an Erasure that only r implies and whose ID is not a version's. Such an Erasure comes with an object's first
-// version, and with the tombstone that follows its last version.
+// dropFloor removes the page's last entry if it is an Erasure that merely follows from r and whose ID belongs to no
+// version. Such an Erasure comes with an object's first version, and with the tombstone that follows its last version.
 func (p *Page) dropFloor(r *record.Record, h *record.VersionHeader) {
 	all := p.reply.Records
 	isFloor := h.PrevID.IsZero() || !r.Op.HoldsVersion() && h.Erased.ID == h.Prev && h.Prev != h.PrevID
@@ -193,7 +196,8 @@ func Locate(c *wire.Changed, r Replica) (wire.Presence, error) {
 			return wire.Present, err
 		}
 	case replaced && !c.Fact && (c.ID.IsZero() || c.Kind == wire.ChangeLock):
-		// The report of the base covers unversioned history. Each version needs a report of its own.
+		// If an unversioned record was replaced, it is enough to report the base. Each version needs a report of its
+		// own.
 		base, err := r.Presence(state.Base)
 		return max(base, wire.Present), err
 	case replaced || found == wire.Present:

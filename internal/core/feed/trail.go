@@ -86,7 +86,8 @@ func (t *trail) heldBy(g foci.Group, b foci.BackendID) []wire.TokenRange {
 	return union(t.layout.Owned(g, b), t.givenUp[b], t.unknown)
 }
 
-// restart forgets the former owners of a group that is drained. It returns the ranges in which their records stay unread.
+// restart forgets the former owners of a group that is drained. It returns the ranges in which those owners may have
+// had records that the follower will never read.
 func (t *trail) restart() []wire.TokenRange {
 	missed := t.unread()
 	if len(t.resumed) > 0 {
