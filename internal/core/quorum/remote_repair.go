@@ -16,9 +16,9 @@ type remoteRepair struct {
 	outbid bool
 }
 
-// skipHolderEvery is the number of restarts after which a read tries a quorum without the replica that holds the newest
-// record. That replica's unfinished write may stay unresolved, for example while its promise is far ahead of the
-// clocks.
+// skipHolderEvery is the number of restarts after which a read tries a quorum without the replica that holds the
+// refused record. That replica's unfinished write may stay unresolved, for example while its promise is far ahead of
+// the clocks.
 const skipHolderEvery = 4
 
 // startRemoteRepair delegates read repair to a replica when the caller cannot write back itself.

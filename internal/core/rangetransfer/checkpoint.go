@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// Checkpoint is a checkpoint from which a machine resumes after a restart. The records that it covers
-// must be durable before the checkpoint is written. A checkpoint is valid only for an identical
-// Config, because other owners may hold different data.
+// Checkpoint is the saved progress from which a machine resumes after a restart. The records that it covers must be
+// durable before the checkpoint is written. A checkpoint is valid only for an identical Config, because other owners
+// may hold different data.
 type Checkpoint struct {
 	Passes  int    `json:"passes"`
 	Moved   int    `json:"moved"`

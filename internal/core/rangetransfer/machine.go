@@ -125,7 +125,7 @@ func (m *Machine) Next(now time.Duration) Step {
 	if m.pulling.Do == Pull {
 		return m.pulling
 	}
-	if m.ready && now-m.passed > maxPassAge { // the switch has been waiting for another move, so copy the newer writes
+	if m.ready && now-m.passed > maxPassAge { // another move has delayed the switch, so copy the writes since the last pass
 		m.begin()
 	}
 	for !m.ready {
@@ -169,7 +169,7 @@ func (m *Machine) Pulled(now time.Duration, moved int, err error) {
 		return
 	}
 	s.failures = 0
-	if moved > smallPassObjects { // The source works and much is left, so a prefill deserves another attempt.
+	if moved > smallPassObjects { // The source works and much data is left, so allow another prefill.
 		s.stalls = min(s.stalls, maxStalls-1)
 	}
 	for _, i := range m.covers {

@@ -6,8 +6,8 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 )
 
-// Pulls are sized to finish quickly, because an interrupted pull must be compared again. They
-// should not be tiny either, because each costs several round trips.
+// Pulls are sized to finish quickly, because an interrupted pull must repeat its comparison. They should not be tiny
+// either, because each costs several round trips.
 const (
 	quickPull = 250 * time.Millisecond // after a faster pull, the next pull takes twice as many parts
 	slowPull  = time.Second            // after a slower pull, the next pull takes half as many parts

@@ -23,7 +23,8 @@ type Prefill struct {
 	From        ring.Member
 	TokenRanges []ring.TokenRange // TokenRanges are in ascending order.
 	// History reports whether to copy the records below each object's base too. It is set only until a prefill of the
-	// range has completed. Later prefills would otherwise fetch history again that the backend has since dropped.
+	// range has completed. Otherwise a later prefill would again fetch the history that the backend has dropped in the
+	// meantime.
 	History bool
 }
 
@@ -63,9 +64,9 @@ func (m *Machine) BeginPrefill() (all []Prefill) {
 	return all
 }
 
-// isDetour reports whether the current pull is from another group, although an old owner in the backend's own group will
-// get another attempt at a prefill. A prefill from the other group would store a stub for each remaining shard, and the
-// backend would have to fetch all those shards while it is out of quorum.
+// isDetour reports whether the current pull is from another group, although a failed prefill from an old owner in the
+// backend's own group will be retried. A prefill from the other group would store a stub for each remaining shard, and
+// the backend would have to fetch all those shards while it is out of quorum.
 func (m *Machine) isDetour() bool {
 	willRetry := func(s int) bool {
 		return m.sources[s].Group == m.cfg.Group && m.sources[s].err != nil && m.sources[s].awaitsPrefill()

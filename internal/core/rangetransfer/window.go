@@ -24,8 +24,9 @@ type Missing struct {
 	IsNew bool // IsNew is set for one record of each object that the backend does not know.
 }
 
-// Window turns an old owner's listing, which is in the order of the IDs, into the order of its log. If the missing records
-// exceed the capacity, the window shrinks to the earliest of them, and the rest needs further listings.
+// Window sorts the missing records from an old owner's listing, which is in ID order, into the order of that owner's
+// log. If the missing records exceed the capacity, the window keeps those that come first in the log, and further
+// listings find the rest.
 //
 // The caller does the following, in order:
 //
@@ -60,7 +61,8 @@ func (w *Window) Add(m Missing) {
 }
 
 // EndPage ends a page for which the old owner has read the given number of rows. The listed argument is the result of
-// [Listed]. EndPage returns false if so few records are missing that a seek for each costs less than the rest of the listing.
+// [Listed]. EndPage returns false if so few records are missing that seeking to each of them is cheaper than finishing
+// the listing.
 func (w *Window) EndPage(rows int, listed float64) bool {
 	w.rows += rows
 	// IDs are hashes, so a listing that has covered x% of the ranges has seen about x% of the window's records.
@@ -103,8 +105,8 @@ func Listed(ranges []ring.TokenRange, prefix uint64) float64 {
 	return below / max(all, 1)
 }
 
-// Request returns how many of the first records fit into one [wire.PullAt] with about maxBytes of payload. The result is
-// at least 1.
+// Request returns how many records from the start of the list fit into one [wire.PullAt] with about maxBytes of
+// payload. The result is at least 1.
 func Request(missing []Missing, maxBytes int64) int {
 	headers, payloads := int64(missing[0].Header), int64(missing[0].Length)
 	n := 1
@@ -117,7 +119,8 @@ func Request(missing []Missing, maxBytes int64) int {
 	return n
 }
 
-// InSegment returns how many of the first extents lie in one segment, and how many of those extents need only a header.
+// InSegment returns how many extents at the start of the list lie in one segment, and how many of those extents need
+// only a header.
 func InSegment(extents []wire.Extent) (n, headers int) {
 	for ; n < len(extents) && extents[n].Segment() == extents[0].Segment(); n++ {
 		if extents[n].Length == 0 {
@@ -127,8 +130,8 @@ func InSegment(extents []wire.Extent) (n, headers int) {
 	return n, headers
 }
 
-// Run returns how many of the first extents an old owner should fetch with one read of about maxBytes. The result is at
-// least 1.
+// Run returns how many extents from the start of the list an old owner should fetch with one read of about maxBytes.
+// The result is at least 1.
 func Run(extents []wire.Extent, maxBytes int64) int {
 	first, n := &extents[0], 1
 	for ; n < len(extents); n++ {

@@ -10,8 +10,8 @@ import (
 // Neighbors reports whether two groups have backends on the same node. It may be nil.
 type Neighbors func(a, b foci.Group) bool
 
-// Gap lists the absent groups of one token range. If a disk holds ranges of several groups, one failure makes all of
-// these groups absent, but each in other ranges. The invariants only have to hold within each range.
+// Gap lists the absent groups of one token range. If a disk holds ranges of several groups, its failure makes all of
+// these groups absent, but each group in different ranges. The invariants only have to hold within each range.
 type Gap []foci.Group
 
 // In returns the change as it applies to a token range.

@@ -30,8 +30,9 @@ func (c *Change) Transfer(own foci.Group, fragments []ring.Fragment) rangetransf
 // MoveSets returns the sets of groups from which a refill or a range move in group g must merge the bucket.
 // The result is empty if the bucket does not rely on g.
 //
-// An original group merges even after it has left, because the others may still pull from it and it may return.
-// No sweep drops its records, so only the merge deletes the removed objects that a restored disk brings back.
+// A group of the original set merges even after it has left, because the other groups may still pull from it, and it
+// may rejoin. No sweep drops that group's records. If a restored disk brings removed objects back, only the merge
+// deletes them again.
 func (c *Change) MoveSets(g foci.Group) [][]foci.Group {
 	switch {
 	case !slices.Contains(c.Groups, g) && !slices.Contains(c.Sources(), g) && !slices.Contains(c.From, g):

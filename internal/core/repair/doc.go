@@ -1,7 +1,7 @@
-// Package repair makes two replicas agree on one object. Nodes use it to deliver hints, for anti-entropy,
-// and on behalf of readers. A [Repair] runs these operations, and ends at the first that settles the object:
+// Package repair makes two replicas agree on one object. Nodes use it to deliver hints, for anti-entropy, and on behalf
+// of readers. A [Repair] runs these operations, and stops as soon as one of them brings the replicas into agreement:
 //
-//  1. Compare the two replicas, and copy the records that either lacks. This step settles most objects. It fails
+//  1. Compare the two replicas, and copy the records that either lacks. This step is enough for most objects. It fails
 //     with Outbid if a replica has promised to reject a record, or if the replica's content is in doubt.
 //  2. Fetch the object's name, which determines the groups of the object.
 //  3. Compare all groups. A replica accepts a record despite its promise if enough groups hold the record.
@@ -9,9 +9,9 @@
 //     If the content cannot be stored again, confirm it in place, which needs all groups; see in_place.go.
 //  5. Compare the two replicas again.
 //
-// Step 3 succeeds despite a doubt if enough other replicas are sure of the content. A reader's quorum may not
-// include those replicas, so a repair for a reader skips step 3 if the content is in doubt. So does a repair of
-// a single replica, whose only purpose is to resolve a doubt.
+// Step 3 succeeds despite a doubt if enough other replicas are sure of the content. A reader's quorum may not include
+// those replicas, so a repair for a reader skips step 3 if the content is in doubt. A repair of a single replica also
+// skips step 3, because its only purpose is to resolve a doubt.
 //
 // The caller does the following, in order:
 //

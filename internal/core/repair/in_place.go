@@ -28,7 +28,7 @@ import (
 // A quorum of promises is not enough. An owner outside the quorum may have stored an older ballot, and no new record
 // would supersede that ballot.
 
-// cannotStoreAgain reports whether a confirmation has failed for a reason that a retry does not remove.
+// cannotStoreAgain reports whether a confirmation has failed for a permanent reason.
 func cannotStoreAgain(err error) bool {
 	return err != nil && (foci.KindOf(err) == foci.TooLarge || errors.Is(err, foci.Corrupt))
 }

@@ -1,7 +1,8 @@
 package repair
 
-// Joined lets the requests for one read repair share a single run. Concurrent confirmations of an object would outbid each
-// other, and every resend of a waiting reader would add another confirmation.
+// Joined merges concurrent requests for the same read repair into a single run, like singleflight. Concurrent
+// confirmations of an object would outbid each other, and every resend of a waiting reader would add another
+// confirmation.
 //
 // A request may join a run that began earlier, because the reader always queries the replicas again after the response.
 // The zero value is ready to use. Joined is not safe for concurrent use.

@@ -79,7 +79,7 @@ func New(cfg quorum.Config, job Job, c Cluster) *Repair {
 		job.From = foci.Version{Time: foci.MaxTime} // A single replica has no history to compare.
 	}
 	cfg.Level, cfg.Restarts = foci.All, maxRestarts
-	cfg.Owners = foci.MaxGroups // The number of groups is unknown, so two holders never override a promise.
+	cfg.Owners = foci.MaxGroups // The number of groups is unknown. Assume the maximum, so that two holders never override a promise.
 	if job.ForRead {
 		cfg.Access = wire.AccessCopy
 	}
@@ -173,7 +173,7 @@ func (r *Repair) confirm(time.Duration) *Step {
 	}
 	cfg.Deadline = r.pair.Deadline
 	cfg.Plan.Ask(r.pair.Plan.Groups)     // A replica that takes part in the ballot accepts the ballot's record.
-	cfg.Plan.Ask([]foci.Group{r.newest}) // The ballot should adopt that group's records, which it supersedes.
+	cfg.Plan.Ask([]foci.Group{r.newest}) // The ballot will supersede this group's records, so it should adopt them.
 	change := paxos.Change{Record: record.Record{ID: r.job.ID, Name: r.name}}
 	if !mutant.On(mutant.DisputesIgnored) {
 		change.Disputed = r.disputed

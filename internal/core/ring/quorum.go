@@ -16,7 +16,7 @@ type Quorum struct {
 	Merging map[foci.BackendID][]TokenRange // Merging has, in ascending order, the ranges that a new owner is still catching up on.
 }
 
-// Coverage says for which of a backend's token ranges the backend's response counts.
+// Coverage says in which token ranges a backend's response counts toward the quorum.
 type Coverage uint8
 
 const (
@@ -52,7 +52,7 @@ func (q *Quorum) Reached(of func(foci.BackendID) Coverage) bool {
 	if completeGroups >= q.Need {
 		return true
 	}
-	// The number of responses falls only where a range without a response begins.
+	// The number of responses can drop only at the start of a range without a response, so check only those points.
 	isShort := func(a TokenRange) bool { return q.Count(a.First, of) < q.Need }
 	for _, m := range lacking {
 		if slices.ContainsFunc(q.Ring.Owned(m), isShort) || slices.ContainsFunc(q.Merging[m.Backend], isShort) {

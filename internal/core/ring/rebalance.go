@@ -20,10 +20,9 @@ type span struct {
 // either entire ranges or parts at the ends of ranges. The parameter skip, in [0, 1), shifts the
 // cuts away from the ends.
 //
-// If there are many ranges, rebalance first moves the borders between neighbours. That adds no
-// points, so the number of points does not grow with each change. If there are few ranges,
-// cutting is preferred: with more ranges, more backends of other groups take part in refilling
-// a lost directory.
+// If there are many ranges, rebalance first moves the borders between neighbours. That adds no points, so the number of
+// points does not grow with each change. If there are few ranges, rebalance prefers to cut them. With more ranges, a
+// refill of a lost directory reads from more backends of the other groups.
 func rebalance(group []Backend, maxDonors int, skip float64) error {
 	ownedPoints, err := ownedPointsOf(group)
 	if err != nil {

@@ -54,9 +54,9 @@ func NextIncarnation(past []foci.Incarnation, now int64) (next foci.Incarnation,
 	return next, reset
 }
 
-// AddStart appends an incarnation to the remembered list. A node whose clock is behind starts with
-// its previous incarnation plus one. Such an incarnation replaces the last entry, so that many
-// restarts with a wrong clock do not push the older entries out of the list.
+// AddStart appends an incarnation to the remembered list. A node whose clock is behind starts with its previous
+// incarnation plus one. Such an incarnation replaces the list's last entry, so that many restarts with a wrong clock do
+// not push the older entries out of the list.
 func AddStart(past []foci.Incarnation, inc foci.Incarnation) []foci.Incarnation {
 	out := slices.Clone(past)
 	if n := len(out); n > 0 && inc == out[n-1]+1 {

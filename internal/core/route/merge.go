@@ -94,11 +94,10 @@ func (r *Routes) admit(e *wire.Route, now int64) ([]Address, error) {
 	return addrs, CheckAddrs(addrs)
 }
 
-// defend handles an entry that has this node's ID but that this node did not write, by raising the
-// version of the node's own entry above the foreign entry's version. defend ignores out-of-bounds
-// versions, which no process accepts. If the raised entry would be out of bounds, the node's own
-// entry stays unchanged. The next digest comparison tries again, because the bound advances with the
-// clock.
+// defend handles an entry that has this node's ID but was written by another process. It raises the version of the
+// node's own entry above the version of that foreign entry. defend ignores out-of-bounds versions, which no process
+// accepts. If the raised entry would be out of bounds, the node's own entry stays unchanged. The next digest comparison
+// tries again, because the bound advances with the clock.
 func (r *Routes) defend(e *wire.Route, now int64, c *Changes) {
 	if !inBounds(e.Version(), now) || !r.changesTable(e, now) {
 		return
@@ -111,9 +110,9 @@ func (r *Routes) defend(e *wire.Route, now int64, c *Changes) {
 	c.Self = true
 }
 
-// contest handles a newer entry that assigns one of this node's addresses to another node. It
-// raises this node's entry, so that peers receive it after the conflicting entry. A dialler
-// learns from the welcome message which node really has the address.
+// contest handles a newer entry that assigns one of this node's addresses to another node. It raises the version of
+// this node's entry, so that peers receive it after the conflicting entry. A dialler learns from the welcome message
+// which node really has the address.
 func (r *Routes) contest(n *node, now int64, c *Changes) {
 	me := r.nodes[r.self.Node]
 	if me == nil {

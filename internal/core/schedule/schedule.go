@@ -8,7 +8,8 @@
 //
 // A caller performs these steps, each as a compare-and-set on the catalog:
 //
-//  1. Call [Claim], and stop if it returns false. The claim only keeps several nodes from pausing the mounts.
+//  1. Call [Claim], and stop if it returns false. The claim's only purpose is to keep several nodes from pausing the
+//     mounts for the same snapshot.
 //  2. Take a temporary snapshot.
 //  3. If the snapshot's time is still [Due], name the snapshot and call [Complete]. This check rules out duplicates.
 //  4. After a failure, call [Fail].

@@ -9,7 +9,7 @@
 // following, in order:
 //
 //  1. Call [New] with the saved [State].
-//  2. Call [Machine.Next] and carry out the [Step], in turns that the device's scheduler grants.
+//  2. Call [Machine.Next], and carry out the [Step] when the device's I/O scheduler allows it.
 //  3. Report the result with [Machine.Begun], [Machine.Read] or [Machine.Checked].
 //  4. If [Machine.Unsaved] reports true, save [Machine.State] and call [Machine.Saved].
 //     Continue with step 2.

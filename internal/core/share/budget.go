@@ -12,9 +12,9 @@ import (
 // maxDebtors is how many principals a [Budget] remembers.
 const maxDebtors = 4096
 
-// Budget limits the rate of work that each principal causes. Members are not limited. It is a token
-// bucket that may be overdrawn, so that work of any size eventually runs and can be charged after
-// it is done. The owner must serialize calls.
+// Budget limits the rate of work that each principal causes. Members are not limited. The budget is a token bucket that
+// may be overdrawn, so that work of any size eventually runs and can be charged after it is done. The owner must
+// serialize calls.
 type Budget struct {
 	Rate  int // units of work allowed per principal and second; at least 1
 	Burst int // Burst is the number of units by which a principal may run ahead of Rate.

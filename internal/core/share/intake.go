@@ -24,7 +24,7 @@ import (
 //
 //  1. An admitted body needs only its sender and the local disk to finish. It never waits
 //     for another body or node, so replicas that admit in different orders cannot deadlock.
-//  2. No body stays queued while there is room for it: the call that frees room hands it out.
+//  2. No body stays queued while there is room for it: the call that frees room also admits the queued bodies that fit.
 //  3. Each Tick gives every queued body a verdict, which may be Wait. A body stays queued only
 //     while the bodies that it waits for make progress.
 //  4. Stuck backends never block a body that is meant for a working backend.
@@ -250,8 +250,8 @@ func (n *Intake) admits(now time.Duration, t *Ticket) bool {
 	})
 }
 
-// fill admits queued bodies while there is room. It prefers the principal with the fewest admitted
-// bytes at the backend, then urgent bodies, then the sender with the fewest, then the oldest body.
+// fill admits queued bodies while there is room. It prefers the principal with the fewest admitted bytes at the
+// backend, then urgent bodies, then the sender with the fewest admitted bytes, then the oldest body.
 func (n *Intake) fill(out []Decision, now time.Duration) []Decision {
 	for {
 		var next *Ticket

@@ -9,12 +9,11 @@ import "time"
 //
 // Two pools limit this memory:
 //
-//  1. A body whose write still lacks a quorum is retained for that quorum. Once a principal has used
-//     a quarter of its share of this pool, its further bodies with [Ticket.Forwards] stay queued. The
-//     forwarder thus accepts uploads no faster than it can pass them on.
-//  2. A body that only a minority of the replicas lacks is retained for stragglers. This pool never
-//     delays an upload. If it is full, the forwarder drops the copies, so that a slow replica does not
-//     slow down the others.
+//  1. A body whose write still lacks a quorum is charged to the pool for quorums. Once a principal has used a quarter
+//     of its share of this pool, its further bodies with [Ticket.Forwards] stay queued. The forwarder thus accepts
+//     uploads no faster than it can pass them on.
+//  2. A body that only a minority of the replicas lacks is charged to the pool for stragglers. This pool never delays
+//     an upload. If it is full, the forwarder drops the copies, so that a slow replica does not slow down the others.
 //
 // The copies themselves are admitted without regard to these pools. Two forwarders that send copies
 // to each other therefore cannot deadlock.

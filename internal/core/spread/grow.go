@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Found returns the groups of a new cluster's members, whose present groups are only a preference. The result uses the same
-// groups. It keeps the preference unless another assignment leaves the domains with fewer groups.
+// Found assigns a group to each member of a new cluster. It uses the same set of groups that the members have at
+// present. A member keeps its present group, unless another assignment leaves the domains with fewer groups.
 //
 // Shrinking a cluster removes its last members. The first domains therefore get different groups, unless that costs capacity.
 func Found(members []Member) []foci.Group {
@@ -64,8 +64,8 @@ func lightest(candidates []foci.Group, weights map[foci.Group]uint64, preferred 
 // Join returns one of the given groups for a new node. The node's present group is a preference, which applies if all
 // nodes are in one domain or each has its own. The argument waiting lists the domain of each other node that is about to join.
 //
-// The node takes a group that its domain already holds. It opens a group without members instead if too few new domains
-// are waiting to open all such groups.
+// The node takes a group that its domain already holds. If some groups have no members, and too few new domains are
+// waiting to fill them all, the node takes one of those empty groups instead.
 func Join(node Member, members []Member, waiting []string, groups []foci.Group) foci.Group {
 	weights, nodesIn := map[foci.Group]uint64{}, map[string]int{node.Domain: 1}
 	var held []foci.Group
@@ -102,8 +102,8 @@ func Join(node Member, members []Member, waiting []string, groups []foci.Group) 
 	return lightest(held, weights, node.Group)
 }
 
-// waitsInBetterDomain reports whether enough waiting nodes can open the needed number of groups in domains that would
-// then hold at most limit groups. It does not count the first group of a new domain.
+// waitsInBetterDomain reports whether the waiting nodes can fill the needed number of empty groups, without any of
+// their domains holding more than limit groups. It does not count the first group of a new domain.
 func waitsInBetterDomain(members []Member, waiting []string, limit, needed int) bool {
 	for _, d := range distinct(waiting) {
 		var held []foci.Group

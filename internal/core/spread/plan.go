@@ -26,15 +26,17 @@ type Member struct {
 	Weight uint64
 }
 
-// MaxLinked is the largest number of groups that [Plan] handles together. Groups are linked if sets that overlap contain them.
+// MaxLinked is the largest number of groups that [Plan] handles together. Two groups are linked if they are in the same
+// set, or in sets that overlap.
 const MaxLinked = 16
 
-// Plan returns the group of each member after the fewest changes that leave each domain with as few groups of each set as
-// possible. Every group keeps a member. Among such plans, Plan prefers a plan in which the groups have similar weights,
-// and then a plan that moves the last members, so that the first members keep covering the groups.
+// Plan returns a new group for each member. The goal is that each domain holds as few groups of each set as possible,
+// and Plan reaches it with the fewest changes. Every group keeps a member. Among such plans, Plan prefers a plan in
+// which the groups have similar weights, and then a plan that moves the last members, so that the first members keep
+// covering the groups.
 //
-// A set lists the groups of a bucket. If the sets contradict each other, the earlier sets take precedence, and no set becomes
-// worse. Plan leaves the members of more than [MaxLinked] linked groups unchanged.
+// A set lists the groups of a bucket. If the sets contradict each other, the earlier sets take precedence, and no set
+// becomes worse. If more than [MaxLinked] groups are linked, Plan leaves their members unchanged.
 func Plan(members []Member, sets [][]foci.Group) []foci.Group {
 	result := make([]foci.Group, len(members))
 	for i := range members {

@@ -11,8 +11,8 @@ import (
 // that has lost the key can therefore continue with a new key. A machine of a larger cluster cannot: its peers would
 // refuse the new key, and both sides would then accept writes as separate clusters.
 
-// checkAdoptionRequest refuses a request to adopt disks that contradicts another setting, or that can have no effect. A
-// start that has adopted the disks can be repeated.
+// checkAdoptionRequest refuses a request to adopt disks that contradicts another setting, or that can have no effect.
+// Repeating the request after a successful adoption is allowed.
 func (d *decision) checkAdoptionRequest() error {
 	r, h := &d.Request, &d.NodeDir
 	switch t := r.Terms; {
@@ -31,14 +31,14 @@ func (d *decision) checkAdoptionRequest() error {
 	return nil
 }
 
-// adopt decides about a node that has disks or a layout, but no key.
+// adopt handles a node that has disks or a layout, but no key. It either plans the adoption or refuses the start.
 func (d *decision) adopt() error {
 	r, h := &d.Request, &d.NodeDir
 	copies := filter(d.Dirs, func(dir *Dir) bool { return dir.Copy != nil && (h.Layout == nil || dir.Copy.Node == h.Node) })
 	hasPeers := h.Layout != nil && !h.Layout.HasOneNode() && len(copies) == 0
 	isMixed := false
 	for _, dir := range copies {
-		// An older copy does not count, because the cluster may have shrunk to one machine.
+		// Check only the node's newest copy, because the cluster may have shrunk to one machine.
 		newest := newestCopy(copiesOf(copies, dir.Copy.Node))
 		hasPeers = hasPeers || !newest.Layout.HasOneNode()
 		isMixed = isMixed || dir.Copy.Node != copies[0].Copy.Node
@@ -68,9 +68,9 @@ func (d *decision) adopt() error {
 	return refusal
 }
 
-// keysOfDisks returns the keys that the node accepts in the copies on its disks.
+// keysOfDisks returns the keys that a layout copy on one of the node's disks may name.
 func (d *decision) keysOfDisks() Keys {
-	if !d.keys.shares(d.NodeDir.Keys) { // A key from a setting has not adopted the disks, and may be the wrong key.
+	if !d.keys.shares(d.NodeDir.Keys) { // The disks were not adopted with this key. It comes from a setting, and may be wrong.
 		return d.keys
 	}
 	return slices.Concat(d.keys, d.NodeDir.LostKeys)

@@ -8,8 +8,8 @@ import (
 	"github.com/foci-store/foci/internal/core/mutant"
 )
 
-// A disk is recognized by its label, and never by its path or its place in the list. Once the node runs, package disklife
-// handles the disks that are absent from their paths, are replaced there, or return.
+// A disk is recognized by its label, and never by its path or its place in the list. Once the node runs, package
+// disklife handles disks that disappear, are replaced, or come back.
 
 // ErrMissing is the reason for not serving a disk whose directory is unknown.
 var ErrMissing error = &foci.Error{Kind: foci.NotReady, Msg: "no named directory holds this disk", Fix: "mount the disk, and name it at the next start"}
@@ -49,7 +49,7 @@ func (d *decision) assignDisks() error {
 	return d.checkServable(found)
 }
 
-// explainStranger says why a directory with data is none of the node's disks.
+// explainStranger returns an error that says why a directory with data is not one of the node's disks.
 func (d *decision) explainStranger(dir *Dir) error {
 	switch c := dir.Copy; {
 	case c == nil || c.Node != d.plan.Node:
@@ -57,8 +57,9 @@ func (d *decision) explainStranger(dir *Dir) error {
 	case !d.plan.Layout.Follows(c.Layout.Source):
 		return invalid(dir.Path, "the disk belongs to a layout that this node does not have", "name all disks of the machine")
 	case c.Layout.disk(dir.Label.Disk).ID.IsZero() && c.Layout.HasOneNode() || mutant.On(mutant.RemovedDiskErased):
-		// The disk has stored the layout that removes it, so it was served until its data had moved. This does not hold with
-		// several machines, where a machine may receive the layout after an outage.
+		// The disk holds the layout that removes it, so the disk was in service until all its data had moved. That
+		// conclusion is valid only for a single machine. In a larger cluster, a machine may receive that layout after
+		// an outage.
 		return &foci.Error{
 			Kind: foci.Invalid, Where: dir.Path, Msg: "the disk has been removed from the cluster, and has handed over all its data",
 			Fix: "omit the directory, or empty it to use it again",
@@ -77,7 +78,8 @@ func (d *decision) keepPaths(own []Disk) {
 		if path := d.NodeDir.Paths[disk.ID]; d.NodeDir.Node == d.plan.Node && !d.isTaken(path) {
 			use.Path = path
 		}
-		// The next start must see the dispute again, even if a rival is not named.
+		// Record the path of a rival that the operator has not named, so that the next start detects the conflict
+		// again.
 		if i := slices.IndexFunc(d.Dirs, func(dir *Dir) bool { return !dir.IsNamed && dir.Label.Disk == disk.ID }); i >= 0 && use.Withheld != nil {
 			use.Path = d.Dirs[i].Path
 		}
@@ -85,7 +87,7 @@ func (d *decision) keepPaths(own []Disk) {
 	}
 }
 
-// isTaken reports whether the node looks for one of its disks at a path.
+// isTaken reports whether the node expects one of its disks at a path.
 func (d *decision) isTaken(path string) bool {
 	for _, use := range d.plan.Disks {
 		if use.Path == path && use.Withheld == nil {
@@ -112,8 +114,8 @@ func (d *decision) isLost(disk Disk) bool {
 	return use.Path == "" && use.Withheld == nil && (d.replaces || d.NodeDir.Node == d.plan.Node && slices.Contains(d.NodeDir.Replacing, disk.ID))
 }
 
-// separate returns the blank directories that share no physical disk with each other or with the used directories.
-// The replacement of a lost disk may share a physical disk, because its predecessor may have done so.
+// separate returns the blank directories that share no physical disk with each other or with the used directories. A
+// directory that replaces a lost disk is exempt, because the lost directory may also have shared a physical disk.
 func (d *decision) separate(blank, used []*Dir, lost int) (fresh []*Dir) {
 	for _, dir := range blank {
 		same := slices.IndexFunc(used, func(other *Dir) bool {
@@ -131,14 +133,14 @@ func (d *decision) separate(blank, used []*Dir, lost int) (fresh []*Dir) {
 
 // createDisks assigns the fresh directories to the disks that do not exist. A disk gets the directory that the layout
 // names for it, and the remaining directories are assigned largest first. Any other disk without a path stays missing,
-// because creating that disk again would disown a disk that may only be unplugged.
+// because the disk may only be unplugged, and creating it again would invalidate its data.
 func (d *decision) createDisks(own []Disk, fresh []*Dir) {
 	slices.SortStableFunc(own, func(a, b Disk) int { return cmp.Compare(b.Size, a.Size) })
 	own = append(filter(own, func(disk Disk) bool { return !disk.IsVacant }), filter(own, func(disk Disk) bool { return disk.IsVacant })...)
 	slices.SortStableFunc(fresh, func(a, b *Dir) int { return cmp.Compare(b.Free, a.Free) })
 	isChosen := func(disk Disk) bool { return slices.Contains(pathsOf(fresh), disk.Dir) }
 	own = append(filter(own, isChosen), slices.DeleteFunc(own, isChosen)...)
-	// A node stores its first copies after it has created the disks of its first layout.
+	// A node writes its first layout copies only after it has created all disks of its first layout.
 	isFirstRun := d.plan.Layout.Epoch == 1 && len(copiesOf(d.Dirs, d.plan.Node)) == 0
 	for _, disk := range own {
 		use := d.plan.Disks[disk.ID]

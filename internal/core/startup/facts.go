@@ -32,8 +32,8 @@ const (
 	NamedDisks Kind = iota // The data is on a list of disks, apart from the node directory.
 	Container              // The data is in the node directory.
 	Pod                    // The data is in the node directory, and the pods have agreed on the keys.
-	// Configured stands for a node whose settings name its keys and directories, and whose own directory needs no preparation.
-	// A start of any other kind prepares the node directory, and then continues as this kind.
+	// Configured stands for a node whose settings name its keys and directories, and whose node directory needs no
+	// preparation. A start of any other kind prepares the node directory, and then continues as this kind.
 	Configured
 )
 
@@ -67,7 +67,7 @@ type Request struct {
 	Terms Terms
 }
 
-// Terms holds the names by which the operator knows the settings.
+// Terms holds the names of the flags or variables, for use in messages to the operator.
 type Terms struct{ Join, Secret, Key, Adopt, Name, Redundancy, FirstUser string }
 
 // Keys holds the fingerprints of cluster keys, with the key in use first.
@@ -84,10 +84,11 @@ type NodeDir struct {
 	Keys     Keys
 	KeysErr  error // KeysErr says why the key file cannot be used.
 	LastKeys Keys  // LastKeys holds the keys that the previous start was given.
-	// LostKeys holds the keys that the disks had when the node adopted them. A disk names those keys until the node has run.
+	// LostKeys holds the keys that the disks had when the node adopted them. The layout copies on the disks still name
+	// those keys until the node has run.
 	LostKeys Keys
 	Layout   *Layout
-	// HoldsData reports that the directory has a trace of a node or of a backend.
+	// HoldsData reports that the directory has files of a node or of a backend.
 	HoldsData bool
 
 	Node  foci.NodeID // Node is zero unless the directory has an identity.
@@ -98,13 +99,13 @@ type NodeDir struct {
 
 	IsFounder  bool   // IsFounder reports that the node has generated the cluster key.
 	IsMember   bool   // IsMember reports that the node has run as a member of the layout.
-	Invitation string // Invitation identifies the secret that has yielded the keys of the cluster named Cluster.
+	Invitation string // Invitation identifies the secret that the node exchanged for the keys of the cluster named Cluster.
 	Cluster    string
 	Namesakes  []string // Namesakes holds the names under which other nodes were seen running.
 
 	IsNew bool // IsNew reports that the node has created a cluster, which has not served yet.
-	// ForeignNode is the address of the foreign node for which the node has stopped, or is empty. The file
-	// [ForeignNodeFile] holds that address.
+	// ForeignNode is the address of the foreign node that made this node stop, or is empty. The file [ForeignNodeFile]
+	// holds that address.
 	ForeignNode string
 }
 
@@ -153,11 +154,13 @@ type Log struct {
 	Birth   foci.Birth
 	// Last is the newest segment, with all bytes that may have been acknowledged.
 	Last Extent
-	// Synced lists the synced parts of the segments that are the last segment of some rival. It is nil if the log is incomplete.
+	// Synced lists the synced part of each segment that is the last segment in some rival's log. It is nil if the log
+	// is incomplete.
 	Synced []Extent
 }
 
-// Extent is the beginning of a segment. Only one process appends to a segment, and that process chooses a random salt.
+// Extent is the first Length bytes of a segment. Only one process appends to a segment, and that process chooses a
+// random salt.
 type Extent struct {
 	Number       uint64
 	Salt, Length uint32
@@ -216,7 +219,7 @@ type Disk struct {
 	Size         int64 // Size is 0 until the cluster has measured the disk.
 	HasRanges    bool
 	IsVacant     bool    // IsVacant reports that healing has given the slots of the disk to other disks.
-	Share        float64 // Share sums the disk's parts of the groups' rings. It is needed only for foci survive.
+	Share        float64 // Share is the fraction of the ring that the disk owns, summed over all groups. It is needed only for foci survive.
 }
 
 func (l *Layout) nodeWhere(matches func(Node) bool) (n Node, found bool) {

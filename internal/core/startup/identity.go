@@ -44,15 +44,16 @@ func LayoutRemedy(nodeDir string) string {
 		"; for a new cluster, copy the layout from foci init there"
 }
 
-// takeFirstPlace sets the ID of a node with named disks whose own directory has only the layout from foci init or foci up. Like
-// the creation of a cluster, this step needs every disk, because a later start never creates a missing disk.
+// takeFirstPlace sets the ID of a node with named disks at its first start, when its node directory has only the layout
+// from foci init or foci up. Like the creation of a cluster, this step needs every disk, because a later start never
+// creates a missing disk.
 func (d *decision) takeFirstPlace() error {
 	r, h, l := &d.Request, &d.NodeDir, d.NodeDir.Layout
 	if l.Epoch > 1 || h.IsMember || d.holdsData() {
 		return invalid(h.Path, "the directory has a layout, but no node.json",
 			"start the node without a list of disks, or remove layout.json to continue from the disks")
 	}
-	// The host name does not count, because two machines with equal host names would take the same place.
+	// Do not match by host name, because two machines with equal host names would take the same node ID.
 	own, isListed := l.nodeWhere(func(n Node) bool { return n.Name == r.Name || r.Name == "" && n.ID == r.Certified })
 	if !isListed {
 		return invalid(h.Path, "layout.json does not list this node",

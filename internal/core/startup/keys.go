@@ -33,15 +33,16 @@ func (d *decision) findKeys() error {
 	return nil
 }
 
-// isKeySettingStale reports whether the given keys are left over from a restore or a join. They must not undo a later
-// rotation of the stored keys.
+// isKeySettingStale reports whether the given keys are left over from a restore or a join. Such keys must not undo a
+// later rotation of the stored keys.
 func (d *decision) isKeySettingStale() bool {
 	r, h := &d.Request, &d.NodeDir
 	isStored := !slices.ContainsFunc(r.Keys, func(mark string) bool { return !slices.Contains(h.Keys, mark) })
 	return r.HasKeyFlag && isStored || r.Kind != Pod && slices.Equal(r.Keys, h.LastKeys) && r.Keys.shares(h.Keys)
 }
 
-// useInvitation redeems a new secret if the node needs the keys. It refuses to join if named disks have their own cluster.
+// useInvitation redeems a new secret if the node needs the keys. It refuses to join if the named disks already belong
+// to a cluster.
 func (d *decision) useInvitation() error {
 	r, h := &d.Request, &d.NodeDir
 	isNew := r.Invitation != "" && r.Invitation != h.Invitation
@@ -69,7 +70,7 @@ func (d *decision) checkKeysOfDisks() error {
 	case d.keys == nil && r.Joins:
 		return foci.Errorf(foci.Invalid, "%s needs %s: run foci invite on a machine of the cluster", r.Terms.Join, r.Terms.Secret)
 	case h.Layout == nil:
-	case newest != nil && newest.Keys.shares(d.keysOfDisks()): // The disks outrank a node directory that has come from a backup.
+	case newest != nil && newest.Keys.shares(d.keysOfDisks()): // Trust the disks, because the node directory may have been restored from a backup.
 	case newest != nil && h.Layout.HasOneNode(), // No other machine would reject a wrong key.
 		newest != nil && newest.Layout.Epoch > h.Layout.Epoch: // The node directory has come from a backup, with a retired key.
 		return d.refuseKey()
@@ -83,7 +84,7 @@ func (d *decision) holdsData() bool {
 	return slices.ContainsFunc(d.Dirs, func(dir *Dir) bool { return dir.IsNamed && dir.holdsData() })
 }
 
-// refuseKey explains why no disk has a copy for the keys.
+// refuseKey returns the error for keys that match the layout copy of no disk.
 func (d *decision) refuseKey() error {
 	if slices.ContainsFunc(d.Dirs, func(dir *Dir) bool { return dir.Copy != nil }) {
 		return &foci.Error{Kind: foci.Denied, Msg: "the disks hold the data of a cluster with another key", Fix: "give that cluster's present key, or name other disks"}

@@ -44,7 +44,7 @@ func (d *decision) findLayout() error {
 	return d.found()
 }
 
-// copiesOf returns the directories that have a node's copy.
+// copiesOf returns the directories that hold a layout copy of the given node.
 func copiesOf(dirs []*Dir, node foci.NodeID) []*Dir {
 	return filter(dirs, func(dir *Dir) bool { return dir.Copy != nil && dir.Copy.Node == node })
 }
@@ -77,8 +77,8 @@ func newestLayout(dirs []*Dir) (*Layout, error) {
 	return newest.Layout, nil
 }
 
-// restart uses the stored layout, unless the disks have a newer layout. The node directory has then come from a backup, or the node
-// was stopped between storing the copies and its own file.
+// restart uses the stored layout, unless the disks have a newer layout. That happens if the node directory was restored
+// from a backup, or if the node stopped after it wrote the copies and before it wrote the layout in the node directory.
 func (d *decision) restart() error {
 	stored := d.NodeDir.Layout
 	d.plan.Layout = stored
@@ -113,7 +113,7 @@ func (d *decision) restart() error {
 	return nil
 }
 
-// restore chooses the layout for a node whose own directory is empty.
+// restore chooses the layout for a node whose node directory is empty.
 func (d *decision) restore(copies []*Dir) error {
 	d.plan.Node = newestCopy(copies).Node
 	if i := slices.IndexFunc(copies, func(dir *Dir) bool { return dir.Copy.Node != d.plan.Node }); i >= 0 {
@@ -163,8 +163,8 @@ func (d *decision) checkMajority(l *Layout) error {
 	})
 }
 
-// checkMember fails if a layout lacks the node, which has been a member. The node may have been given up with writes that
-// no other node has.
+// checkMember fails if a former member is missing from a layout. The cluster may have removed the node while its disks
+// held writes that no other node has.
 func (d *decision) checkMember(l *Layout) error {
 	if l.has(d.plan.Node) {
 		return nil
@@ -198,7 +198,7 @@ func (d *decision) join() error {
 		return invalid("", "the cluster already has a node with this host name, "+d.plan.Name,
 			"set "+r.Terms.Name+" to that name to replace the node's lost data, or to another name to add a node")
 	}
-	if isListed && d.unused() != nil { // An unusable directory may hold a disk of the namesake, or be meant to replace one.
+	if isListed && d.unused() != nil { // An unusable directory may hold a disk of the namesake, or be the replacement for such a disk.
 		return d.withTroubles(foci.Errorf(foci.Invalid, "the node %s was not replaced", d.plan.Name))
 	}
 	d.plan.Layout, d.plan.Node, d.replaces = l, cmp.Or(namesake.ID, r.Certified), isListed
@@ -245,7 +245,7 @@ func (d *decision) found() error {
 		if d.unused() != nil {
 			return d.withTroubles(foci.Errorf(foci.Invalid, "no cluster was created"))
 		}
-		if d.keys != nil && (!h.IsFounder || h.IsMember || r.Keys != nil) { // Only a key from an interrupted creation may be replaced.
+		if d.keys != nil && (!h.IsFounder || h.IsMember || r.Keys != nil) { // An existing key may be replaced only if an interrupted creation of the cluster left it behind.
 			return invalid("", "there is a cluster key, but the disks are empty",
 				fmt.Sprintf("mount the cluster's disks, or join with %s; for a new cluster, omit %s and move %s away", r.Terms.Join, r.Terms.Key, h.Path))
 		}

@@ -6,9 +6,9 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// checkNodeDir refuses to set up a node whose own directory is on temporary storage. The node directory has the only
-// cluster key, and in a container without a list of disks also the data. An existing node starts with a warning, because a
-// refusal would not protect its data.
+// checkNodeDir refuses to set up a node whose node directory is on temporary storage. That directory holds the only
+// copy of the cluster key. In a container without a list of disks, it also holds the data. An existing node starts with
+// a warning, because a refusal would not protect its data.
 func (d *decision) checkNodeDir() error {
 	r, h := &d.Request, &d.NodeDir
 	why := h.Place.Temporary()

@@ -58,7 +58,8 @@ type Plan struct {
 	Cluster, Name string // Cluster is empty for the default name.
 	Layout        *Layout
 
-	// IsNew reports that the cluster has never served, and may thus stand in the place of a node that has lost its data.
+	// IsNew reports that the cluster has never served, so this node may in fact be a member of an older cluster that
+	// has lost its data.
 	IsNew bool
 	// Hold is how long the node waits for foreign nodes before it serves clients.
 	Hold time.Duration
@@ -78,7 +79,7 @@ type Plan struct {
 	Fresh []string // Fresh lists the empty directories that become further disks.
 	// Surplus lists the lost disks of a replaced machine for which the machine has no directory.
 	Surplus []foci.BackendID
-	Unused  []error // Unused has the reason for each named directory that the node leaves alone.
+	Unused  []error // Unused says, for each named directory that the node does not use, why it is not used.
 	Loss    *Loss   // Loss is nil except for foci survive.
 }
 
@@ -100,7 +101,7 @@ type decision struct {
 	troubles map[*Dir]error // troubles holds the reason for each directory that stays unused.
 	// isHidden reports that a named directory is unreadable or unmounted, and may thus hold any of the node's disks.
 	isHidden bool
-	disputes map[foci.BackendID]error // disputes holds the disks of which no rival contains the others.
+	disputes map[foci.BackendID]error // disputes holds the disks that have several rivals, none of which has all data of the other rivals.
 	// replaces reports that the node takes the place of its namesake, which has lost all its disks.
 	replaces bool
 }
@@ -135,7 +136,7 @@ func Decide(f *Facts) Plan {
 // listWrites orders the writes of a start. The layout comes last, because a node directory with a layout counts as complete.
 func (d *decision) listWrites() error {
 	p, hasList := &d.plan, d.Request.Kind == NamedDisks
-	if p.LostKeys != nil { // Without the note, the next start would refuse the new key, which no disk names yet.
+	if p.LostKeys != nil { // Without NoteAdoption, the next start would refuse the new key, which no disk names yet.
 		p.Writes = append(p.Writes, NoteAdoption)
 	}
 	p.Writes = append(p.Writes, SaveKeys)
@@ -148,7 +149,8 @@ func (d *decision) listWrites() error {
 	if p.Layout == d.NodeDir.Layout {
 		return nil
 	}
-	// An older Raft log would contradict the layout. One of several keepers keeps its log, and catches up with the leader.
+	// An older Raft log would contradict the layout. If there are several keepers, the node keeps its log and catches
+	// up with the leader.
 	if hasList && len(p.Layout.Keepers) == 1 && p.Layout.Keepers[0] == p.Node {
 		p.Writes = append(p.Writes, DiscardRaftLog)
 	}

@@ -8,16 +8,19 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// The first node of a cluster has no setting that names its peers. If that node loses its own directory and its data, its next
-// start looks like the first start of a new cluster. Only the calls of its former peers show the difference.
+// The first node of a cluster has no setting that names its peers. If that node loses its node directory and its data,
+// its next start looks like the first start of a new cluster. The only difference is that its former peers try to
+// connect to it.
 //
-// The node has lost the key, so it cannot authenticate those calls, and anybody can imitate them. It therefore stops for
-// them only while its own cluster is on probation: during the first minutes of its first run, and while it has no peer.
+// The node has lost the key, so it cannot authenticate those connections, and anybody can imitate them. Such a
+// connection therefore stops the node only while its new cluster is on probation: during the first minutes of its first
+// run, and while it has no peer.
 
 const (
-	// Probation is how long a new cluster stops for a foreign node. It lets the former peers boot after a power failure.
+	// Probation is the period in which a connection from a foreign node stops a new cluster. It is long enough for the
+	// former peers to boot after a power failure.
 	Probation = 10 * time.Minute
-	// redialWait exceeds the longest pause between two calls of a running peer.
+	// redialWait exceeds the longest pause between two connection attempts of a running peer.
 	redialWait = 12 * time.Second
 
 	// ForeignNodeFile is the file in the node directory that holds [NodeDir.ForeignNode].
@@ -38,13 +41,14 @@ func (d *decision) planProbation() error {
 	return nil
 }
 
-// Yields reports whether the node stops for the call of a foreign node. The node has run for the given time since this
-// plan, and its layout has the given number of nodes.
+// Yields reports whether the node must stop when a foreign node connects. The node has run for the given time since
+// this plan, and its layout has the given number of nodes.
 func (p *Plan) Yields(ran time.Duration, nodes int) bool {
 	return p.IsNew && ran < Probation && nodes == 1
 }
 
-// checkForeignNode keeps a restart policy from bringing the empty cluster back.
+// checkForeignNode refuses the start after a foreign node has stopped this node. Otherwise an automatic restart would
+// bring the empty cluster back.
 func (d *decision) checkForeignNode() error {
 	if d.NodeDir.ForeignNode == "" {
 		return nil
@@ -52,7 +56,7 @@ func (d *decision) checkForeignNode() error {
 	return d.ExplainStop(d.NodeDir.ForeignNode)
 }
 
-// ExplainStop says why the node has stopped for the foreign node at an address, and how the node can rejoin.
+// ExplainStop says why the foreign node at an address has made this node stop, and how the node can rejoin.
 func (f *Facts) ExplainStop(address string) error {
 	t, storage := f.Request.Terms, "a new, empty volume"
 	if f.Request.Kind != Container {

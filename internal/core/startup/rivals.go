@@ -22,7 +22,8 @@ func (d *decision) screenDirs() error {
 		if !dir.IsEmpty || mutant.On(mutant.UnmountedDiskCreated) {
 			continue
 		}
-		// The guard's reason takes precedence, because the mount point of an absent disk is usually not writable, and should stay so.
+		// Prefer the guard's error. The mount point of an absent disk is usually not writable, and the operator should
+		// not be told to make it writable.
 		d.troubles[dir] = cmp.Or(d.Request.Guard.Check(dir.Path, dir.Place, d.isRecorded(dir)), dir.Trouble)
 		d.isHidden = d.isHidden || dir.IsNamed && d.Request.Guard.Check(dir.Path, dir.Place, true) != nil
 	}
@@ -38,8 +39,8 @@ func (d *decision) screenDirs() error {
 	return nil
 }
 
-// keepKeysApart fails if a disk in use shares its file system with a key. The root file system is exempt, because data gets
-// there only by consent. The guard protects the empty directories.
+// keepKeysApart fails if a disk in use shares its file system with a key. The root file system is exempt, because data
+// is stored there only with the operator's consent. Empty directories are checked by Request.Guard instead.
 func (d *decision) keepKeysApart(dir *Dir) error {
 	const why, fix = ", and a stolen data disk must not hold a key", "keep the keys on another disk"
 	switch g := &d.Request.Guard; {
@@ -68,8 +69,8 @@ func (d *decision) usable() []*Dir {
 	})
 }
 
-// compareRivals keeps the one directory of a disk generation that contains the others. Among equal directories, it prefers
-// a named directory, and then the recorded path.
+// compareRivals compares the rivals of one disk generation, and keeps the directory that has all data of the other
+// rivals. Among equal directories, it prefers a named directory, and then the recorded path.
 func (d *decision) compareRivals(rivals []*Dir) {
 	complete := filter(rivals, func(a *Dir) bool {
 		return !slices.ContainsFunc(rivals, func(b *Dir) bool { return a != b && !a.contains(b) })
@@ -115,8 +116,9 @@ func (d *Dir) contains(other *Dir) bool {
 	})
 }
 
-// continues reports whether a log contains the end of another log. Each segment counts as a run, because a closed log
-// reveals its salts even if a release before 0.9.0 has written it.
+// continues reports whether a log contains the end of another log. It treats each segment as one run of the disk's
+// history, identified by the segment's salt. The salts can be read from any closed log, even if a release before 0.9.0
+// has written it.
 func (l *Log) continues(other *Log) bool {
 	if mutant.On(mutant.LongerLogWins) && l.Last.Number > other.Last.Number {
 		return true
@@ -132,8 +134,9 @@ func (e Extent) history() diskgen.History {
 	return diskgen.History{Runs: []diskgen.Run{run}, End: wire.LogPos{Segment: e.Number, Offset: int64(e.Length)}}
 }
 
-// chooseGeneration returns the directory of a disk, or nil. Of several generations, it prefers one that may end a running refill,
-// then the one that the layout names, and then one that has joined a quorum.
+// chooseGeneration returns the directory of a disk, or nil. If there are several generations, it prefers a generation
+// whose return may end a running refill, then the generation that the layout names, and then a generation that has
+// joined a quorum.
 func (d *decision) chooseGeneration(disk Disk) *Dir {
 	rivals := filter(d.usable(), func(dir *Dir) bool { return dir.Label.Disk == disk.ID })
 	place := diskgen.Place{AdmitsReturn: disk.AdmitsReturn, Predecessor: disk.Predecessor}

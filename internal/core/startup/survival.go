@@ -10,7 +10,8 @@ import (
 
 // Loss describes what foci survive gives up.
 type Loss struct {
-	// Machine is the other of two machines. If it is zero, the loss concerns the disks of the only machine.
+	// Machine is the lost machine of a cluster with two machines. If it is zero, the loss concerns the disks of the
+	// only machine.
 	Machine Node
 	Disks   []foci.BackendID
 	// MayLoseWrites reports that the lost hardware may have had the only copies of some acknowledged writes.
@@ -54,7 +55,8 @@ func (d *decision) giveUp(found map[foci.BackendID]*Dir) error {
 	return nil
 }
 
-// checkSurvival makes sure that foci survive can finish. Once the command has taken over the keepers, a refusal would split the cluster.
+// checkSurvival makes sure that foci survive can finish. The check must come first: a refusal after the command has
+// taken over the keepers would split the cluster.
 func (d *decision) checkSurvival(found map[foci.BackendID]*Dir) error {
 	const addDisks = "repeat the command with empty replacement disks added to the list"
 	l, loss := d.plan.Layout, d.plan.Loss
@@ -84,7 +86,7 @@ func (d *decision) checkSurvival(found map[foci.BackendID]*Dir) error {
 	return d.checkRoom(working)
 }
 
-// RefuseRunning returns the error for a machine that foci survive was meant to give up, and that responds.
+// RefuseRunning returns the error for foci survive if the supposedly lost machine still responds.
 func RefuseRunning(machine Node) error {
 	return &foci.Error{Kind: foci.Denied, Msg: "the machine " + machine.Name + " still responds, so nothing was changed", Fix: "start this node as usual"}
 }

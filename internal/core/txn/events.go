@@ -70,7 +70,7 @@ func (m *Machine) Delivered(out []Effect, now time.Duration, id ReplicaRequestID
 	}
 	have, asked := d.Msg.(*wire.HaveReply)
 	switch {
-	case d.AttemptOutcome == Answered && asked && p.mutation: // For a read, the Have is the caller's own request.
+	case d.AttemptOutcome == Answered && asked && p.mutation: // If the request is not a mutation, the caller itself sent the Have, and gets its response.
 		return m.haveAnswered(out, p, attempt, have.State)
 	case d.AttemptOutcome == Answered:
 		if p.mutation {

@@ -14,8 +14,8 @@ import (
 //
 //  1. [Machine.SubmitShared] accepts the requests of one payload, and chooses one replica's node as
 //     the forwarder.
-//  2. The forwarder's own request, the lead, waits for the forwarder's send window as usual. Its
-//     first attempt carries the body, a ticket and the number of copy requests.
+//  2. The request to the forwarder's own replica is called the lead. It waits for the forwarder's send window as usual.
+//     Its first attempt carries the body, a ticket and the number of copy requests.
 //  3. At the same moment, the first attempt of each other request goes to the forwarder as a copy
 //     request, with the ticket and no body. The forwarder adds the body, sends the request to the
 //     target replica and returns that replica's response.
@@ -237,8 +237,8 @@ func (m *Machine) uploadAnswered(p *pending) {
 	m.extendCopies(u)
 }
 
-// leadFailed handles the failure of a lead's first attempt. It reports whether the request must be
-// resent without a ticket, because the node may have refused only the forwarding.
+// leadFailed handles the failure of a lead's first attempt. It reports whether the request must be resent without a
+// ticket. That is the case if the node may have refused to forward the record, rather than to store it.
 func (m *Machine) leadFailed(p *pending, d *Delivery) (resend bool) {
 	u, kind := p.upload, d.kind()
 	m.leaveUpload(p)
@@ -317,10 +317,10 @@ func (m *Machine) AwaitsForwarder(id ReplicaRequestID) bool {
 	return p != nil && p.isCopy()
 }
 
-// Trail reports whether a request may continue after its caller has the result, and then counts its
-// payload until the request finishes. It refuses only a copy request whose replica already trails by two
-// windows of payload. Copy requests use no send window, so without this limit one slow replica could
-// hold all of the client's payload memory.
+// Trail reports whether a request may continue after its caller has the result. If so, the request's payload counts as
+// trailing until the request finishes. Trail refuses only a copy request whose replica already has two send windows of
+// trailing payload. Copy requests use no send window, so without this limit one slow replica could hold all of the
+// client's payload memory.
 func (m *Machine) Trail(id ReplicaRequestID) bool {
 	p := m.find(id)
 	if p == nil || !p.isCopy() || p.trailsAt != noPeer {

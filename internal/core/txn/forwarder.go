@@ -70,9 +70,9 @@ func (m *Machine) avoidPair(u *upload, p *pending, first time.Duration) {
 	f.toTarget[target] = m.nextBackoff(f.toTarget[target], first)
 }
 
-// avoidStraggler is like avoidPair for a target that has fallen behind the forwarder, and also marks
-// the target as slow. During the backoff, the target can serve more replicas than the forwarder can, so
-// without the flag it would become the preferred forwarder.
+// avoidStraggler is like avoidPair for a target that has fallen behind the forwarder, and also marks the target as
+// slow. During the backoff, the forwarder may not copy to the target, but the target may still copy to all replicas.
+// Unless it is marked as slow, the target would therefore become the preferred forwarder.
 func (m *Machine) avoidStraggler(u *upload, p *pending, first time.Duration) {
 	m.avoidPair(u, p, first)
 	q := m.peers[p.peer]
@@ -140,9 +140,9 @@ func (m *Machine) candidate(r *routed) *peer {
 	return f
 }
 
-// canCopy reports whether the lead's node may forward the request r. A replica that this process
-// cannot reach is probably down, so its request is parked as usual. A second replica on the
-// forwarder's node gets its own body, because its errors would look like the forwarder's.
+// canCopy reports whether the lead's node may forward the request r. A replica that this process cannot reach is
+// probably down, so its request is parked as usual. A second replica on the forwarder's node gets its own body, because
+// its errors could not be told apart from the forwarder's errors.
 func (m *Machine) canCopy(lead, r *routed) bool {
 	if r.err != nil || r.kind == SelfPeer || r.path.Peer.IsZero() || r.path.Peer == lead.path.Peer || len(m.peers) > maxPeers-foci.MaxGroups {
 		return false

@@ -9,9 +9,9 @@ import (
 // flight, and gives a free slot to the upload with the earliest [Place.Since]. Uploads
 // therefore finish one after another, and an interrupted batch leaves few orphaned chunks.
 //
-// The line holds chunks back only while others are being stored. When no chunk has been stored
-// for [LinePatience], every waiting chunk is sent and is bounded only by its own timeout. Chunks
-// without a quorum therefore delay the others only briefly.
+// The line holds chunks back only while other chunks are being stored. When no chunk has been stored for
+// [LinePatience], every waiting chunk is sent and is bounded only by its own timeout. Chunks that cannot reach a quorum
+// therefore delay the other chunks only briefly.
 //
 // A Line does no I/O and has no clock. The caller calls Join before it sends a chunk, Leave when
 // the chunk has ended or stops waiting, and Tick at the time that Due returns. The zero value is an

@@ -36,7 +36,7 @@ func (m *Machine) LastProgress(id ReplicaRequestID) time.Duration {
 		return 0
 	}
 	if p.isCopy() {
-		return m.now // the request has its own timer, and needs a whole timeout if it falls back
+		return m.now // a copy request has its own timer, and needs the full timeout if it falls back
 	}
 	waits := p.state == queued || p.state == backingOff && p.cause == foci.Busy
 	if waits && p.setbacks <= maxSetbacks {

@@ -118,9 +118,9 @@ func (m *Machine) Uploaded(now time.Duration, id ReplicaRequestID, more, total i
 //     uses the total upload rate of this process, because the other payloads may end.
 //  2. The total upload rate of this process is much lower than the rate of a recent payload to another
 //     replica.
-//  3. The upload rate to the forwarder is much lower than the rate of a payload to another replica
-//     that began after the upload and ended in this period. The margin is twice as large as in case 2,
-//     because connections that compete for a link get unequal shares.
+//  3. A payload to another replica began after the upload, ended in this period, and had a much higher rate than the
+//     uploads to the forwarder. The margin is twice as large as in case 2, because connections that compete for a link
+//     get unequal shares.
 func (m *Machine) isSlow(u *upload, sent int64) bool {
 	period, left := (m.now - u.pace.since).Seconds(), u.lead.deadline-m.now
 	totalRate := float64(m.uploaded-u.pace.total) / period

@@ -56,8 +56,8 @@ type Current struct {
 	Revision foci.Version
 }
 
-// Hides reports whether a listing that began with c must omit a row of the version set. Such a row
-// is the current version itself, the null version that it replaced, or a version written later.
+// Hides reports whether a listing that began with c must omit a row of the version set. Such a row is the current
+// version itself, the null version that the current version replaced, or a version written later.
 func (c *Current) Hides(id foci.Version) bool {
 	return id == c.ID || c.Header.Replaces.Covers(id) || c.State.Base.Less(id)
 }

@@ -31,10 +31,10 @@ const searchLimit = 64
 // NewDelete returns a machine that deletes one version for good. If that version is current, the
 // newest remaining version becomes current. The result is the deleted version.
 //
-// The machine first stores an erasure on a quorum, and then settles the object: while the current
-// version is erased, it replaces that version by compare-and-set. A concurrent deleter may be
-// about to make the erased version current. But each deleter stores its own erasure before it reads
-// the version set, so at least one of the two sees both erasures.
+// The machine first stores an erasure on a quorum, and then settles the object: while the current version is erased, it
+// replaces that version by compare-and-set. A concurrent deleter may be about to make the newly erased version current.
+// But each deleter stores its own erasure before it reads the version set, so at least one of the two deleters sees
+// both erasures.
 //
 // In a bucket with object lock, the tombstone alone erases an object's last version; see [operation.clearIfLast].
 //
@@ -84,9 +84,9 @@ func NewDeleteAfter(cfg quorum.Config, n foci.Name, s Selector, read Current) *M
 	return m
 }
 
-// clearIfLast deletes the current version with a single write, a tombstone whose header states the erasure. It continues with
-// erase if the object has other versions, or if the tombstone may have failed. It suits only objects that need no floor before
-// their tombstone.
+// clearIfLast deletes the current version with a single write, a tombstone whose header states the erasure. It calls
+// the erase step instead if the object has other versions, or if the tombstone may have failed. Use it only for an
+// object that needs no floor to be stored before its tombstone.
 func (o *operation) clearIfLast(now time.Duration, c *Current, done, erase step) quorum.Out {
 	change := clearing(c)
 	change.Edit.Erases = true
@@ -107,7 +107,7 @@ func (o *operation) clearIfLast(now time.Duration, c *Current, done, erase step)
 
 // clearing returns the change that replaces the erased version c with a tombstone.
 func clearing(c *Current) paxos.Change {
-	unchanged := paxos.Condition{Revision: c.Revision, Base: c.State.Base} // Base shows whether a version may have expired.
+	unchanged := paxos.Condition{Revision: c.Revision, Base: c.State.Base} // Base detects an expiry, which keeps the revision.
 	change := paxos.Change{If: unchanged, Edit: paxos.Edit{Kind: paxos.Clear, ID: c.ID, Above: c.State.Base}}
 	change.Record.Op = record.OpRemove
 	return change
@@ -150,7 +150,7 @@ func (o *operation) find(now time.Duration, c *Current, id foci.Version, next st
 	return o.settledScan(now, Range{Only: id}, func(now time.Duration, page Page) quorum.Out { return next(now, page.Live()) })
 }
 
-// statesFloors reports whether the operation may erase all IDs up to a version.
+// statesFloors reports whether the operation may store a floor, which is an erasure of all IDs up to a version.
 func (o *operation) statesFloors() bool {
 	return !o.cfg.NoFloor && !o.cfg.Plan.Migrating && !o.cfg.Plan.Locked
 }
@@ -200,8 +200,8 @@ func (o *operation) settle(now time.Duration, next stepWith[Current]) quorum.Out
 					if v != nil || !o.statesFloors() || !page.Floor.Less(c.ID) {
 						return o.replace(now, &c, v, again)
 					}
-					// Even an outbid tombstone records a floor. Store a floor on a quorum first, so that insertions see
-					// the deletion.
+					// The tombstone's header implies a floor, even if the tombstone is outbid. Store a floor on a
+					// quorum first, so that insertions see the deletion.
 					floor := record.Erasure{ID: c.ID, AndOlder: true}.Record(o.id, o.name)
 					return o.store(now, floor, func(now time.Duration) quorum.Out { return o.restart(now, again) })
 				})

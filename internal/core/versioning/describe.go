@@ -13,9 +13,9 @@ import (
 // its content and its place among the other versions. The change function maps the old metadata to
 // the new. It may be called several times, and must be quick.
 //
-// The result is the version before the change. The machine fails with NotFound if there is no such
-// version, and with Invalid if the version is a delete marker. Of concurrent changes to a noncurrent
-// version, one wins and the others are overwritten.
+// The result is the version before the change. The machine fails with NotFound if there is no such version, and with
+// Invalid if the version is a delete marker. If several clients change a noncurrent version concurrently, one change
+// overwrites the other changes.
 func NewDescribe(cfg quorum.Config, n foci.Name, s Selector, change func(meta []byte) ([]byte, error)) *Machine[Version] {
 	m := newMachine[Version](cfg, n)
 	m.start = func(now time.Duration) quorum.Out {
@@ -54,7 +54,7 @@ func (o *operation) describeCurrent(now time.Duration, c *Current, meta []byte, 
 // old metadata, so the change then starts again.
 func (o *operation) describeOlder(now time.Duration, v *Version, meta []byte, next, again step) quorum.Out {
 	at := v.Entry.Version
-	// The step exceeds recordSpread, so that a slower insertion of the same version cannot undo the change.
+	// The increment exceeds recordSpread, so that a slower insertion of the same version cannot undo the change.
 	if at.Nonce += recordSpread + 1 + o.cfg.Nonce()>>32; at.Less(v.Entry.Version) {
 		return o.fail(foci.Errorf(foci.TooLarge, "the metadata of version %v was changed too often", v.ID))
 	}

@@ -1,6 +1,8 @@
-// Package versioning implements the client's side of reading, deleting, inserting and importing the versions
-// of an object. Package paxos adds versions, package versionset is the replica's side, and
-// docs/internals/versions.md explains the whole protocol.
+// Package versioning implements the client's side of reading, deleting, inserting and importing the versions of an
+// object. Package paxos adds versions, package versionset is the replica's side, and docs/internals/versions.md
+// explains the whole protocol. A floor is an erasure of all version IDs up to a given ID. A record *states* a floor if
+// storing the record makes a replica adopt that floor. To *settle* an object is to replace its current version for as
+// long as that version is erased.
 //
 // Each constructor returns a [Machine]. The caller does the following, in order:
 //

@@ -16,7 +16,8 @@ type Import struct {
 	ID      foci.Version
 	Written foci.Version
 	Null    bool
-	// Undelete makes an insertion into an object without records refuse the IDs that a destroyed floor may cover.
+	// Undelete applies to an insertion into an object without records. It refuses an ID at or below the watermark,
+	// because a floor that covered the ID may have been destroyed.
 	Undelete bool
 	// Degraded reports that some group is down. An insertion that needs every group then fails at once, with [ErrDegraded].
 	Degraded bool
@@ -58,7 +59,7 @@ func NewImport(cfg quorum.Config, n foci.Name, v Import) *Machine[bool] {
 					return skipped(now)
 				case !m.cfg.Plan.Migrating:
 					return m.fail(foci.Errorf(foci.Invalid, "the bucket's versions are not being migrated"))
-				case live != nil && !live.Missing: // an interrupted import may have left the fact on a minority
+				case live != nil && !live.Missing: // an interrupted import may have stored the Keep fact on only a minority of the replicas
 					return m.store(now, record.Keep{ID: v.ID, At: live.Entry.Version}.Record(m.id, n), m.settled(skipped))
 				}
 				return m.add(now, &c, &v, imported, m.start)

@@ -20,8 +20,9 @@ import (
 //     was read. The condition ensures that no other client has added and erased the ID since the lookup.
 //  3. Otherwise store it as a noncurrent version, and settle the object.
 //  4. If a concurrent deletion has missed the version and made an older version current, make the inserted version current.
-//  5. If a first write or a deletion could have stated a floor above the ID, ask every group for its floor. If that risk is already known,
-//     also ask before step 2. Without object lock, every group must then also store the version, so that all of them refuse a delayed floor.
+//  5. If the object's first write or a deletion could have stated a floor above the ID, ask every group for its floor.
+//     If that risk is already known, also ask before step 2. Without object lock, every group must then also store the
+//     version, so that all of them refuse a delayed floor.
 //
 // An insertion erases nothing and states no floor, so lower IDs can follow in any order.
 
@@ -45,7 +46,7 @@ type insertion struct {
 	*Machine[bool]
 	v         Import
 	watermark foci.Version // watermark is the highest watermark that the reads have returned.
-	// emptied is the highest base without a version that the reads have returned.
+	// emptied is the highest base at which a read found the object without any version.
 	emptied foci.Version
 	// old reports that a group outside the quorum may have a watermark above the ID.
 	old bool
@@ -130,7 +131,8 @@ func (m *insertion) decide(now time.Duration, c *Current, page *Page) quorum.Out
 	case c.ID == id && !m.cfg.Plan.Locked && !m.contested:
 		return m.present(now)
 	}
-	// An interrupted insertion may have left the fact on a minority. Object lock needs the fact, and so does the check of a proposed floor.
+	// An interrupted insertion may have stored the Keep fact on only a minority of the replicas. Object lock needs that
+	// fact, and replicas need it to check a proposed floor.
 	return m.store(now, record.Keep{ID: id, At: held.Entry.Version}.Record(m.id, m.name), m.present)
 }
 
@@ -149,8 +151,9 @@ func (m *insertion) refuse(now time.Duration) quorum.Out {
 	})
 }
 
-// resume completes an insertion that stopped between a noncurrent record and its Keep fact, or reports that the record is
-// needed. A second upload would have other chunks, and object lock cannot protect a version with two admitted contents.
+// resume completes an insertion that stopped between a noncurrent record and its Keep fact, or reports that the record
+// is needed. Uploading again is not an option: the new record would name different chunks, and object lock cannot
+// protect a version for which replicas have admitted two different contents.
 func (m *insertion) resume(now time.Duration) quorum.Out {
 	const limit = 8 // The range holds only records of other attempts to insert this version.
 	from := m.lowest(m.v.ID)
@@ -198,8 +201,9 @@ func askAll[R codec.Message](now time.Duration, o *operation, level foci.Level, 
 	})
 }
 
-// add stores a version that the object does not have. Every group must first report its floor. A check after the store would not
-// be enough: if it failed, the caller would find the version later and consider it safe.
+// add stores a version that the object does not have. Every group must first report its floor. Checking the floors only
+// after the store would not be enough. If that check failed, the caller would later find the version and consider it
+// safe.
 func (m *insertion) add(now time.Duration, c *Current) quorum.Out {
 	if m.v.Degraded && m.mayBeBelowFloor() {
 		return m.fail(ErrDegraded)
@@ -262,7 +266,8 @@ func (m *insertion) storeNoncurrent(now time.Duration, c *Current, above foci.Ve
 		return m.finish(now, false)
 	}
 	at := plus(m.lowest(above), 1+m.cfg.Nonce()/recordSpread)
-	// The current record must lie above the new one, and its header must account for the version.
+	// The current record must be newer than the record that is about to be stored, and its header must account for the
+	// version.
 	if edit := (paxos.Edit{Above: at, Older: true}); !at.Less(c.State.Base) || !c.Header.Older || null && c.Header.NullID != v.ID {
 		if null {
 			edit.NullID = v.ID
@@ -277,9 +282,10 @@ func (m *insertion) storeNoncurrent(now time.Duration, c *Current, above foci.Ve
 // recordSpread is the number of record versions from which an insertion picks one at random.
 const recordSpread = 1 << 32
 
-// lowest returns the version above which the noncurrent record must lie. Of a version's records, the highest counts.
-// Later content therefore has a higher record, and so has content that is stored after its earlier records were destroyed.
-// With object lock, the result does not depend on the watermark, so that [insertion.resume] finds the record.
+// lowest returns the version above which the noncurrent record must lie. If a version has several records, the highest
+// record wins. Later content must therefore get a higher record. The same applies to content that is stored again after
+// its earlier records were destroyed. With object lock, the result does not depend on the watermark, so that
+// [insertion.resume] finds the record.
 func (m *insertion) lowest(above foci.Version) foci.Version {
 	if above = later(above, m.v.Written); m.cfg.Plan.Locked {
 		return above

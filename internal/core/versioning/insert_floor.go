@@ -35,9 +35,10 @@ func (m *insertion) present(now time.Duration) quorum.Out {
 	})
 }
 
-// showsDeletionAbove reports whether a deletion may be stating a floor above the ID of the current version. The page must start
-// at the highest ID. The deletion of a higher ID can propose such a floor. An outbid tombstone can also state one.
-// A client stores a floor on a quorum before its tombstone, and a deletion by release 0.4.0 left at least an erasure.
+// showsDeletionAbove reports whether a deletion may be stating a floor above the ID of the current version. The page
+// must start at the highest ID. The deletion of a higher ID can propose such a floor. An outbid tombstone can also
+// state such a floor. The page reveals that tombstone too: a client stores a floor on a quorum before it sends its
+// tombstone, and a deletion by release 0.4.0 left at least an erasure.
 func (p *Page) showsDeletionAbove(id foci.Version) bool {
 	i := slices.IndexFunc(p.Versions, func(v Version) bool { return v.ID != id })
 	return !p.Floor.IsZero() || i >= 0 && (p.Versions[i].Erased || id.Less(p.Versions[i].ID))
@@ -54,9 +55,10 @@ func (m *insertion) mayBeBelowFloor() bool {
 	return m.contested || m.old || !later(m.watermark, m.emptied).Less(m.v.ID)
 }
 
-// raiseLevel makes the remaining steps reach every group, if a delayed request could state a floor above the ID. A replica that
-// has stored the inserted version refuses a delayed put or tombstone, whose ballot is lower, and does not store a proposed floor.
-// With object lock, no request states a floor. The result reports whether the level has changed.
+// raiseLevel makes the remaining steps reach every group, if a delayed request could state a floor above the ID. A
+// replica that has stored the inserted version refuses a delayed put or tombstone, because their ballots are lower, and
+// does not store a proposed floor. With object lock, no request states a floor. The result reports whether the level
+// has changed.
 func (m *insertion) raiseLevel() bool {
 	if m.cfg.Level == foci.All || m.cfg.Plan.Locked || !m.mayBeBelowFloor() {
 		return false

@@ -105,8 +105,9 @@ func (o *operation) storeVouched(now time.Duration, rec record.Record, vouchedIn
 // spread stores an erasure that some replica reported in the given epoch. If the layout changes or the replicas
 // refuse a floor, spread calls reread, which must query the replicas again.
 //
-// A floor is sent as a repair, which replicas do not check. The floor is therefore sent only in the epoch of the report,
-// in which a concurrent insertion also queries the reporting replica. With object lock, replicas must check every erasure.
+// A floor is sent as a repair, which replicas do not check. The floor is therefore sent only in the epoch in which the
+// replica reported it. In that epoch, a concurrent insertion queries the same replica, and so sees the floor too. With
+// object lock, replicas must check every erasure.
 func (o *operation) spread(now time.Duration, e record.Erasure, seen foci.Epoch, next, reread step) quorum.Out {
 	switch fact := e.Record(o.id, o.name); {
 	case !e.AndOlder || o.cfg.Plan.Locked:

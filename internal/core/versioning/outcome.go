@@ -23,14 +23,14 @@ func (c *Current) MayBeDestroyed(v foci.Version) bool {
 // WasDeleted reports whether an ID that is not a live version may once have been a version, as opposed to
 // a write that lost to another ballot. page must be a scan of that ID, and l the lineage of c.
 //
-// The answer is exact unless an erasure of all older versions covers the ID and the lineage does not reach
-// back to the ID. WasDeleted then returns true.
+// The result is exact unless an erasure of all older versions covers the ID and the lineage does not reach back to the
+// ID. WasDeleted then returns true.
 func (c *Current) WasDeleted(id foci.Version, page *Page, l *record.Lineage) bool {
 	switch {
 	case !c.State.BaseOp.IsVersioned():
 		return c.MayBeDestroyed(id)
 	case page.Floor.Less(id) && page.IsErased(id):
-		return true // Only a version is erased by name.
+		return true // An ID gets an individual erasure only if it was a version.
 	case !page.IsErased(id) && !c.Header.Replaces.Covers(id) && !c.Header.Erased.Covers(id):
 		return false
 	}

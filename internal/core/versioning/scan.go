@@ -78,9 +78,9 @@ func (o *operation) scanWithout(now time.Duration, r Range, missing []foci.Versi
 	})
 }
 
-// complete fetches the records that no replica of the quorum described. This happens if one
-// replica has a version's fact and another has its record. The next step receives missing, extended
-// by the records that no group has.
+// complete fetches the records that no replica of the quorum described. This happens if one replica has a version's
+// fact and another has its record. complete appends the records that no group has to missing, and passes that list to
+// the next step.
 func (o *operation) complete(now time.Duration, page *Page, missing []foci.Version, next stepWith[[]foci.Version]) quorum.Out {
 	i := slices.IndexFunc(page.Versions, func(v Version) bool { return v.Missing && !slices.Contains(missing, v.Entry.Version) })
 	if i < 0 {

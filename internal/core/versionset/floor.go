@@ -7,9 +7,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// A client that deletes an object's oldest version proposes a floor. Another client may have inserted a lower ID since the
-// first client looked. A replica that has such a version therefore erases only the ID that the proposal names.
-// Once any replica has stored a floor, the floor is a fact, and repairs copy it without this check.
+// A client that deletes an object's oldest version proposes a floor. Another client may have inserted a lower ID since
+// the first client read the version set. A replica that has such an inserted version therefore rejects the floor, and
+// erases only the ID that the proposal names. Once any replica has stored a floor, the floor is a fact, and repairs
+// copy it without this check.
 
 // ProposedFloor returns the floor that a request proposes, or zero. The record must be valid.
 func ProposedFloor(s *wire.Store) foci.Version {
@@ -23,9 +24,9 @@ func ProposedFloor(s *wire.Store) foci.Version {
 }
 
 // Blocks reports whether a version keeps a replica from storing a proposed floor. The at argument is the record that
-// holds the version, or zero if the version is erased. Every version in a record above its ID blocks the floor, because
-// it may have been inserted. A version in its original record does not block the floor, because the replica has merely
-// missed the version's erasure.
+// holds the version, or zero if the version is erased. A version below the floor blocks it if the version's record is
+// newer than its ID, because such a version may have been inserted. A version in its original record does not block the
+// floor, because the replica has merely missed the version's erasure.
 func Blocks(id, at, floor foci.Version) bool {
 	return !id.IsZero() && id.Less(floor) && id.Less(at) && !mutant.On(mutant.FloorUnchecked)
 }

@@ -9,18 +9,18 @@ import (
 
 // An erasure that no floor covers is destroyed like a tombstone. The collector does the following, in order:
 //
-//  1. Ask every group whether it has the erasure, and no record that [Mentions] the erased ID.
+//  1. Check that every group has the erasure, and has no record that [Mentions] the erased ID.
 //  2. Read the object from all groups. Every replica then has a base above all records of the version and above its successors.
 //  3. Let each replica raise its watermark to the ID, repeat the check of step 1, and destroy the erasure.
 //
-// After step 2, promises refuse a delayed change. Only history can still bring the version back, and [AdmitLate]
-// refuses such history.
+// After step 2, promises refuse a delayed change. Only a late record below the base can still bring the version back,
+// and [AdmitLate] refuses such a record.
 
-// Mentions returns the version IDs whose erasures a record needs. Some results may be zero. The metadata may be cut off
-// as by [record.Standing].
+// Mentions returns the version IDs that a record refers to. Their erasures must be kept while the record exists. Some
+// results may be zero. The metadata may be cut off as by [record.Standing].
 //
-// A header implies facts, which every replica that receives the record stores again. Without the erasure, the Keep fact for
-// the predecessor would list a deleted version.
+// A header implies facts, which every replica that receives the record stores again. If the predecessor's erasure were
+// gone, the implied Keep fact would bring that deleted version back.
 func Mentions(r *record.Record) ([]foci.Version, error) {
 	switch {
 	case r.Op == record.OpKeep:

@@ -62,7 +62,7 @@ type Need uint8
 const (
 	// Needed is the current version, a noncurrent version or a fact that applies.
 	Needed Need = iota
-	// Undecided may be a version whose Keep fact this replica has missed. It must be kept.
+	// Undecided is a record that may hold a version whose Keep fact this replica has missed. It must be kept.
 	Undecided
 	// Superseded is a record that lost to another ballot, or whose version was stored again. A reader
 	// may still be using it, so it is dropped like history, after the history age.
@@ -152,9 +152,9 @@ func classifyVersion(r *record.Record, log View) (Need, error) {
 	return classifyByNext(r, next)
 }
 
-// classifyByNext detects a record that lost to another ballot. The proposer of the next record saw every
-// older record that a quorum had stored. Its lineage lists those records, and the proposer either built
-// on the newest of them or confirmed that record. Any other record is not on a quorum, and never will be.
+// classifyByNext detects a record that lost to another ballot. The proposer of the next record saw every older record
+// that a quorum had stored. The next record's lineage lists those records, and the proposer either built on the newest
+// of them or confirmed that record. Any other record is not on a quorum, and never will be.
 func classifyByNext(r, next *record.Record) (Need, error) {
 	l, err := record.LineageOf(next.Meta)
 	switch {
@@ -177,10 +177,9 @@ func classifyByNext(r, next *record.Record) (Need, error) {
 	return Superseded, nil
 }
 
-// ClassifyLocked is [Classify] for a bucket with object lock. In such a bucket, a client may have forged the
-// lineage of the next record. If a version is stored again, the new record is therefore kept until a later
-// record of that version replaces it. Another replica may already have a Keep fact that names the new
-// record.
+// ClassifyLocked is [Classify] for a bucket with object lock. In such a bucket, a client may have forged the lineage of
+// the next record. A record that stores a version again is therefore kept until a later record of that version replaces
+// it, because another replica may already have a Keep fact that names the record.
 func ClassifyLocked(r *record.Record, log View) (Need, error) {
 	need, err := Classify(r, log)
 	if err != nil || need != Superseded || r.Op != record.OpVersion {

@@ -8,8 +8,9 @@
 //  3. If a read finds no quorum, the gateway reads one replica of the record and a quorum of the witness, and calls [Confirms].
 //  4. When no replica has any version of a record, and its witness is older than [Grace], a gateway stores the [Removal].
 //
-// The invariant is that a witness is never older than an acknowledged write of its record. The highest version of an object
-// wins, so concurrent and repeated writes need no coordination. A crash after step 1 leaves a witness that confirms nothing.
+// The invariant is that a witness is never older than an acknowledged write of its record. The highest version of an
+// object wins, so concurrent and repeated writes need no coordination. A crash between storing the witness and storing
+// the record is safe: the witness is then newer than every replica, and confirms none of them.
 //
 // The package has no state, goroutines or locks.
 package witness
@@ -33,7 +34,7 @@ var Prefixes = []string{
 	reserved.People, reserved.UserGroups, reserved.GatewayKey,
 }
 
-// Grace is the age after which a witness that has no record cannot belong to a write in progress.
+// Grace is how long a witness without a record is kept. An older witness cannot belong to a write in progress.
 const Grace = 24 * time.Hour
 
 // Of returns the name of a record's witness, and reports whether the record has a witness.
