@@ -11,8 +11,8 @@ import (
 //go:embed templates static
 var assets embed.FS
 
-// assetTypes lists the types of the static files. The system's table of types is not used, because it
-// is wrong for JavaScript on some machines.
+// assetTypes lists the MIME types of the static files. The system's MIME table is not used, because it is wrong for
+// JavaScript on some machines.
 var assetTypes = map[string]string{".css": "text/css; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".svg": "image/svg+xml"}
 
 // IsAsset reports whether a request is for a static file.
@@ -32,7 +32,7 @@ func ServeAsset(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", assetTypes[path.Ext(name)])
-	_, _ = w.Write(content) // A write fails only if the browser has left.
+	_, _ = w.Write(content) // A write fails only if the browser has disconnected.
 }
 
 func hasAsset(name string) bool {

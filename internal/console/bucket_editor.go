@@ -24,8 +24,8 @@ type bucketEditor struct {
 	client *client.Client
 }
 
-// action wraps h so that a credential without the admin right is refused before any confirmation. For a person,
-// [Buckets] decides.
+// action wraps h so that a credential without the admin right is refused before any confirmation. For a logged-in
+// person, [Buckets] makes that decision.
 func (e *bucketEditor) action(h handler) handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		if !e.viewer.isAdmin() && !e.viewer.personal {
@@ -36,7 +36,7 @@ func (e *bucketEditor) action(h handler) handler {
 }
 
 // current describes the bucket that a request names, without the settings that the viewer may not read. It first
-// fetches a node's layout, because a change of a quota does not make the client's layout stale.
+// fetches a node's layout, because the client does not detect on its own that a quota has changed.
 func (e *bucketEditor) current(r *http.Request) (*client.Bucket, error) {
 	ctx, name := r.Context(), r.FormValue("bucket")
 	if err := foci.ValidateBucket(name); err != nil {

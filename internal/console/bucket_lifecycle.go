@@ -241,7 +241,7 @@ func (h *lifecycleHandlers) removeRule(w http.ResponseWriter, r *http.Request) e
 		return err
 	}
 	f := newBucketForm(r.PostForm)
-	if f.Get("version") != l.Version.String() { // The position may belong to another rule.
+	if f.Get("version") != l.Version.String() { // The rules have changed, so the form's position may refer to another rule.
 		f.refuse("", errRulesChanged)
 		return h.renderLifecycle(w, r, f)
 	}

@@ -52,7 +52,8 @@ func bucketPermissions(ctx context.Context, v *viewer, own *client.Session, buck
 	})
 }
 
-// optionalParts collects the results of the operations behind a page. A denial only removes a part of the page.
+// optionalParts collects the results of the operations that supply a page's data. A denial only removes a part of the
+// page.
 type optionalParts struct {
 	allowedAny      bool
 	denial, failure error

@@ -16,7 +16,7 @@ import (
 // publicFolder describes a folder that a statement of the bucket's policy makes public, or could make public.
 type publicFolder struct {
 	folderQuery
-	Public bool // Public reports that everybody may read the objects, through the folder's statement or that of an outer folder.
+	Public bool // Public reports that everybody may read the objects, through the statement of the folder or of a parent folder.
 	// Action is the URL of the control that adds or removes the statement. It is empty if the viewer has no such control.
 	Action string
 	Listed bool   // Listed reports that the folder has its own statement.

@@ -12,12 +12,13 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
-// Buckets manages buckets and their settings. The nodes require the admin right for this work, whereas S3 allows a part of
-// it to other users. Each method fails with Denied unless the viewer may do what the arguments ask for.
+// Buckets manages buckets and their settings. The nodes require the admin right for this work, whereas S3 lets other
+// users do some of the work. Each method fails with Denied unless the viewer may do what the arguments ask for.
 type Buckets interface {
 	// Authorize fails with Denied if the viewer may not call an S3 operation on a bucket. It lets a page refuse early.
 	Authorize(ctx context.Context, operation, name string) error
-	// Stat describes a bucket, which may still be in creation. It fails with NotFound if the bucket does not exist.
+	// Stat describes a bucket, even if its creation has not finished. It fails with NotFound if the bucket does not
+	// exist.
 	Stat(ctx context.Context, name string) (client.Bucket, error)
 	// Create creates a bucket. Only an administrator may choose more than the name.
 	Create(ctx context.Context, name string, c *bucketadmin.Creation) error

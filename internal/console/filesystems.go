@@ -49,7 +49,8 @@ type fileSystemHandlers struct {
 	monitor *monitor
 
 	cards *source[[]*fileSystemCard]
-	// granted holds the sessions that the latest request was granted, by the name of the file system. The poll has no other session.
+	// granted holds the sessions that were granted to the latest page request, by file system name. The poll uses only
+	// these sessions.
 	granted atomic.Pointer[map[string]*client.Session]
 }
 

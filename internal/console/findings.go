@@ -18,8 +18,8 @@ const (
 	probeCheck    = 5 * time.Second // probeCheck is how often the need for a probe is checked.
 	probeTimeout  = 20 * time.Second
 
-	// probeRest is the pause after a probe, for each pair of nodes. In an overloaded cluster, nodes time
-	// out and return all the time, and a probe for each change would add to the overload.
+	// probeRest, multiplied by the number of node pairs, is the pause after a probe. In an overloaded cluster, nodes
+	// constantly time out and recover, and a probe for each change would add to the overload.
 	probeRest = 100 * time.Millisecond
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/operate/declare"
 )
 
-// fieldError is the refusal of one field of a form. The page shows the message at that field.
+// fieldError reports an invalid field of a form. The page shows the message at that field.
 type fieldError struct {
 	field string // field is the name of the input element.
 	error

@@ -140,8 +140,8 @@ func HostName(hostPort string) string {
 	return host
 }
 
-// AllowsOrigin refuses requests that sites other than own start, except for following a link. A server on
-// another port of the same host counts as another site.
+// AllowsOrigin refuses a request that comes from any origin other than the argument own, unless the user is following a
+// link. A server on another port of the same host counts as another site.
 func AllowsOrigin(r *http.Request, own string) bool {
 	if origin := r.Header.Get("Origin"); origin != "" && origin != own {
 		return false

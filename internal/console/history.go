@@ -18,7 +18,7 @@ const (
 // activity counts the work of nodes.
 type activity struct {
 	report.TrafficTotals
-	written uint64 // written counts the bytes appended to the logs, without compaction.
+	written uint64 // written counts the bytes appended to the logs, excluding the writes of compaction.
 }
 
 func activityOf(n *report.NodeReport) activity {

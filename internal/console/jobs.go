@@ -79,7 +79,7 @@ func (h *jobHandlers) pollJobs(ctx context.Context) ([]*jobCard, error) {
 		}
 		if cards[i] = c; c.Failing > 0 && listed < jobsWithFailures {
 			listed++
-			failures, _ := store.Failures(ctx, c.ID) // Without the keys, the card still has their number.
+			failures, _ := store.Failures(ctx, c.ID) // If the keys cannot be read, the card still shows their number.
 			c.Failures = append(c.Failures, failures[:min(len(failures), shownFailures)]...)
 		}
 	}
@@ -98,7 +98,7 @@ func (h *jobHandlers) addRestoreCommands(ctx context.Context, cards []*jobCard) 
 	if !slices.ContainsFunc(cards, func(c *jobCard) bool { return c.Backup != nil }) {
 		return
 	}
-	stores, _ := destination.NewStore(h.session).All(ctx) // Without its destination, a card only lacks the command.
+	stores, _ := destination.NewStore(h.session).All(ctx) // If the destinations cannot be read, the cards only lack the restore command.
 	for _, c := range cards {
 		if c.Backup != nil {
 			c.Restore = restoreCommand(c.Backup, stores)

@@ -152,7 +152,7 @@ func (h *jobSetupHandlers) show(w http.ResponseWriter, r *http.Request, f *jobFo
 }
 
 func (h *jobSetupHandlers) add(w http.ResponseWriter, r *http.Request, f *jobForm) error {
-	// A change that stopped between its two steps would leave a destination without a job.
+	// Continue if the browser disconnects. Stopping between the two steps would leave a destination without a job.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), actionTimeout)
 	defer cancel()
 	notice := f.notice
@@ -166,7 +166,7 @@ func (h *jobSetupHandlers) add(w http.ResponseWriter, r *http.Request, f *jobFor
 }
 
 // create adds the destination and the job, and returns the job's name. If the job is refused, create removes the new
-// destination, so that the user can send the corrected form again. It calls report for each limit of a new store.
+// destination, so that the user can send the corrected form again. It calls report for each limitation of a new store.
 func (h *jobSetupHandlers) create(ctx context.Context, f *jobForm, field func(string) string, report func(string)) (string, error) {
 	if ending := field("recovery"); ending != "" {
 		if err := recovery.Confirm(ctx, h.client, ending); err != nil {

@@ -106,7 +106,7 @@ func (f *keyForm) spec(now time.Time) (account.KeySpec, error) {
 	return k, nil
 }
 
-// offeredPolicies returns the policies by which the viewer may narrow a key. Only administrators may learn which
+// offeredPolicies returns the policies that the viewer may use to restrict a key. Only administrators may learn which
 // policies are stored, so other people get the built-in policies.
 func (h *keyHandlers) offeredPolicies(ctx context.Context) (names []string, err error) {
 	if !h.viewer.isAdmin() {
@@ -119,7 +119,8 @@ func (h *keyHandlers) offeredPolicies(ctx context.Context) (names []string, err 
 	return names, err
 }
 
-// checkOffered fails unless the viewer may narrow a key by a policy. The error does not reveal whether the policy exists.
+// checkOffered fails unless the viewer may use a policy to restrict a key. The error does not reveal whether the policy
+// exists.
 func (h *keyHandlers) checkOffered(ctx context.Context, policy string) error {
 	offered, err := h.offeredPolicies(ctx)
 	if err == nil && !slices.Contains(offered, policy) {

@@ -28,7 +28,7 @@ const LivePath = "/live"
 // EndLive responds to a request for live updates whose session has ended. The page then loads the login page.
 func EndLive(w http.ResponseWriter) {
 	w.Header().Set("Content-Type", "text/event-stream")
-	_, _ = io.WriteString(w, "event: ended\ndata: {}\n\n") // A write fails only if the browser has left.
+	_, _ = io.WriteString(w, "event: ended\ndata: {}\n\n") // A write fails only if the browser has disconnected.
 }
 
 // fragmentFunc returns the data of a live fragment. It gets the query of the page that shows the
@@ -78,7 +78,7 @@ func (h *liveHandlers) serveLive(w http.ResponseWriter, r *http.Request) error {
 	defer cancel()
 	defer context.AfterFunc(h.monitor.ctx, cancel)()
 	w.Header().Set("Content-Type", "text/event-stream")
-	w.Header().Set("X-Accel-Buffering", "no") // Otherwise nginx would hold back the events.
+	w.Header().Set("X-Accel-Buffering", "no") // Otherwise nginx would buffer the events.
 	defer h.streams.Add(-1)
 	crowded := h.streams.Add(1) > maxStreams
 	sent := map[string]string{}
@@ -92,7 +92,7 @@ func (h *liveHandlers) serveLive(w http.ResponseWriter, r *http.Request) error {
 			}
 		}
 		if ctx.Err() != nil || sendEvent(w, changed) != nil || http.NewResponseController(w).Flush() != nil {
-			break // The browser has left, or the console is closing.
+			break // The browser has disconnected, or the console is closing.
 		}
 		if crowded {
 			_, _ = io.WriteString(w, "event: yield\ndata: {}\n\n") // If the write fails, the browser reconnects too.
@@ -112,7 +112,7 @@ func sendEvent(w io.Writer, fragments map[string]string) error {
 	return err
 }
 
-// renderFragment returns the HTML of a fragment, or of the error that prevents it.
+// renderFragment returns the HTML of a fragment, or the HTML of an error if the fragment cannot be rendered.
 func (h *liveHandlers) renderFragment(ctx context.Context, name string, query url.Values) string {
 	html := ""
 	data, err := h.fragments[name](ctx, query)

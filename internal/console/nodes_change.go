@@ -163,8 +163,8 @@ type changeView struct {
 	Plan    *planView            // Plan is nil until the form is complete and the change is possible.
 }
 
-// withoutResponder removes the node that has checked a change from its refusal, if the change itself is at fault. Readers
-// would mistake that node for the one being changed.
+// withoutResponder removes the responding node's name from an error if the change itself is at fault. Readers would
+// mistake the responding node for the node being changed.
 func withoutResponder(l *layout.Snapshot, err error) error {
 	if kind := foci.KindOf(err); !peer.Answered(err) || kind != foci.Invalid && kind != foci.Busy {
 		return err
@@ -258,7 +258,7 @@ func (h *layoutHandlers) plan(ctx context.Context, v *changeView) error {
 		return err
 	}
 	if v.Form.Op == opAddNode {
-		v.Form.Target = q.AddNodes[0].ID.String() // An address could belong to another node when the form is sent.
+		v.Form.Target = q.AddNodes[0].ID.String() // Use the ID, because the address could belong to another node when the form is sent.
 	}
 	v.Plan = newPlanView(v.Layout, q, plan)
 	return nil

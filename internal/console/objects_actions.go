@@ -69,10 +69,10 @@ type overwrite struct {
 	Hidden bool
 }
 
-// overwriteOf takes the session that was granted for the put or the delete.
+// overwriteOf describes the effect of a put or a delete on n. Pass the session that was granted for that request.
 func (p *policy) overwriteOf(ctx context.Context, s *client.Session, n foci.Name) (overwrite, error) {
 	null, err := s.StatVersion(ctx, n, client.NullVersion)
-	o := overwrite{Versioning: s.Client().Bucket(n.Bucket).Versioning} // The read has refreshed an outdated layout.
+	o := overwrite{Versioning: s.Client().Bucket(n.Bucket).Versioning} // StatVersion has refreshed the layout if it was outdated.
 	if foci.KindOf(err) == foci.NotFound {
 		return o, nil
 	}
@@ -129,7 +129,7 @@ func (h *objectChangeHandlers) deleteObject(w http.ResponseWriter, r *http.Reque
 		return err
 	}
 	obj, err := h.policy.open(r.Context(), ref, sealed)
-	if foci.KindOf(err) == foci.Denied && h.viewer.personal { // The confirmation of a selection does not describe the object.
+	if foci.KindOf(err) == foci.Denied && h.viewer.personal { // Delete it as a selection, whose confirmation reveals nothing about the object.
 		folder, _ := splitKey(ref.Key)
 		return h.confirmAndDelete(w, r, &selection{bucket: ref.Bucket, prefix: folder, entries: []selected{{key: ref.Key}}})
 	}
@@ -273,8 +273,9 @@ func (p *policy) grantRestore(ctx context.Context, ref objectRef, v *client.Obje
 	return p.grant(ctx, q)
 }
 
-// ifUnchanged returns options that keep a put from destroying content that is written after this call. A
-// bucket with versioning enabled needs no condition, and no condition matches an object with appends.
+// ifUnchanged returns options that keep a put from destroying content that is written after this call. The options have
+// no condition if versioning is enabled, which makes a condition unnecessary, or if the object has appends, because no
+// condition matches such an object.
 func ifUnchanged(ctx context.Context, s *client.Session, n foci.Name) (o client.PutOptions, err error) {
 	if s.Client().Bucket(n.Bucket).Versioning == client.VersioningEnabled {
 		return o, nil

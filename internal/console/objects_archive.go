@@ -44,7 +44,8 @@ func (h *contentHandlers) downloadSelection(w http.ResponseWriter, r *http.Reque
 }
 
 // sendArchive sends all objects of a selection, or fails. It first lists and authorizes the objects, so that a page can
-// explain most failures. After a later failure, the router breaks the connection, and the file lacks its directory.
+// explain most failures. After a later failure, the router breaks the connection, and the ZIP file lacks its central
+// directory.
 //
 // The file is admitted as one transfer, so that a rate limit cannot break it later. The access log gets a line for each
 // object, or one line for the folder if the file is refused.
@@ -66,7 +67,8 @@ func (h *contentHandlers) sendArchive(w http.ResponseWriter, r *http.Request, se
 		return nil
 	}
 	archive := zip.NewWriter(paced)
-	// Compressing would take the node's CPU time, and some readers refuse streamed entries of the method Store.
+	// Use Deflate without compression. Compressing would cost the node CPU time, and some ZIP readers refuse streamed
+	// entries that use the method Store.
 	framer, err := flate.NewWriter(nil, flate.NoCompression)
 	if err != nil {
 		return err
@@ -194,7 +196,7 @@ func (p *archivePlan) add(ctx context.Context, item *client.Item) error {
 	ref := p.selection.ref(e.key)
 	q := ref.query("GetObject")
 	q.Object = objmeta.Decode(item.Meta)
-	if !e.directory { // A directory reveals no more than the listing.
+	if !e.directory { // A directory entry needs no check, because it reveals no more than the listing.
 		if err := p.policy.check(ctx, q); err != nil {
 			return notArchived(ref, err)
 		}

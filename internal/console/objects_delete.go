@@ -23,7 +23,8 @@ import (
 const (
 	maxCounted    = 1000 // maxCounted limits the objects that a confirmation counts.
 	deletesAtOnce = 16
-	// deleteTime is the time after which a request starts no more deletions. It leaves time for the running ones.
+	// deleteTime is the time after which a request starts no more deletions. It leaves time for the running deletions
+	// to finish.
 	deleteTime = actionTimeout - 30*time.Second
 )
 
@@ -50,7 +51,8 @@ type deletionPlan struct {
 	versioning client.Versioning
 }
 
-// state returns a string that changes with the versioning, and with the keys of a selection that was counted completely.
+// state returns a string that changes when the bucket's versioning changes. If the selection was counted completely,
+// the string also changes when its keys change.
 func (p *deletionPlan) state() string {
 	if p.partial {
 		return string(p.versioning) + "/partial"

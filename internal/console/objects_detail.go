@@ -244,7 +244,7 @@ func (h *objectHandlers) shareObject(w http.ResponseWriter, r *http.Request) err
 	}
 	o := client.ShareOptions{Expires: expires, Endpoint: r.PostForm.Get("endpoint")}
 	if page.Ref.Version != "" {
-		o.VersionID = page.Shown.ID // S3 knows a null version only by the ID null.
+		o.VersionID = page.Shown.ID // In S3, the only ID of a null version is "null".
 	}
 	share := h.policy.own.Share
 	if visit := visitOf(r.Context()); visit != nil {

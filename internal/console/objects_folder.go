@@ -123,7 +123,7 @@ func (h *folderHandlers) showFolder(w http.ResponseWriter, r *http.Request) erro
 	}
 	if page.Denied != nil && len(page.Shortcuts) == 0 {
 		if !page.Writable && !h.policy.lists(r.Context(), q.Bucket) {
-			return page.Denied // The page would have only links that are denied too.
+			return page.Denied // Every link on the page would be denied too.
 		}
 		recordRefusal(r, page.Denied)
 	}
@@ -171,7 +171,7 @@ func (h *folderHandlers) loadFolder(ctx context.Context, p *folderPage) (next st
 	if s = cmp.Or(s, writer); s == nil {
 		return next, nil
 	}
-	p.Settings = s.Client().Bucket(p.Bucket) // The listing has refreshed an outdated layout.
+	p.Settings = s.Client().Bucket(p.Bucket) // The listing has refreshed the layout if it was outdated.
 	p.HasVersions = p.Settings.Versioning != client.VersioningOff && h.policy.allows(ctx, versions)
 	h.policy.redact(ctx, &p.Settings)
 	p.Writable = writer != nil && !isReadOnly(&p.Settings)
@@ -190,7 +190,7 @@ func (h *folderHandlers) loadFolder(ctx context.Context, p *folderPage) (next st
 func isReadOnly(b *client.Bucket) bool { return b.FileSystem || b.Export != nil }
 
 // shortcuts returns the places that a person may open instead of a denied folder: the object with the name that the
-// person has typed, and the hinted folders in which the person may list or upload.
+// person has typed, and the folders that the policies mention, if the person may list or upload there.
 func (h *folderHandlers) shortcuts(ctx context.Context, q folderQuery, hints iam.Hints) (all []folderEntry) {
 	typed := objectRef{Name: foci.Name{Bucket: q.Bucket, Key: q.Prefix + q.Filter}}
 	if q.Filter != "" && typed.Validate() == nil {

@@ -73,8 +73,8 @@ func (q folderQuery) listCurrent(ctx context.Context, p *policy, s *client.Sessi
 	return entries, page.Next, err
 }
 
-// listWithDeleted lists the current version of each key, even if it is a delete marker. Each round
-// continues after the last key, so a key with a million versions costs no more than one round.
+// listWithDeleted lists the current version of each key, even if it is a delete marker. Each listing request continues
+// after the last key, so a key with a million versions costs at most one request.
 func (q folderQuery) listWithDeleted(ctx context.Context, s *client.Session, limit int) (entries []folderEntry, err error) {
 	o := client.ListVersionsOptions{Prefix: q.Prefix + q.Filter, Delimiter: "/", AfterKey: q.After, Limit: limit}
 	for listed := limit; listed == limit && len(entries) < limit; {

@@ -78,8 +78,9 @@ func (s *selection) ref(key string) objectRef {
 // FormValue returns the value of the entry's checkbox.
 func (e folderEntry) FormValue() string { return url.QueryEscape(e.Key) }
 
-// walk calls visit for each object below o.Prefix, in the order of the keys. It authorizes each page of the listing. If the
-// viewer may list only with a delimiter, walk lists one folder after the other. It never omits an object without failing.
+// walk calls visit for each object below o.Prefix, in the order of the keys. It authorizes each page of the listing. If
+// the viewer may list only with a delimiter, walk lists one folder after the other. It fails rather than omit an
+// object.
 func (p *policy) walk(ctx context.Context, bucket string, o client.ListOptions, visit func(*client.Item) error) error {
 	o.Limit, o.Delimiter, o.After = folderPageSize, "", ""
 	if foci.KindOf(p.check(ctx, listing("ListObjectsV2", bucket, o.Prefix, ""))) == foci.Denied {

@@ -111,7 +111,7 @@ func (h *uploadHandlers) previewUpload(r *http.Request) (uploadReply, error) {
 	case err != nil && foci.KindOf(err) != foci.NotFound:
 		return ready, err
 	case err == nil && !current.DeleteMarker:
-		details := "" // In S3, a conditional put reveals the object's existence to every writer, but nothing else.
+		details := "" // In S3, a conditional put tells any writer that the object exists, but reveals nothing else.
 		if h.policy.checkReadable(ctx, ref) == nil {
 			details = " (" + summarize(&current) + ")"
 		}

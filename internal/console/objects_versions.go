@@ -186,8 +186,8 @@ func (h *folderVersionHandlers) step(w http.ResponseWriter, r *http.Request, q f
 	return h.ui.render(w, r, view{Title: t.running, Nav: "buckets", Template: "folder-progress", Data: page})
 }
 
-// versionsBelow lists the versions in a folder and in all its subfolders, after the key q.After. If the viewer may list only
-// with a delimiter, it lists one folder after the other. It never omits a version without failing.
+// versionsBelow lists the versions in a folder and in all its subfolders, after the key q.After. If the viewer may list
+// only with a delimiter, it lists one folder after the other. It fails rather than omit a version.
 func (p *policy) versionsBelow(ctx context.Context, q folderQuery) iter.Seq2[client.ObjectVersion, error] {
 	return func(yield func(client.ObjectVersion, error) bool) {
 		o := client.ListVersionsOptions{Prefix: q.Prefix, AfterKey: q.After}

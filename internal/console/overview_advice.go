@@ -8,7 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/remote/backupplan"
 )
 
-// This file words the parts of the overview that tell an owner what to do.
+// This file builds the texts for the parts of the overview that tell an owner what to do.
 
 // setupStep is a suggestion with a link to its form.
 type setupStep struct{ Title, Why, Path string }

@@ -53,7 +53,8 @@ func (p *policy) check(ctx context.Context, all ...access.Query) error {
 	return nil
 }
 
-// allows reports whether a page may show a detail or offer a control. It reports false if there is no decision.
+// allows reports whether a page may show a detail or offer a control. It reports false if the check cannot be
+// completed.
 func (p *policy) allows(ctx context.Context, all ...access.Query) bool {
 	return p.check(ctx, all...) == nil
 }
@@ -86,7 +87,7 @@ func (o objectRef) queryOn(operation string, info client.Info) access.Query {
 	q := o.query(operation)
 	q.Object = objmeta.Of(&info)
 	if o.Version != "" {
-		q.Version = string(cmp.Or(info.VersionID, o.Version)) // S3 knows a null version only by the ID null.
+		q.Version = string(cmp.Or(info.VersionID, o.Version)) // In S3, the only ID of a null version is "null".
 	}
 	return q
 }

@@ -19,8 +19,8 @@ type Exports interface {
 	ListFiles(ctx context.Context, e client.Export, o fsexport.ListOptions) (client.Page, error)
 }
 
-// The methods in this file first read a bucket as an ordinary one, with a granted session. The refusal of that read proves
-// that the bucket is an export at present, and that a credential has the right to read it.
+// The methods in this file first try to read a bucket as an ordinary bucket, with a granted session. If that read fails
+// with foci.ErrFileSystem, the bucket is currently an export, and a credential has the right to read the bucket.
 
 // exportBehind returns the definition of an export, if err is a session's refusal to read that export.
 func exportBehind(s *client.Session, bucket string, err error) (client.Export, bool) {
@@ -100,7 +100,7 @@ func (p *policy) openFile(ctx context.Context, e client.Export, ref objectRef) (
 	if err != nil {
 		return nil, err
 	}
-	info.Appends = 0 // The gateway uses the field only for conditions on dates.
+	info.Appends = 0 // For a file, the gateway uses Appends only to evaluate conditions on dates.
 	return &exportedFile{ctx: ctx, file: file, info: info}, nil
 }
 

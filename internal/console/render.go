@@ -67,11 +67,11 @@ func (ui *renderer) render(w http.ResponseWriter, r *http.Request, v view) error
 func writeHTML(w http.ResponseWriter, status int, page string) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)
-	_, _ = io.WriteString(w, page) // A write fails only if the browser has left.
+	_, _ = io.WriteString(w, page) // A write fails only if the browser has disconnected.
 }
 
-// renderError sends the page for a failed request. If the credential may not see the page, the console
-// has not failed, so the status is 200 and the browser logs no error.
+// renderError sends the page for a failed request. A page that the credential may not see is not a failure of the
+// console, so it is sent with status 200 and the browser logs no error.
 func (ui *renderer) renderError(w http.ResponseWriter, r *http.Request, err error) {
 	p := ui.viewer.describe(err)
 	if IsSafe(r) && p.Status == http.StatusForbidden {

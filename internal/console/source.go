@@ -26,12 +26,12 @@ type reading[T any] struct {
 // Loading reports whether the first poll is still running.
 func (r reading[T]) Loading() bool { return r.At.IsZero() }
 
-// maxReadingAge is the age from which a reading is not shown. It is longer than the slowest poll.
+// maxReadingAge is the age after which a reading is no longer shown. It is longer than the slowest poll.
 const maxReadingAge = 10 * time.Second
 
-// current removes the value of a reading that does not describe the present, because the last poll failed
-// or the source was idle. The first poll after a pause takes seconds if a node hangs, and the page
-// must not show the healthy cluster of an hour ago meanwhile.
+// current clears the value of a stale reading. A reading is stale if the last poll failed or the source was idle. The
+// first poll after a pause takes seconds if a node hangs, and the page must not show the healthy cluster of an hour ago
+// meanwhile.
 func current[T any](r reading[T]) reading[T] {
 	if time.Since(r.At) > maxReadingAge {
 		return reading[T]{}

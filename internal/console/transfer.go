@@ -43,7 +43,8 @@ func (m *Meter) Close() { m.log.Close() }
 // transfer is the console's counterpart of an S3 request that moves content. A handler takes these steps:
 //
 //  1. Call [policy.beginTransfer], and arrange for a call of [transfer.end].
-//  2. Authorize the request, and then call [transfer.admit]. In this order, a stranger cannot use up a bucket's allowance.
+//  2. Authorize the request, and then call [transfer.admit]. This order keeps an unauthorized user from using up a
+//     bucket's rate limit.
 //  3. Move the content through [transfer.pace].
 type transfer struct {
 	meter  *Meter // meter is nil if the console's credential may not read the limits and the logging settings.

@@ -108,8 +108,8 @@ type userForm struct {
 	WasRemoved bool
 }
 
-// takesOver reports whether a form consents to taking over a removed name. The checkbox holds the refused name, so the
-// consent does not pass to another name that is typed later.
+// takesOver reports whether a form consents to reusing the name of a removed user. The checkbox holds the refused name,
+// so the consent does not pass to another name that is typed later.
 func takesOver(r *http.Request, name string) bool { return r.PostForm.Get("take-over") == name }
 
 func (h *userHandlers) renderForm(w http.ResponseWriter, r *http.Request, title, template string, f userForm) (err error) {

@@ -15,7 +15,7 @@ import (
 type identityPolicyHandlers struct {
 	ui       *renderer
 	policies account.Policies
-	users    account.UserCache // users spares each page the reads of all users, who may hold the policies.
+	users    account.UserCache // users caches the users, so that a page need not read them all to find the holders of a policy.
 }
 
 func (h *identityPolicyHandlers) route(rt *router) {
@@ -105,7 +105,7 @@ func (h *identityPolicyHandlers) add(w http.ResponseWriter, r *http.Request) err
 // render sends the page of a policy, with the warnings about the stored text. The error of a refused form may be nil.
 func (h *identityPolicyHandlers) render(w http.ResponseWriter, r *http.Request, refused error) error {
 	p, err := h.policies.Get(r.Context(), r.FormValue("name"))
-	if foci.KindOf(err) == foci.NotFound && refused != nil { // The user can add the removed policy again.
+	if foci.KindOf(err) == foci.NotFound && refused != nil { // The policy was removed meanwhile, so offer to add it again.
 		return h.renderNew(w, r, r.FormValue("name"), policyEditor{Text: sentText(r.PostForm, "text"), Err: err})
 	}
 	if err != nil {

@@ -129,7 +129,7 @@ func (h *providerHandlers) render(w http.ResponseWriter, r *http.Request, refuse
 		page.Roles = append(page.Roles, role.Name)
 	}
 	page.SharedAudiences = slices.DeleteFunc(slices.Clone(p.Audiences), func(a string) bool { return !p.IsSharedAudience(a) })
-	if form.Has("version") { // Only the form of the settings has that field.
+	if form.Has("version") { // Only the settings form has the field "version".
 		page.keepSettings(form)
 	}
 	return h.ui.renderForm(w, r, view{Title: "Provider " + p.Name, Nav: "users", Template: "provider", Data: page}, refused)
@@ -159,7 +159,8 @@ func (h *providerHandlers) add(w http.ResponseWriter, r *http.Request) error {
 	return h.ui.redirect(w, r, providerURL(p.Name), "Added the provider "+p.Name+".")
 }
 
-// update changes the provider that a request names, and responds. done starts the notice, as in "Saved the settings of".
+// update changes the provider that a request names, and responds. The argument done is the start of the notice, such as
+// "Saved the settings of".
 func (h *providerHandlers) update(w http.ResponseWriter, r *http.Request, secrets openid.Secrets, done string, change func(*openid.Provider) error) error {
 	name := r.FormValue("name")
 	err := h.providers.Update(r.Context(), name, secrets, func(p *openid.Provider) error {

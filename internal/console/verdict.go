@@ -35,8 +35,8 @@ type verdict struct {
 	seen *checkup.Observation
 }
 
-// judge returns a new verdict, or nil if no node has been asked yet. Polling the figures is expensive, and they do not
-// affect the health, so judge requests that polling only if withFigures is set.
+// judge returns a new verdict, or nil if no node has been asked yet. The sizes and rates are expensive to poll and do
+// not affect the health, so judge polls them only if withFigures is set.
 func (m *monitor) judge(ctx context.Context, withFigures bool) *verdict {
 	mayObserve := m.viewer.mayObserve("the layout changes")
 	m.records.demand() // All sources start polling now, so that the waits for them overlap.

@@ -27,8 +27,8 @@ type Person struct {
 // Visit is one request of a person who has logged in. It does the work that a [View] cannot do with its
 // own client. Package portal implements it.
 type Visit interface {
-	// Authorize fails with Denied unless S3 would allow a request to the person. Otherwise it returns the session for that
-	// request. The session can read and write all ordinary buckets, but lacks the admin right.
+	// Authorize fails with Denied unless S3 would allow the person to make the request. Otherwise it returns the
+	// session for that request. The session can read and write all ordinary buckets, but lacks the admin right.
 	Authorize(ctx context.Context, q access.Query) (*client.Session, error)
 	// Hints returns the prefixes and names that the person's policies and a bucket's policy mention.
 	Hints(ctx context.Context, bucket string) (iam.Hints, error)

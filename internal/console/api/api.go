@@ -46,7 +46,7 @@ func Serve(w http.ResponseWriter, r *http.Request, c Caller) {
 		fail(w, why)
 		return
 	}
-	if escaped := r.URL.EscapedPath(); path.Clean(escaped) != escaped { // The mux would redirect the change to another resource.
+	if escaped := r.URL.EscapedPath(); path.Clean(escaped) != escaped { // The mux would redirect an unclean path, so a change could reach another resource.
 		noRoute(w, r)
 		return
 	}
@@ -59,7 +59,7 @@ var mux = sync.OnceValue(func() *http.ServeMux {
 		m.HandleFunc(route.Method+" "+route.Path, route.serve)
 		methods[route.Path] = append(methods[route.Path], route.Method)
 	}
-	for pattern, allowed := range methods { // The mux's own errors are not JSON.
+	for pattern, allowed := range methods { // Replace the mux's own 405 response, which is not JSON.
 		m.HandleFunc(pattern, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Allow", strings.Join(allowed, ", "))
 			Fail(w, http.StatusMethodNotAllowed, "the route does not support this method: use "+strings.Join(allowed, " or "))
@@ -155,5 +155,5 @@ func write(w http.ResponseWriter, status int, body any) {
 	h.Set("Cache-Control", "no-store")
 	h.Set("X-Content-Type-Options", "nosniff")
 	w.WriteHeader(status)
-	_, _ = w.Write(append(text, '\n')) // An error means that the caller has gone.
+	_, _ = w.Write(append(text, '\n')) // An error means that the caller has disconnected.
 }

@@ -30,8 +30,8 @@ func (k collection) attachmentRoutes() []Route {
 	}
 }
 
-// editPolicies returns a handler that replaces the list of policies on the condition that the resource has not changed.
-// The handler starts again after a conflict, so concurrent requests keep each other's policies.
+// editPolicies returns a handler that replaces the list of policies only if the resource has not changed. The handler
+// retries after a conflict, so concurrent requests do not undo each other's changes.
 func (k collection) editPolicies(attaches bool) handler {
 	return func(ctx context.Context, c *call) (any, error) {
 		if err := c.refuseOtherFields("the field is unknown: send only the policy's name"); err != nil {

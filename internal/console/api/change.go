@@ -49,7 +49,8 @@ type change struct {
 	held    *lock.Held
 }
 
-// refresh fetches the newest layout for a change to a bucket or a quota, which another node may just have changed.
+// refresh fetches the newest layout before a change to a bucket or a quota, because another node may just have changed
+// that resource.
 func (c *change) refresh(ctx context.Context) error {
 	if c.in.Section != "buckets" && c.in.Section != "quotas" {
 		return nil
@@ -71,7 +72,7 @@ func (c *change) Run(ctx context.Context, plan *declare.Plan) error {
 		c.notes = nil
 	}()
 	for _, e := range plan.Edits {
-		if e.Kind != c.in.Noun || e.Name != c.name { // The plan also cleans up after an interrupted run.
+		if e.Kind != c.in.Noun || e.Name != c.name { // The plan can also have edits that clean up after an interrupted run.
 			continue
 		}
 		p.Action, p.Differences, p.Risks = e.Action, append(p.Differences, e.Differences...), append(p.Risks, e.Risks...)
@@ -103,7 +104,7 @@ func (c *change) lock(ctx context.Context) (err error) {
 	}
 	switch {
 	case err == nil:
-	case errors.Is(err, foci.ErrNoSpace): // The change may lower a limit. Each of its writes is still a compare-and-set.
+	case errors.Is(err, foci.ErrNoSpace): // Continue without the lock, because the change may lower a limit. Each write is still a compare-and-set.
 	case foci.KindOf(err) == foci.Denied:
 		return err
 	default:

@@ -57,7 +57,7 @@ func keyOf(k *account.Key) *key {
 	if k.Disabled {
 		state = append(state, " disabled"...)
 	}
-	if k.IsChosen() { // A declaration or an import can change these settings.
+	if k.IsChosen() { // The version covers these settings, because a declaration or an import can change them.
 		state = fmt.Appendf(state, " %v %q %v", k.Limit, k.Policies, k.Expires.UTC())
 	}
 	sum := sha256.Sum256(state)
@@ -262,7 +262,7 @@ func removeKey(ctx context.Context, c *call) (any, error) {
 // changeKey checks the call's conditions and the risks of the planned change, and calls write unless the call is a dry run.
 func (c *call) changeKey(ctx context.Context, plan func(*key) *preview, write func(account.Users) error) (*preview, error) {
 	for restarts := 0; ; restarts++ {
-		watch := new(peer.Watch) // The key could be replaced after its version has been checked.
+		watch := new(peer.Watch) // The watch detects a key that is replaced after its version has been checked.
 		watched := *c
 		watched.Client = peer.With(c.Client, peer.Options{Watch: watch})
 		present, err := watched.findKey(ctx)

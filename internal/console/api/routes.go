@@ -60,8 +60,8 @@ func Routes() []Route {
 // previewPath returns the path of a route's preview. The added segment comes first, so it cannot be a resource's name.
 func previewPath(path string) string { return Prefix + "preview/" + strings.TrimPrefix(path, Prefix) }
 
-// previewRoutes returns a dry run of each change among the routes. The parameter dry_run has the same effect, but an
-// OpenAPI operation cannot make the type of its result depend on a parameter.
+// previewRoutes returns a dry-run route for each of the given routes that makes a change. The parameter dry_run has the
+// same effect, but an OpenAPI operation cannot make the type of its result depend on a parameter.
 func previewRoutes(routes []Route) (previews []Route) {
 	for _, route := range routes {
 		if route.Method == http.MethodGet {

@@ -45,7 +45,7 @@ func (k collection) properties(d *document, withSecrets bool, texts ...string) s
 	return all
 }
 
-// schemaName avoids the name Quota, which belongs to the setting of a bucket.
+// schemaName returns the name of the resource's schema. It avoids Quota, which names the schema of a bucket's setting.
 func (k collection) schemaName() string {
 	if k.Section == "quotas" {
 		return "PrefixQuota"
@@ -117,7 +117,7 @@ func (d *document) describeStruct(t reflect.Type) schema {
 	if _, taken := d.Components[name]; taken {
 		name = capitalized(path.Base(t.PkgPath())) + name
 	}
-	d.names[t], d.Components[name] = name, nil // A field may lead back to this type.
+	d.names[t], d.Components[name] = name, nil // A field may refer to this type recursively.
 	d.addFields(t, properties, required)
 	return d.Ref(name, declare.Object(properties, slices.Sorted(maps.Keys(required))...))
 }

@@ -13,7 +13,7 @@ import (
 
 const (
 	maxChanges  = 50 // changes that a graph remembers
-	maxSubjects = 6  // nodes or links that a change names
+	maxSubjects = 6  // maximum number of nodes or links that a change names
 )
 
 // conditionKind is a fact about a node or link whose start and end are listed as changes.
@@ -105,7 +105,7 @@ func (g *Graph) findConditions(previous *Graph) {
 			case a.Report == nil || b.Report == nil, c.kind == tableFailed && g.unprobed(a, b, c.table):
 				g.unobserved[c] = subject // A missing report or a restart does not mean that the path has recovered.
 			case c.kind == failedOver && !g.Link(a, b).Up() && !g.Link(b, a).Up(): // The spare table has failed too.
-			case c.kind == usesRelay && (!g.Link(a, b).Up() || !g.Link(b, a).Up()): // The relay is still needed, but lost.
+			case c.kind == usesRelay && (!g.Link(a, b).Up() || !g.Link(b, a).Up()): // The relay is gone, but the direct link is still down.
 			default:
 				ended[c] = subject
 			}
@@ -125,7 +125,7 @@ func (g *Graph) findLinkConditions(a, b *Node) {
 	there, back := g.Link(a, b), g.Link(b, a)
 	between, name := pair{a.ID, b.ID}, a.Name+"–"+b.Name
 	if bytes.Compare(a.ID[:], b.ID[:]) > 0 {
-		between = pair{b.ID, a.ID} // The order of the nodes changes with their groups, but the key must not.
+		between = pair{b.ID, a.ID} // The display order of the nodes depends on their groups, but the map key must be stable.
 	}
 	for _, s := range strandsOf(Filter{}, there, back) {
 		switch s.State {

@@ -86,8 +86,8 @@ const (
 	// linksPerSecond limits the load that polling puts on a large cluster. A report describes every
 	// channel of a node, so the size of all reports grows with the square of the number of nodes.
 	linksPerSecond = 300
-	// maxGap is how long after [Graph.NextPoll] a graph is still compared with a new graph. After a
-	// longer pause, the rates and the times of the changes would be misleading.
+	// maxGap is the longest delay after [Graph.NextPoll] at which a new graph is still compared with the previous
+	// graph. After a longer pause, the rates and the times of the changes would be misleading.
 	maxGap = time.Minute
 )
 

@@ -23,7 +23,7 @@ func (s *Server) authorizer() access.Authorizer {
 	return access.Authorizer{Catalog: s.catalog, Now: time.Now}
 }
 
-// decide fails with Denied unless S3 would allow a request to the person.
+// decide fails with Denied unless S3 would allow the person to make the request.
 func (v *visit) decide(ctx context.Context, q access.Query) error {
 	return v.authorizer().Authorize(ctx, v.Client(), v.fromBrowser(q))
 }
@@ -33,7 +33,8 @@ func (v *visit) editor(ctx context.Context, bucket string) catalog.Editor {
 	return v.authorizer().Editor(ctx, v.Client(), v.fromBrowser(access.Query{Bucket: bucket}))
 }
 
-// fromBrowser gives a request the browser's address and scheme, but none of the headers by which an S3 client could satisfy a policy.
+// fromBrowser adds the browser's address and scheme to a request. It adds none of the headers that an S3 client could
+// send to satisfy a policy's conditions.
 func (v *visit) fromBrowser(q access.Query) access.Query {
 	header := http.Header{}
 	maps.Copy(header, q.Header)

@@ -20,8 +20,9 @@ import (
 
 // personBuckets implements [console.Buckets] for a person. Each method authorizes the equivalent S3 operations first.
 //
-// An administrator acts with the view's own client, and needs no grant, so only a Deny can refuse an operation. For everyone
-// else, the node acts, as its S3 gateway would. Settings that S3 does not have are refused to those people.
+// An administrator acts with the view's own client, and needs no grant, so only a Deny can refuse an operation. For
+// everyone else, the node makes the request, as its S3 gateway would. Only an administrator may change the settings
+// that have no S3 equivalent.
 type personBuckets struct {
 	visit  *visit
 	admin  bool
@@ -134,7 +135,7 @@ func (b *personBuckets) Remove(ctx context.Context, name string, o client.Bucket
 	return err
 }
 
-// with returns the buckets for a change that the catalog has checked.
+// with returns b.native with the options of a change that the catalog has checked.
 func (b *personBuckets) with(checked peer.Options) console.NativeBuckets {
 	return console.NativeBuckets{Session: peer.With(b.native.Session, checked)}
 }

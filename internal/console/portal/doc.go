@@ -20,13 +20,14 @@
 // A view connects to the cluster twice, with certificates that the node signs in memory with the person's name:
 //
 //   - The view's own client has no rights, unless the person is an administrator. A page that omits a check gets nothing.
-//   - The data session can read and write all ordinary buckets. A page gets that session only from Visit.Authorize, which
-//     decides an S3 request with [access.Authorizer]. The session lacks the admin right, so the nodes refuse it the reserved
-//     bucket, changes of the layout, and the bypass of a retention.
+//   - The data session can read and write all ordinary buckets. A page gets that session only from Visit.Authorize,
+//     which decides an S3 request with [access.Authorizer]. The session lacks the admin right, so it cannot access the
+//     reserved bucket, change the layout, or bypass a retention.
 //
 // S3 also allows some changes for which the nodes require the admin right, such as lifting a legal hold or enabling
-// versioning. The portal authorizes and makes those changes itself, and never gives the node's session to a view. It also uses
-// that session to read accounts and policies, to store logouts, and to manage the person's own keys.
+// versioning. The portal authorizes and makes those changes itself, and never gives the node's session to a view. The
+// portal also uses the node's session to read accounts and policies, to store logouts, and to manage the person's own
+// keys.
 //
 // # The API
 //

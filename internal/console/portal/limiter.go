@@ -27,7 +27,7 @@ type limiter struct {
 	interval time.Duration
 
 	mu   sync.Mutex
-	full *simplelru.LRU[string, time.Time] // full has the time at which each bucket is full again; guarded by mu.
+	full *simplelru.LRU[string, time.Time] // full holds the time at which each token bucket will be full again; guarded by mu.
 }
 
 func newLimiter(burst int, interval time.Duration) *limiter {

@@ -89,7 +89,8 @@ func (v *visit) renderLogin(w http.ResponseWriter, status int, page console.Logi
 	page.Render(w, status)
 }
 
-// clusterDown replaces the errors of the cluster, which name nodes and records, for people who have not logged in.
+// clusterDown is shown instead of a cluster error to people who have not logged in, because such errors name nodes and
+// records.
 const clusterDown = "The console cannot read the cluster's accounts at the moment. Try again later, or ask an administrator."
 
 // refuseLogin records a failed login, and shows the login page again.
@@ -169,7 +170,7 @@ func (v *visit) attempt(w http.ResponseWriter, login string, verify func(context
 	defer cancel()
 	c, err := verify(ctx)
 	if err != nil {
-		return err // Every failure counts, because a client could cancel its request to cause another kind of error.
+		return err // Every kind of error counts as a failed login. Otherwise a client could evade the limit by canceling its request.
 	}
 	v.failures.refund(source)
 	v.client = c

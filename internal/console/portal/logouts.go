@@ -33,7 +33,7 @@ type logouts struct {
 	cache *ttlcache.Map[bool]
 
 	mu      sync.Mutex
-	delayed map[string]bool // delayed has the keys of the records that are not stored yet; guarded by mu.
+	delayed map[string]bool // delayed holds the keys of the records that are not stored yet; guarded by mu.
 }
 
 func newLogouts(p *peer.Peer, store *client.Session) *logouts {

@@ -54,11 +54,12 @@ type Config struct {
 	PublicURL *url.URL
 	// Sites holds the host names of static websites, which the portal refuses.
 	Sites sitehost.Sites
-	// TrustedProxies lists the peers whose X-Forwarded-For and X-Forwarded-Proto headers count.
+	// TrustedProxies lists the peers whose X-Forwarded-For and X-Forwarded-Proto headers are trusted.
 	TrustedProxies []netip.Prefix
 	// Lifetime is the time from a login to the end of its session.
 	Lifetime time.Duration
-	// S3, unless it is nil, returns the default address in share links. A wildcard host stands for the host that the browser uses.
+	// S3 returns the default address for share links. It may be nil. A wildcard host stands for the host that the
+	// browser uses.
 	S3 func() *url.URL
 
 	// Peer is the node's own peer, which has all rights.
@@ -68,7 +69,8 @@ type Config struct {
 	// Denied fails for a principal in the node's deny list.
 	Denied func(rights.Principal) error
 
-	// Rates holds the allowances, which the node's S3 gateway shares. If Rates is nil, the portal has its own allowances.
+	// Rates holds the rate limiters, which the portal shares with the node's S3 gateway. If Rates is nil, the portal
+	// has its own limiters.
 	Rates *limit.Rates
 	// AccessLogs counts the lines of the buckets' access logs. It may be nil.
 	AccessLogs *accesslog.Counters
@@ -177,7 +179,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if r.URL.Path == "/healthz" && console.IsSafe(r) {
-		_, _ = io.WriteString(w, "ok\n") // A write fails only if the client has left.
+		_, _ = io.WriteString(w, "ok\n") // A write fails only if the client has disconnected.
 		return
 	}
 	if isAPI(r.URL.Path) {

@@ -12,7 +12,8 @@ import (
 )
 
 // The tabs of a browser share their cookies, so a login in one tab overwrites the cookies of a login in another tab.
-// Each request may be sent before the other login's cookie is set. Each login therefore also sets cookies with unique names:
+// With two concurrent logins, each request may be sent before the other login's cookie is set. Each login therefore
+// also sets cookies with unique names:
 //
 //  1. A pending login at a provider has a cookie that is named after the login's state.
 //  2. A session has a cookie that is named after its ID. Each tab uses the session of its own path prefix, and a
@@ -58,8 +59,8 @@ func (v *visit) trimCookies(w http.ResponseWriter, family cookieKind, limit int)
 	}
 }
 
-// keepPending binds a login to the browser. The cookie without a tag names the provider and the next page if the
-// browser returns with an unknown state.
+// keepPending binds a login to the browser. It also sets a cookie with a fixed name, which supplies the provider and
+// the next page if the browser returns with an unknown state.
 func (v *visit) keepPending(w http.ResponseWriter, p pendingLogin) error {
 	v.trimCookies(w, loginCookie, maxPendingBytes)
 	if err := v.setCookie(w, loginCookie.of(p.Login.State), p, openid.LoginTimeout); err != nil {

@@ -239,12 +239,12 @@ func (s *Server) runView(v *view) {
 	s.watch(v)
 	v.console.Close()
 	if s.views.removeIf(v, always) {
-		time.Sleep(closeGrace) // A form that changes the person's own rights or key must be able to respond.
+		time.Sleep(closeGrace) // Let a request that has changed the person's own rights or key send its response.
 	}
 	v.cancel()
 }
 
-// watch returns when a view has been dropped, has been idle for long, or no longer has its session's rights.
+// watch returns when a view has been dropped, has been idle for long, or no longer has the same rights as its session.
 func (s *Server) watch(v *view) {
 	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
@@ -269,8 +269,9 @@ func (s *Server) watch(v *view) {
 	}
 }
 
-// recheck fails with Denied unless a view's session still has the view's rights. It returns by the deadline, or when the
-// view is dropped. The lookup then continues in the background, because other requests may share it.
+// recheck fails with Denied unless the session still has the rights for which its view was built. It returns by the
+// deadline, or when the view is dropped. The lookup then continues in the background, because other requests may share
+// it.
 func (s *Server) recheck(v *view, deadline time.Time) error {
 	ctx, cancel := context.WithDeadline(v.dropped, deadline)
 	defer cancel()

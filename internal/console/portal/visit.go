@@ -79,8 +79,8 @@ func (v *visit) Changed(bucket, description string) {
 	v.cfg.Audit.Change(v.result("console.change", foci.Name{Bucket: bucket}, description), nil)
 }
 
-// ChangedObject implements [console.Visit]. The line goes to the file of sessions. In the file of changes, anyone
-// who may write to a bucket could displace the administrative changes.
+// ChangedObject implements [console.Visit]. The line goes to the audit file for sessions. If it went to the audit file
+// for changes, anyone who may write to a bucket could push the administrative changes out of that file.
 func (v *visit) ChangedObject(n foci.Name, description string) {
 	v.cfg.Audit.Session(v.result("console.object", n, description))
 }

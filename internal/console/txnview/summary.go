@@ -141,8 +141,8 @@ func (s *Summary) add(p *Process, names Names) {
 	}
 }
 
-// remember keeps the delayed flows of the previous summary that have ended. Most delays are over
-// before a person can read about them.
+// remember keeps the flows that were delayed in the previous summary and have ended since. Most delays are over before
+// a person can read about them.
 func (s *Summary) remember(previous *Summary) {
 	for _, f := range slices.Concat(previous.Flows, previous.Recent) {
 		same := func(o Flow) bool {

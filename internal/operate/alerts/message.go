@@ -75,7 +75,7 @@ func textOf(cluster string, m *alerting.Message) string {
 	if m.Node != "" {
 		heading += fmt.Sprintf(" (seen by node %s at %s)", m.Node, time.Unix(0, m.Time).UTC().Format("2006-01-02 15:04:05 MST"))
 	}
-	// Healing acts on each backend of a disk, and describes each of these actions in the same words.
+	// Drop duplicate lines. Healing acts on each backend of a disk, and all of those actions have the same text.
 	events := slices.CompactFunc(slices.Clone(m.Events), func(a, b alerting.Event) bool {
 		return a.Type == alerting.Healing && lineOf(&a) == lineOf(&b)
 	})

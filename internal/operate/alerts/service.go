@@ -27,7 +27,7 @@ import (
 const FileName = "alerts.json"
 
 const (
-	// pollInterval is the time between two checks of the jobs for which the node would stand in.
+	// pollInterval is the time between two checks of whether the node must stand in for a job.
 	pollInterval = 5 * time.Second
 	// refreshInterval is the greatest age of a node's copy of a destination or of a shared state.
 	refreshInterval = time.Minute
@@ -204,7 +204,7 @@ func (s *Service) isFirst() bool {
 	return !slices.ContainsFunc(s.Others(), func(other string) bool { return other < s.Node })
 }
 
-// standBy keeps the watch ready, and runs the job's rounds while the job is silent.
+// standBy keeps the watch's copies up to date, and runs the job's rounds while no node saves the job's state.
 func (w *watch) standBy(ctx context.Context) {
 	var refreshedAt, saved time.Time
 	aliveAt, standing := time.Now(), false // aliveAt is on this node's clock, so that a wrong clock cannot hide a silent job.
@@ -256,7 +256,8 @@ func (w *watch) refresh(ctx context.Context, j job.Job) bool {
 	return w.sync(ctx) == nil
 }
 
-// standIn runs a round. Only the log can show that the webhook is down as well.
+// standIn runs a round in place of the job. If the webhook is down as well, the log is the only place to report that
+// failure.
 func (w *watch) standIn(ctx context.Context, j job.Job) {
 	err := w.round(ctx)
 	failing := err != nil && ctx.Err() == nil && len(w.recall().State.Outbox) > 0

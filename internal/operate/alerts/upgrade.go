@@ -8,8 +8,8 @@ import (
 	"github.com/foci-store/foci/internal/operate/doctor"
 )
 
-// adoptKeys gives a finding the key under which a release without codes has reported it. Otherwise an upgrade would announce
-// the end of every lasting problem.
+// adoptKeys gives each finding the key of its open alert, if that alert came from a release whose findings had no
+// codes. Otherwise an upgrade would report every ongoing problem as ended.
 func adoptKeys(found []alerting.Finding, open []alerting.Open) {
 	for _, o := range open {
 		i := slices.IndexFunc(found, func(f alerting.Finding) bool { return f.Code != "" && isSameProblem(&o.Finding, &f) })
@@ -19,8 +19,9 @@ func adoptKeys(found []alerting.Finding, open []alerting.Open) {
 	}
 }
 
-// isSameProblem reports whether f continues a finding without a code. A disk can have several problems of one kind, and a
-// cluster several outages. A new problem that took the key of an open alert would never be reported.
+// isSameProblem reports whether f describes the same problem as old, which has no code. The kind is not enough, because
+// a disk can have several problems of one kind, and a cluster can have several outages. A new problem that took the key
+// of an open alert would never be reported.
 func isSameProblem(old, f *alerting.Finding) bool {
 	if f.Kind != old.Kind || f.Thing != old.Thing {
 		return false
@@ -35,7 +36,8 @@ func isSameProblem(old, f *alerting.Finding) bool {
 	return true
 }
 
-// storedProblems holds the words by which the stored keys of release 0.8.0 tell the problems of one disk apart.
+// storedProblems holds, for each code, the phrases that identify that disk problem in the keys that release 0.8.0
+// stored.
 var storedProblems = map[doctor.Code][]string{
 	doctor.DiskOut:            {"the backend is not served"},
 	doctor.DiskOpening:        {"the backend is not served"},

@@ -105,7 +105,7 @@ func (w *watch) readDestination(ctx context.Context, j job.Job) error {
 	return err
 }
 
-// round makes a check if one is due, and delivers the outbox. The shared state is optional for both.
+// round runs a check if one is due, and delivers the outbox. Both steps work even if the shared state is unavailable.
 func (w *watch) round(ctx context.Context) error {
 	w.turn.Lock()
 	defer w.turn.Unlock()
@@ -122,7 +122,7 @@ func (w *watch) round(ctx context.Context) error {
 		}
 	}
 	store()
-	if syncErr == nil && len(w.machine.State.Outbox) > 0 { // A test often follows a correction of the webhook at once.
+	if syncErr == nil && len(w.machine.State.Outbox) > 0 { // Reread the destination, because an operator often tests a webhook right after correcting it.
 		_ = w.readDestination(ctx, m.Job) // After an error, the message goes to the last known address.
 	}
 	err := w.deliver(ctx, w.recall().Destination)
@@ -181,7 +181,7 @@ func checkOf(o *checkup.Observation, since time.Time) alerting.Check {
 	c := alerting.Check{
 		Header: alerting.Message{Time: o.Time.UnixNano(), Health: string(s.Health), Reason: s.Reason},
 		Fits:   func(m *alerting.Message) bool { return fits(s.Cluster, m) },
-		Blind: func(scope string) bool { // One kind of outage can hide another.
+		Blind: func(scope string) bool { // One outage can hide another, so a missing outage finding proves nothing.
 			return d.IsBlind(scope) || scope == outageScope && s.Health == checkup.Critical
 		},
 	}
@@ -231,8 +231,8 @@ func (w *watch) open(sealed *destination.Sealed) (*destination.Opened, error) {
 	return sealed.Open(w.Keys, peer.Of(w.Client).Network())
 }
 
-// send sends the messages in order, until one fails or the limit has passed. A message that the webhook has refused must
-// not hold up the later messages, so each call repeats only one such message.
+// send sends the messages in order, until one fails or the limit has passed. A message that the webhook has refused
+// must not hold up the later messages, so each call resends at most one refused message.
 func (w *watch) send(ctx context.Context, cluster string, d *destination.Opened, limit time.Duration) (refusal error) {
 	if time.Now().Before(w.throttledUntil) {
 		return w.throttled

@@ -4,7 +4,7 @@
 //
 //  1. It merges the listings of all backends that respond, and takes the newest state of each key.
 //  2. It reads the key's log, noncurrent versions and manifest records from those backends. It reads no content.
-//  3. It asks each group in which form the group holds each record and chunk.
+//  3. It asks each group whether it holds each record and chunk as a full copy or as a shard.
 //
 // A backend that fails once counts as unavailable for the rest of the check. Memory use is one page of keys for each
 // backend and a few manifest records.
@@ -49,11 +49,12 @@ type Result struct {
 	Latest  bool             `json:"latest"`
 	Size    uint64           `json:"size"`
 	State   State            `json:"state"`
-	// Spare is the number of further groups that may fail. In the states Unreadable and NoQuorum it is negative, and gives
-	// the least number of groups that must return.
+	// Spare is the number of further group failures that the version survives. In the states Unreadable and NoQuorum it
+	// is negative, and its magnitude is the minimum number of groups that must return.
 	Spare int `json:"spare"`
-	// Lacking is the highest number of groups that have neither a reachable copy nor a reachable shard of one of the
-	// version's records. It can be positive for a healthy version, because a read needs only one copy.
+	// Lacking is the number of groups that have neither a reachable copy nor a reachable shard of a record. If the
+	// version has several records, Lacking is their maximum. It can be positive for a healthy version, because a read
+	// needs only one copy.
 	Lacking int `json:"lacking"`
 }
 

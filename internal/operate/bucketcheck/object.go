@@ -20,7 +20,8 @@ import (
 const (
 	// chunkWindow is the number of chunks of one manifest record that are inspected at a time.
 	chunkWindow = 8
-	// deleted is the spare count of a record that has been replaced or freed. It is the lowest int, so any minimum that includes it is deleted.
+	// deleted is the spare count of a record that has been replaced or freed. It is the lowest int, so the minimum over
+	// several records equals deleted if any of them was deleted.
 	deleted = math.MinInt
 )
 
@@ -80,8 +81,8 @@ func (o *object) result(id client.VersionID, latest bool, size uint64, spare int
 	return res
 }
 
-// classify returns the state and the spare of a version, given the spare of its content and the number of groups that
-// respond about its key.
+// classify returns the state and the spare count of a version, given the spare count of its content and the number of
+// groups that responded for its key.
 func classify(content, responded, groups int, placements []layout.Placement) (State, int) {
 	quorum := foci.Quorum.Need(groups)
 	normal := groups - quorum
@@ -258,7 +259,8 @@ func isReplaced(c *erasure.Census) bool {
 	return slices.ContainsFunc(c.Reports, func(r erasure.Report) bool { return r.Replaced })
 }
 
-// census asks the groups for the form of a record. Unlike coded.Census, it waits for slow backends and remembers failed ones.
+// census asks the groups in which form they hold a record. Unlike coded.Census, it waits for slow backends and
+// remembers failed ones.
 func (o *object) census(ctx context.Context, id foci.ID, v foci.Version, scope wire.Scope) (*erasure.Census, error) {
 	var earlier []erasure.Report
 	for {
@@ -269,7 +271,8 @@ func (o *object) census(ctx context.Context, id foci.ID, v foci.Version, scope w
 				c.Reports = append(c.Reports, erasure.Report{Group: o.groups[i], Inspected: *reply})
 			}
 		}
-		// While the bucket changes its code, the reports may be from different steps of the record's conversion.
+		// While the bucket changes its code, the reports may be from different steps of the record's conversion, so ask
+		// until two rounds agree.
 		if err != nil || !c.Scheme.IsRecoding() || slices.Equal(earlier, c.Reports) {
 			o.noteLacking(c)
 			return c, err

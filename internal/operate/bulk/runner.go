@@ -36,7 +36,7 @@ type Totals struct {
 
 	Locked  int64 // Locked counts the objects with a version that object lock protects.
 	Denied  int64 // Denied counts the objects for which Apply has refused a change; see [Runner.SkipDenied].
-	Unknown int64 // Unknown counts the objects whose state at the earlier time is not kept.
+	Unknown int64 // Unknown counts the objects whose history does not show their state at the earlier time.
 	Damaged int64 // Damaged counts the objects that keep their old versions because the current version is damaged.
 }
 
@@ -187,7 +187,7 @@ func (o *object) apply(ctx context.Context, c Change) (done bool, err error) {
 		o.result.Locked, o.result.Lock = 1, err
 	case kind == foci.Denied && o.runner.SkipDenied:
 		o.result.Denied, o.result.Denial = 1, fmt.Errorf("%q: %w", o.name.Key, err)
-	case kind == foci.Corrupt && c.Action == Expire: // Every repeated run would stop here, and never reach the later keys.
+	case kind == foci.Corrupt && c.Action == Expire: // Skip the object. Otherwise every run would stop here and never reach the later keys.
 		o.result.Damaged, o.result.Damage = 1, err
 	case kind == foci.NotFound:
 	case kind == foci.PreconditionFailed && c.Action == Expire: // The version has become current, or hides other versions.

@@ -34,8 +34,8 @@ type Rewind struct {
 	// Reader finds the earlier content.
 	Reader *client.Session
 	To     time.Time
-	// Until protects the objects that have changed after this time. Those objects include the task's own copies, so a
-	// repeated run copies nothing twice.
+	// Until makes the task skip the objects that have changed after this time. Those objects include the task's own
+	// copies, so a repeated run copies nothing twice.
 	Until time.Time
 	// RemoveNewer adds a delete marker to the objects that did not exist at the earlier time.
 	RemoveNewer bool
@@ -84,7 +84,7 @@ func (t Rewind) remove(ctx context.Context, o *object) error {
 type PurgeOld struct{ ReplacedBy time.Time }
 
 func (t PurgeOld) change(ctx context.Context, o *object) error {
-	for _, v := range slices.Backward(o.older) { // Deleting the oldest version leaves no record of its own in the log.
+	for _, v := range slices.Backward(o.older) { // Go oldest first, because deleting the oldest version leaves no record of its own in the log.
 		if v.replaced.After(t.ReplacedBy) {
 			continue
 		}
@@ -104,8 +104,8 @@ func (t PurgeOld) change(ctx context.Context, o *object) error {
 	return err
 }
 
-// PurgeAll deletes all versions. It leaves a locked version, and the newer versions of the same object. It deletes the current
-// version last, so that an interrupted run never makes an older version current.
+// PurgeAll deletes all versions. It keeps a locked version, and also the newer versions of the same object. It deletes
+// the current version last, so that an interrupted run never makes an older version current.
 type PurgeAll struct{}
 
 func (PurgeAll) change(ctx context.Context, o *object) error {

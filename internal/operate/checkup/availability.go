@@ -19,7 +19,8 @@ import (
 )
 
 // A summary says that all data is available only if there is neither an outage nor a doubt. The reports of the nodes
-// explain most outages. Test listings find the others, including those of nodes whose release reports less.
+// explain most outages. Test listings find the remaining outages, including those that nodes of another release do not
+// report.
 
 const listingsCheck = "listings"
 
@@ -58,7 +59,8 @@ func (o *Observation) outage(found []doctor.Finding, safety *topology.Safety) st
 
 // doubt says why some data may be unavailable, or returns "".
 func (o *Observation) doubt(s *Summary, safety *topology.Safety) string {
-	// A backup reads every new object, so it can meet a loss that no node knows about, such as a chunk that all groups lack.
+	// A backup reads every new object, so it can discover a loss that no node knows about, such as a chunk that all
+	// groups lack.
 	missesData := func(r backupplan.Report) bool {
 		return r.Problems[backupplan.Incomplete] != "" || r.Problems[backupplan.Failing] != ""
 	}
@@ -87,7 +89,8 @@ func (o *Observation) anyBackend(matches func(*report.BackendReport) bool) bool 
 	return slices.ContainsFunc(backends(o.Nodes), matches)
 }
 
-// isDataMissing reports whether the disks that work may lack data, so that any other disk may have the only copy.
+// isDataMissing reports whether the working disks may lack data. Any disk that is out of service may then have the only
+// copy.
 func (o *Observation) isDataMissing() bool {
 	access := o.state().Access()
 	return access == topology.Unavailable || access == topology.Uncertain || o.state().LostEpoch() != 0 ||
@@ -100,7 +103,7 @@ func (r *reader) checkListings(ctx context.Context) ([]doctor.Finding, error) {
 	if (&topology.ClusterState{Layout: r.layout, Nodes: r.nodes}).Access() == topology.Unavailable {
 		return nil, foci.Errorf(foci.NotReady, "too many disks or nodes are out of quorum")
 	}
-	untimed, cancel := context.WithCancel(context.WithoutCancel(ctx)) // A deadline would end a slow listing with NoQuorum.
+	untimed, cancel := context.WithCancel(context.WithoutCancel(ctx)) // Drop the deadline, which would make a slow listing fail with NoQuorum.
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
 	session := r.client.Session(client.SessionOptions{Timeout: client.Off})
@@ -126,8 +129,8 @@ func (r *reader) checkListings(ctx context.Context) ([]doctor.Finding, error) {
 	return nil, cmp.Or(denials...)
 }
 
-// probedBuckets returns a bucket for each set of groups. It adds one of the buckets that are being created, because their
-// requests wait for the keepers.
+// probedBuckets returns a bucket for each set of groups. It also returns one bucket that is being created, because the
+// requests to such a bucket wait for the keepers.
 func probedBuckets(l *layout.Snapshot) []string {
 	usual := l.SetOf(layout.DefaultBucket)
 	bySet := map[uint32]string{0: reserved.Bucket}

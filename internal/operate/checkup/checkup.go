@@ -92,7 +92,7 @@ func Observe(ctx context.Context, cl *client.Client, opt Options) (*Observation,
 	return o, nil
 }
 
-// within limits a context to wait, unless wait is zero.
+// within adds the timeout wait to a context, unless wait is zero.
 func within(ctx context.Context, wait time.Duration) (context.Context, context.CancelFunc) {
 	if wait == 0 {
 		return context.WithCancel(ctx)
@@ -100,7 +100,8 @@ func within(ctx context.Context, wait time.Duration) (context.Context, context.C
 	return context.WithTimeout(ctx, wait)
 }
 
-// readLayout discards a status that was finished after ctx had ended, because all its moves would seem to be stuck.
+// readLayout returns the layout's status. It fails if ctx has ended meanwhile, because all moves in that status would
+// seem to be stuck.
 func readLayout(ctx context.Context, cl *client.Client) (*manage.LayoutStatus, error) {
 	l, err := manage.Layout(ctx, cl)
 	if err == nil && ctx.Err() != nil {

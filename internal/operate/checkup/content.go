@@ -62,12 +62,12 @@ type groupContent struct {
 }
 
 // content counts the users' data. Each set of groups stores different buckets, so the result sums the sets, and takes
-// each set's figures from its most complete group. The result is nil if no backend of some set has responded.
+// each set's figures from its most complete group. The result is nil if some set has no responding backend.
 func (o *Observation) content() *status.Content {
 	if o.Figures.Inventory == nil { // The periodic checks read no figures.
 		return nil
 	}
-	// The planner moves ranges in all groups at once, so every group may have objects that count twice.
+	// The planner moves ranges in all groups at once, so objects may be counted twice in every group.
 	if o.Snapshot.IsAutomatic() {
 		return cmp.Or(o.contentWithout(o.inTransfer()), o.contentWithout(nil))
 	}

@@ -35,7 +35,9 @@ type Skipped struct {
 	Denied bool `json:"denied,omitempty"`
 }
 
-// Each check, node and disk is a scope. These constants are the other scopes. The empty scope is never blind.
+// A scope names the facts that a finding comes from. A scope is blind if its facts are incomplete, so that a problem
+// may exist without a finding. Each check, node and disk is a scope, and these constants are the other scopes. The
+// empty scope is never blind.
 const (
 	// NetworkScope is blind unless the network was probed.
 	NetworkScope    = "network"
@@ -98,7 +100,7 @@ func (o *Observation) collect(d *Diagnosis) (all []doctor.Finding) {
 			d.skip(c.name, r.err)
 		}
 	}
-	if h := o.Records.healing; h != nil && h.Decider == "" { // The waits may be missing or outdated.
+	if h := o.Records.healing; h != nil && h.Decider == "" { // Without a decider, the waits of healing may be missing or outdated.
 		d.blind[healingCheck] = true
 	}
 	return all

@@ -46,7 +46,7 @@ func ReadFigures(ctx context.Context, cl *client.Client, bucket string) (f Figur
 	return f
 }
 
-// anyBucket returns a name that has the placement of a bucket without an entry.
+// anyBucket returns a bucket name that has the default placement, like a bucket without an entry in the layout.
 func anyBucket(l *layout.Snapshot) string {
 	name := "free-space"
 	for l.SetOf(name) != l.SetOf(layout.DefaultBucket) {
@@ -55,7 +55,7 @@ func anyBucket(l *layout.Snapshot) string {
 	return name
 }
 
-// Rates holds the rates, per second, that a single report cannot provide. Zero means unknown.
+// Rates holds the per-second rates that are measured between two reports. Zero means unknown.
 type Rates struct {
 	Shards float64 // Shards is the decrease of the missing shards.
 	Stage  float64 // Stage is the progress of the slowest backend in a change of groups, from 0 to 1.

@@ -7,10 +7,10 @@ import (
 	"github.com/foci-store/foci/internal/operate/doctor"
 )
 
-// Only administrators see the findings about the cluster, because nobody else can follow their steps. Other credentials
-// still get the verdict and the figures, so that they can monitor the cluster.
+// Only administrators see the findings about the cluster, because nobody else can carry out the remedies. Other
+// credentials still get the verdict and the figures, so that they can monitor the cluster.
 //
-// This is no access control: the nodes send their reports to every client.
+// Hiding the findings is not access control: the nodes send their reports to every client.
 
 // HideClusterFindings removes the findings and notes that only administrators see. It returns the number of removed findings.
 func (d *Diagnosis) HideClusterFindings() (hidden int) {
@@ -26,8 +26,8 @@ func (s *Summary) HideClusterFindings() {
 	s.Findings, s.Notes = d.Findings, d.Notes
 }
 
-// ownFindings returns the findings about the caller's credential. The same code also reports stored secrets, but the nodes
-// show the expiry dates of those secrets only to administrators.
+// ownFindings returns the findings about the caller's credential. The same finding code is also used for stored
+// secrets, but the nodes show the expiry dates of those secrets only to administrators.
 func ownFindings(all []doctor.Finding) []doctor.Finding {
 	return slices.DeleteFunc(slices.Clone(all), func(f doctor.Finding) bool { return f.Code != doctor.CredentialExpiring })
 }

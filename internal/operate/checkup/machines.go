@@ -24,8 +24,8 @@ type Fill struct {
 // Fullness returns the part of the size that is not free.
 func (f Fill) Fullness() float64 { return float64(f.Size-f.Free) / float64(max(1, f.Size)) }
 
-// Fills returns the fill of each disk. Every page and command takes its figures from here. They leave out the reserve, which
-// ordinary writes cannot use.
+// Fills returns the size and the free space of each disk. Every page and command takes its figures from here. The
+// figures exclude the reserve, which ordinary writes cannot use.
 func Fills(disks map[foci.BackendID]*report.BackendReport) map[foci.BackendID]Fill {
 	sharers := map[topology.Volume]uint64{}
 	for _, r := range disks {

@@ -26,7 +26,8 @@ type Placement struct {
 	Limit    string `json:"limit,omitempty"`
 	Unusable int64  `json:"unusable_bytes"`
 	AddNext  string `json:"add_next,omitempty"`
-	// Advice names a default redundancy that suits the disks better, and its command if the conversion fits.
+	// Advice names a default redundancy that suits the disks better, and also the command for the conversion if there
+	// is room for it.
 	Advice string `json:"advice,omitempty"`
 	// SmallObjects says what the full copies of small objects cost in buckets with a code, if that is notable.
 	SmallObjects string `json:"small_objects,omitempty"`
@@ -105,8 +106,8 @@ func (s *Summary) placementRows() []Row {
 	return rows
 }
 
-// healingByDisk makes the backends and the waits of an automatic cluster refer to disks, and keeps one entry of each
-// kind for a disk.
+// healingByDisk rewrites the healing status of an automatic cluster so that its backends and waits refer to disks. It
+// keeps one entry of each kind per disk.
 func healingByDisk(h *manage.HealingStatus, l *layout.Snapshot) {
 	type entry struct {
 		disk foci.BackendID

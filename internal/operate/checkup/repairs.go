@@ -110,7 +110,7 @@ func conversion(changes []manage.GroupChange) Repair {
 	for i := range changes {
 		c := &changes[i]
 		converted, total = converted+c.ConvertedBytes, total+c.TotalBytes
-		if c.TotalBytes == 0 { // An expansion knows only its remaining work.
+		if c.TotalBytes == 0 { // An expansion reports only its remaining work, and no total.
 			unmeasured += backlog(c)
 		}
 		r.Stuck = r.Stuck || slices.ContainsFunc(c.Backends, func(w report.GroupWork) bool { return w.Stuck })
@@ -164,7 +164,8 @@ func (o *Observation) moves() Repair {
 			r.Stuck, timed = r.Stuck || targets[l.Backend(m.To).DiskID()] == nil, false
 			continue
 		}
-		// The count of a move starts again when its node restarts, so the target's objects can show more progress.
+		// A move's counter is reset when its node restarts, so the number of objects on the target can show more
+		// progress.
 		owned := shares[m.To]
 		if m.Switched != 0 {
 			owned -= m.Fraction()

@@ -108,7 +108,7 @@ func (s *Summary) repairsText() string {
 // String describes the work with its progress.
 func (r Repair) String() string {
 	text := r.What
-	if r.Fraction > 0 && r.Kind == "conversion" { // The text ends with a code, which the figure must not seem to continue.
+	if r.Fraction > 0 && r.Kind == "conversion" { // The text ends with a code such as 4+2, so separate it from the percentage.
 		text += ","
 	}
 	if r.Fraction > 0 {
@@ -183,8 +183,8 @@ func (s *Scrub) text() string {
 	return text
 }
 
-// WorstBackup returns an entry of Backups that needs attention, or else the regular backup that is the oldest, or else the newest
-// occasional backup. It returns nil if there are no entries.
+// WorstBackup returns an entry of Backups that needs attention. If there is none, it returns the oldest regular backup,
+// or else the newest occasional backup. It returns nil if there are no entries.
 func (s *Summary) WorstBackup() *backupplan.Report {
 	if len(s.Backups) == 0 {
 		return nil

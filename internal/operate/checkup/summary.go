@@ -32,7 +32,7 @@ type Summary struct {
 	Epoch   foci.Epoch `json:"epoch"`
 	Health  Health     `json:"health"`
 	Reason  string     `json:"reason"`
-	// Tolerates has lower bounds on the further failures after which all data is still available.
+	// Tolerates holds lower bounds on the number of further failures that leave all data available.
 	Tolerates Tolerance `json:"tolerates"`
 	// KeepsData counts the further failures after which the remaining disks still hold every repaired object.
 	KeepsData Tolerance `json:"keeps_data"`

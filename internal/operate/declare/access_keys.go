@@ -70,7 +70,7 @@ func (accessKeys) read(ctx context.Context, c *cluster, _ selection) (map[string
 	for _, k := range stored {
 		if !k.IsChosen() {
 			others++
-		} else if !k.Revoked { // A new creation replaces a key whose creation was interrupted.
+		} else if !k.Revoked { // Omit a key whose creation was interrupted. Creating the key again replaces it.
 			key := accessKeyOf(&k)
 			key.Secret = c.printedRef(true, "key-"+k.AccessKey)
 			all[k.AccessKey] = key
@@ -176,7 +176,7 @@ func (accessKeys) meet(p *Plan, old, next accessKey) accessKey {
 	case next.Rights != inherit:
 		m.Rights = meetOfRights(old.Rights, next.Rights)
 	}
-	switch { // A key without policies is not narrowed at all.
+	switch { // An empty list of policies does not restrict the key at all.
 	case len(old.Policies) == 0:
 		m.Policies = next.Policies
 	case len(next.Policies) > 0:
@@ -201,7 +201,8 @@ func (k accessKeys) create(ctx context.Context, p *Plan, e *entry, key accessKey
 	return err
 }
 
-// add creates a key. An exported key may have expired, and only an existing key can get a past expiry.
+// add creates a key. An exported key may have expired, and a new key cannot have an expiry in the past. Such a key is
+// created disabled, and then gets its settings.
 func (k accessKeys) add(ctx context.Context, p *Plan, e *entry, key accessKey, secret string) error {
 	store, spec := account.Users{Session: p.session}, key.spec(e.name)
 	first, hasExpired := spec, spec.Check(time.Now().Add(time.Minute)) != nil
@@ -244,11 +245,11 @@ func (accessKeys) remove(p *Plan, name string) (phase, action) {
 		if err := (account.Users{Session: p.session}).RemoveKey(ctx, k.User, k.Name); foci.KindOf(err) != foci.NotFound {
 			return err
 		}
-		return nil // The key has ended with its user.
+		return nil // The key was removed together with its user.
 	}
 }
 
-// dropKeysOfRemovedUsers takes the keys that end with their users out of the next state, unless they are declared.
+// dropKeysOfRemovedUsers drops the keys of removed users from the next state, unless those keys are declared.
 func (p *Plan) dropKeysOfRemovedUsers() {
 	for name, k := range p.next.AccessKeys {
 		if owner := p.byID[id{aUser, k.User}]; owner != nil && owner.Action == Remove && p.byID[id{anAccessKey, name}] == nil {

@@ -93,8 +93,8 @@ func (b *bucketChange) planPolicy(context.Context) error {
 	return nil
 }
 
-// checkPublic applies a flag of the public access block to a new policy or ACL. In S3, a bucket can get the flag after it
-// has become public, so a declaration may state both.
+// checkPublic checks a new policy or ACL against a flag of the public access block. In S3, a bucket can get the flag
+// after it has become public, so a declaration may have both the flag and a public setting.
 func (b *bucketChange) checkPublic(setting string, public, blocked bool, flag string) error {
 	switch {
 	case !public:

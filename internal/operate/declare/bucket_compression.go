@@ -43,7 +43,7 @@ func (b *bucketChange) planCompression(context.Context) error {
 	}
 	b.add(protectionPhase(to != compressAll), func(ctx context.Context) error {
 		if b.isNew() && compressionOf(b.p.cl.Bucket(b.name).Compression) == to {
-			return nil // The cluster's default is the declared setting.
+			return nil // The new bucket already has the declared setting as its default.
 		}
 		return b.p.batching().SetBucket(ctx, b.name, client.BucketSettings{Compression: client.Compression(to)})
 	})

@@ -69,7 +69,7 @@ func (b *bucketChange) settingOfObjects() string {
 
 func (b *bucketChange) planNewExport(ctx context.Context) error {
 	e, declared, cl := b.next.Export, child(b.node, "export"), b.p.cl
-	// The ID is read when the export is added.
+	// The file system's ID is a placeholder. The real ID is read when the export is added.
 	definition := layout.Export{FileSystem: e.FileSystem, FileSystemID: strings.Repeat("0", 32), Directory: e.Directory, UID: uint32(e.UID), GID: uint32(e.GID)}
 	switch {
 	case child(declared, "uid") == nil || child(declared, "gid") == nil:
@@ -95,7 +95,7 @@ func (b *bucketChange) planNewExport(ctx context.Context) error {
 			_, err := b.p.session.RegisterBucket(ctx, b.name)
 			return err
 		})
-	default: // An interrupted run leaves such a bucket.
+	default: // An interrupted run can leave an empty bucket in place of the export.
 		b.risk("the empty bucket becomes an export, and its policy and ACL then apply to the files")
 	}
 	b.add(widening, func(ctx context.Context) error {

@@ -105,7 +105,7 @@ func (b *bucketChange) planCreation(ctx context.Context, groups []foci.Group) er
 	return b.fail("", bucketadmin.Create(ctx, cl, b.name, &trial))
 }
 
-// warnAboutGrants warns if the name of a new or removed bucket has grants.
+// warnAboutGrants warns if any grants refer to the name of a new or removed bucket.
 func (p *Plan) warnAboutGrants(ctx context.Context, e *entry) (err error) {
 	if p.grants == nil {
 		p.grants, err = account.ReadGrants(ctx, p.session)
@@ -249,7 +249,8 @@ func (b *bucketChange) planRetention(context.Context) error {
 	return nil
 }
 
-// protectionPhase makes a protection begin before new writers get access, and end after the former writers have lost access.
+// protectionPhase returns the phase in which a protection is turned on or off. A protection begins before new writers
+// get access, and ends after the former writers have lost access.
 func protectionPhase(protects bool) phase {
 	if protects {
 		return preparing

@@ -4,7 +4,8 @@
 // [NewPlan] works in four steps, and writes nothing:
 //
 //  1. It reads the present state of every kind of resource.
-//  2. It decodes each declared resource onto a copy of its present state, so omitted settings stay unchanged.
+//  2. It decodes each declared resource over a copy of the resource's current settings, so omitted settings stay
+//     unchanged.
 //  3. It checks the references between the resources of the resulting state.
 //  4. It lets each kind validate its changes and add its steps to the plan.
 //

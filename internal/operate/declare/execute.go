@@ -83,20 +83,22 @@ func (r *Request) watch(ctx context.Context, cl *client.Client) (*Resource, erro
 		w.SawBucket(l, r.name+"*")
 	}
 	present, err := r.in.Get(ctx, cl, r.name)
-	// One record defines all jobs, so a change to any job would be a conflict.
+	// One record defines all jobs, so a change to any job would be a conflict. Stop watching that record unless the
+	// request concerns a job.
 	if jobName(r.target()) == "" && child(r.settings, "notifications") == nil {
 		w.Forget(job.Definitions)
 	}
 	return present, err
 }
 
-// overtakes reports whether a later plan of the request would overwrite something that has changed since the first plan.
+// overtakes reports whether the plan of a restarted request would overwrite a change that was made after the first
+// plan.
 func (r *Request) overtakes(first, later *Plan) bool {
 	if len(r.secrets) > 0 && first.found.secrets != later.found.secrets {
 		return true
 	}
 	planned := first.byID[r.target()].Differences
-	if slices.Contains(planned, Difference{"disabled", "true", "false"}) { // The user may have been disabled again.
+	if slices.Contains(planned, Difference{"disabled", "true", "false"}) { // The request enables a user, whom someone may have disabled again meanwhile.
 		return true
 	}
 	return slices.ContainsFunc(later.byID[r.target()].Differences, func(d Difference) bool { return !slices.Contains(planned, d) })

@@ -12,9 +12,9 @@ var (
 	flagName = regexp.MustCompile(`[ (]--[a-z][a-z-]*( [A-Z]{2,}\b)?`)
 )
 
-// WithoutFlags rewrites a message that was written for the command line, for the API or for a form. It drops each remedy
-// that suggests a command with flags. It replaces each remaining flag with the result of rename, which gets the flag's
-// name without the leading hyphens.
+// WithoutFlags adapts a command-line message for use in the API or in a form. It drops each remedy that suggests a
+// command with flags. It replaces each remaining flag with the result of rename, which gets the flag's name without the
+// leading hyphens.
 func WithoutFlags(message string, rename func(flag string) string) string {
 	return flagName.ReplaceAllStringFunc(commandWithFlag.ReplaceAllString(message, ""), func(match string) string {
 		name, _, _ := strings.Cut(match[len(" --"):], " ")

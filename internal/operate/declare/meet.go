@@ -20,7 +20,7 @@ const barrier = "foci-apply-in-progress"
 
 const (
 	denyEverything document = `{"Version":"2012-10-17","Statement":{"Effect":"Deny","Action":"s3:*","Resource":"*"}}`
-	// allowNothing names a reserved bucket, because a policy needs a statement.
+	// allowNothing is a policy that grants nothing. A policy needs a statement, so this one names a reserved bucket.
 	allowNothing document = `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":"s3:GetObject","Resource":"arn:aws:s3:::foci.none/none"}}`
 )
 
@@ -78,7 +78,7 @@ func meetOfDocuments(old, next, open, closed document) document {
 	a, okOld := splitPolicy(old)
 	b, okNext := splitPolicy(next)
 	switch {
-	case !okOld || !okNext || old != "" && next != "" && a.version != b.version: // The version decides what a variable means.
+	case !okOld || !okNext || old != "" && next != "" && a.version != b.version: // A policy's version decides how its variables are interpreted.
 		return closed
 	case len(without(b.allows, a.allows))+len(without(a.denies, b.denies)) == 0:
 		return next
@@ -141,7 +141,8 @@ func (p *Plan) meetOfAttachments(old, next []string) []string {
 	return meet
 }
 
-// versionsOf returns the old and the next text of a policy. A missing policy counts only if it was attached.
+// versionsOf returns the old and the next text of a policy. A policy that the old state lacks is included only if it
+// was attached.
 func (p *Plan) versionsOf(name string, wasAttached bool) (texts iam.Attachments) {
 	for _, s := range []*state{&p.old, &p.next} {
 		if _, exists := s.Policies[name]; exists || s == &p.old && wasAttached || isBuiltIn(name) {

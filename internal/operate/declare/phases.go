@@ -14,16 +14,17 @@ import (
 	"github.com/foci-store/foci/internal/s3/account"
 )
 
-// An access decision combines several records, which cannot change atomically. A plan therefore takes each record
-// through its meet: a value that allows only what both the old and the new value allow, and denies what either denies.
+// An access decision combines several records, which cannot all change atomically. A plan therefore first changes each
+// record to an intermediate value, called its meet. The meet allows only what both the old and the new value allow, and
+// denies what either value denies.
 //
 //  1. While records move from their old values to their meets, the cluster grants no more than the old state.
 //  2. While records move from their meets to their new values, the cluster grants no more than the new state.
 //  3. Gateways cache the records, so the plan pauses between these phases.
 //
 // Most changes only narrow or only widen, and need one write. A mixed change does both, so its meet briefly takes away
-// access that both states grant. If no request depends on two mixed changes, they skip their meets: each is one write
-// between the two phases.
+// access that both states grant. If no access decision depends on two mixed changes, the plan skips the meets, and
+// makes each mixed change with one write between the two phases.
 
 // phase orders the steps of a plan.
 type phase int
@@ -96,7 +97,7 @@ func (p *Plan) runSteps(ctx context.Context) error {
 // mixedChange is a change to a record that both narrows and widens access.
 type mixedChange struct {
 	entry *entry
-	// class groups records, such as users, so that a request depends on at most one record of each class.
+	// class is the record's category, such as users. An access decision depends on at most one record of each class.
 	class string
 	// direct skips the meet. narrow and widen are nil if the record has no meet.
 	direct, narrow, widen action

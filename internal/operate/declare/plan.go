@@ -160,7 +160,8 @@ func (p *Plan) addRemoval(i id, f *file, section string, r remover) {
 	p.addEntry(e)
 }
 
-// protectProvisioned keeps a prune from removing the users of a container or of the Helm chart, which would stay removed.
+// protectProvisioned keeps a prune from removing the users that a container or the Helm chart has declared. The
+// deployment would not create those users again.
 func (p *Plan) protectProvisioned(ctx context.Context) error {
 	if !p.options.Prune || len(p.declaration.filesWith("users")) == 0 {
 		return nil

@@ -163,7 +163,7 @@ func (k providers) plan(ctx context.Context, p *Plan, e *entry, old, next provid
 	}
 	if e.isNew() {
 		p.add(widening, e, write)
-	} else { // A provider has no meet, because a rule that is removed for a moment would end people's keys for good.
+	} else { // A provider has no meet, because removing a rule even briefly would permanently revoke people's keys.
 		p.mixed = append(p.mixed, mixedChange{entry: e, class: aProvider, direct: write})
 	}
 	return nil

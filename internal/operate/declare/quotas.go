@@ -47,7 +47,8 @@ func (quotas) plan(_ context.Context, p *Plan, e *entry, old, next prefixQuota) 
 		IfAbsent:         e.isNew() && p.partial,
 	}
 	if e.isNew() {
-		// A pruned quota counts too, because it is removed later, and because its tenant's buckets stay.
+		// Check for an overlap with pruned quotas too, because they are removed only later, and their tenants' buckets
+		// stay.
 		for _, others := range []map[string]prefixQuota{p.old.Quotas, p.next.Quotas} {
 			if overlap := layout.Overlap(e.name, others); overlap != "" && !o.AcceptOverlap {
 				e.risk("%s", overlap)

@@ -92,7 +92,7 @@ func (k roles) plan(ctx context.Context, p *Plan, e *entry, old, next role) erro
 	}
 	store := account.Roles{Session: p.session}
 	old.Limit, next.Limit = limit{}, limit{}
-	if e.isNew() { // A provider's rule needs the role before the role's users exist.
+	if e.isNew() { // Create the role early and without users, because a provider's rule needs it before those users exist.
 		removed, err := store.WasRemoved(ctx, e.name)
 		if err != nil {
 			return err
@@ -104,7 +104,7 @@ func (k roles) plan(ctx context.Context, p *Plan, e *entry, old, next role) erro
 		}
 		old = next
 		old.Users = nil
-		if p.old.hasRuleFor(e.name) { // People get the role at once, so it must grant nothing yet.
+		if p.old.hasRuleFor(e.name) { // An existing rule gives people the role at once, so the role must grant nothing yet.
 			old.Rights, old.Policies = "", p.meetOfAttachments(nil, next.Policies)
 		}
 		p.add(preparing, e, func(ctx context.Context) error {

@@ -112,9 +112,10 @@ func (p *Plan) newSecret(ctx context.Context, s secretSlot, r *secretRef) (*stri
 	return &text, nil
 }
 
-// An administrator cannot read the secrets of users and providers. To recognize an unchanged secret, the cluster keeps an
-// HMAC of each secret that a plan has stored. The HMAC's key is sealed, so a disk or a backup does not help to guess a
-// secret. A node opens the key as it opens the secret of a destination, under a name that no destination can have.
+// An administrator cannot read the secrets of users and providers. To recognize an unchanged secret, the cluster keeps
+// an HMAC of each secret that a plan has stored. The HMAC's key is sealed, so an attacker with a disk or a backup
+// cannot test guesses of a secret. A node opens the key as it opens the secret of a destination, under a name that no
+// destination can have.
 //
 // Each HMAC has its own record, so the cost of a new secret does not grow with the number of secrets.
 const (
@@ -194,7 +195,7 @@ func (p *Plan) isStored(ctx context.Context, s secretSlot, text string) (bool, e
 
 // rememberSecret records the digest of a secret that has just been stored.
 func (p *Plan) rememberSecret(ctx context.Context, s secretSlot, text string) error {
-	session := peer.With(p.session, peer.Options{Ordinary: s.isNew()}) // The secret of a new resource revokes nothing.
+	session := peer.With(p.session, peer.Options{Ordinary: s.isNew()}) // Storing a new resource's secret revokes nothing, so it is an ordinary write.
 	if err := p.storeDigestKey(ctx, session); err != nil {
 		return err
 	}

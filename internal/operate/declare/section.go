@@ -95,7 +95,8 @@ func (s sectionOf[T]) merge(p *Plan) error {
 	return nil
 }
 
-// mergeResource decodes a declared resource onto its present state, stores the result in p.next, and adds the entry to p.
+// mergeResource decodes a declared resource over its current settings, stores the result in p.next, and adds the entry
+// to p.
 func (s sectionOf[T]) mergeResource(p *Plan, e *entry) error {
 	old, exists := (*s.in(&p.old))[e.name]
 	e.Action = Change

@@ -7,14 +7,14 @@ import (
 	"github.com/foci-store/foci/internal/protocol/reserved"
 )
 
-// storedSettings is the set of the keys of the settings that a range of buckets has. Most buckets have few settings, so one
-// listing for each kind of setting saves most reads. A nil set rules out no setting.
+// storedSettings holds the keys of all settings that are stored for a range of buckets. Most buckets have few settings,
+// so one listing for each kind of setting saves most reads. A nil set means that any setting may exist.
 type storedSettings map[string]bool
 
 // lacks reports whether a bucket is known not to have the setting with the given key prefix.
 func (s storedSettings) lacks(prefix, bucket string) bool { return s != nil && !s[prefix+bucket] }
 
-// listSettings returns the settings of the buckets whose names sort after the name after, and not after the name last.
+// listSettings returns the settings of the buckets whose names are in the range (after, last].
 func listSettings(ctx context.Context, session *client.Session, after, last string) (storedSettings, error) {
 	stored := storedSettings{}
 	for _, prefix := range reserved.Settings {

@@ -195,7 +195,7 @@ func (k users) change(p *Plan, e *entry, old, next user, secret *string) {
 	}
 	changeAccess(p, e, aUser, old.access(), meet, next.access(), set)
 	if p.partial && e.has("disabled") && next.Disabled && equal(old.access(), next.access()) {
-		// The write stops a running request that is about to enable the user.
+		// The user is already disabled. Write anyway, to stop a concurrent request that is about to enable the user.
 		p.add(narrowing, e, func(ctx context.Context) error { return set(ctx, p.session, user{}, user{Disabled: true}) })
 	}
 	if secret == nil {

@@ -99,8 +99,8 @@ func isEmpty(v reflect.Value) bool {
 	return v.IsZero() || (v.Kind() == reflect.Slice || v.Kind() == reflect.Map) && v.Len() == 0
 }
 
-// textNode returns the node of a string. Unprintable characters get double quotes. The escapes that protect a terminal
-// are valid YAML there, so they do not change the value.
+// textNode returns the node of a string. A string with unprintable characters is double-quoted. Inside double quotes,
+// the escapes that protect a terminal are valid YAML, so they do not change the value.
 func textNode(text string) *yaml.Node {
 	n := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: text}
 	unprintable := strings.ContainsFunc(text, func(r rune) bool { return r != '\n' && !unicode.IsPrint(r) })
@@ -171,8 +171,8 @@ func shown(v reflect.Value) string {
 	return oneLine(encode(v))
 }
 
-// withChanges returns a struct like present, with the fields that differ between from and to. A step therefore keeps
-// another administrator's concurrent changes to the other fields.
+// withChanges returns a copy of present in which each field that differs between from and to has the value from to. A
+// step therefore keeps another administrator's concurrent changes to the other fields.
 func withChanges[T any](present, from, to T) T {
 	before, after := fieldsOf(reflect.ValueOf(from)), fieldsOf(reflect.ValueOf(to))
 	for i, f := range fieldsOf(reflect.ValueOf(&present).Elem()) {

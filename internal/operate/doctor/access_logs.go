@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/s3/accesslog"
 )
 
-// CheckedLogs is the number of access logs that are examined before they have lost a line. The limit keeps the periodic
-// checks cheap.
+// CheckedLogs limits how many access logs are examined although they have not lost a line yet. The limit keeps the
+// periodic checks cheap.
 const CheckedLogs = 100
 
 // AccessLogs returns the findings for the results of [accesslog.Check].

@@ -68,8 +68,8 @@ func scheduleRemedy(s *job.Status, r *backupplan.Report, state backupplan.State)
 	return remedy.Steps{retry}
 }
 
-// incompleteRemedy returns the remedy for a backup that lacks data. Giving up an object comes last, because an unreadable
-// object may return with a disk or a master key.
+// incompleteRemedy returns the remedy for a backup that lacks data. Giving up an object is the last step, because the
+// object may become readable again when a disk or a master key returns.
 func incompleteRemedy(repeat remedy.Step) remedy.Steps {
 	return remedy.Steps{
 		do("fix the cause, such as a missing disk, a missing master key or a damaged file system; then %v", repeat),

@@ -20,14 +20,15 @@ type Context struct {
 	Healing *manage.HealingStatus
 	// Usage has the usage of each bucket. It may be nil unless a bucket is versioned.
 	Usage map[string]client.Usage
-	// IsDataMissing reports that the working disks may lack some data. A disk that has failed, or that healing has given
-	// up, may then hold the only copy.
+	// IsDataMissing reports that the working disks may lack some data. A disk that has failed, or that healing has
+	// written off, may then hold the only copy.
 	IsDataMissing bool
 	// Outage says why reads or writes fail, or is empty.
 	Outage string
 }
 
-// Refine merges the findings that have one cause, fits their steps to the state of the cluster, and sets their final severity.
+// Refine merges the findings that have one cause, adapts their steps to the state of the cluster, and sets their final
+// severity.
 func (c *Context) Refine(found []Finding) []Finding {
 	found = slices.Clone(found)
 	for i := range found {
@@ -76,7 +77,8 @@ func (c *Context) addLastResort(f *Finding) {
 
 const helpSurvive remedy.Lookup = "foci help survive"
 
-// adviseWithoutMajority replaces the steps that need a change of the layout, which such a node cannot make.
+// adviseWithoutMajority replaces the steps that need a change of the layout, which a node without a majority of its
+// disks cannot make.
 func (c *Context) adviseWithoutMajority(f *Finding, disks []report.BackendReport) {
 	all, out, isOut := 0, 0, false
 	for i := range disks {

@@ -1,7 +1,7 @@
 // Package doctor diagnoses the problems of a cluster. Package checkup collects the facts, and passes them to pure functions
 // such as [Examine], [Health] and [Groups]. [Context.Refine] then relates the results to each other.
 //
-// A [Finding] is data: no code may decide by a finding's texts, or by the text of a node's error. The texts name disks,
+// A [Finding] is data: no code may branch on a finding's texts, or on the text of a node's error. The texts name disks,
 // nodes and buckets. Only the findings of manual placement mention backends, groups, keepers and epochs.
 package doctor
 

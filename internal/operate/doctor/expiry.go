@@ -13,7 +13,8 @@ import (
 
 const (
 	day = 24 * time.Hour
-	// expiryNotice is how long before its end a certificate or a credential is reported. Foci and ACME clients renew 30 days before.
+	// expiryNotice is how long before its end a certificate or a credential is reported. Foci and ACME clients renew 30
+	// days before the end.
 	expiryNotice = 14 * day
 	// authorityNotice is longer than a credential's lifetime, because each client must connect once to receive the new authority.
 	authorityNotice = 180 * day
@@ -74,14 +75,15 @@ func Expiring(node string, all []report.Expiry, now time.Time) (found []Finding)
 		if x.What == report.ExpiringAuthority {
 			notice = authorityNotice
 		}
-		// Automatic renewals usually start when a third of the lifetime remains, so they are overdue at a sixth.
+		// Automatic renewals usually start when a third of the lifetime remains, so a renewal is overdue when only a
+		// sixth remains.
 		isOverdue := x.Lifetime == 0 || left <= x.Lifetime/6
 		if x.Ends.IsZero() || left > notice || !isOverdue && !x.Manual || reported[x.What+x.Owner] {
 			continue
 		}
 		reported[x.What+x.Owner] = true
 		f := expiryFinding(node, x, now)
-		if !isOverdue { // The operator may know of a renewal that the node cannot see.
+		if !isOverdue { // Let the operator accept the risk, because a renewal may be arranged that the node cannot see.
 			f.Risks = []Risk{riskShortLived.of(f.Thing)}
 		}
 		found = append(found, f)

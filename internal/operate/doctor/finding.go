@@ -10,7 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
-// Finding describes one problem and its remedy. Programs decide by Code, Subject, Severity and Steps, and only display the
+// Finding describes one problem and its remedy. Programs act on Code, Subject, Severity and Steps, and only display the
 // texts. [New] builds a finding.
 type Finding struct {
 	Code     Code     `json:"code"`
@@ -29,8 +29,9 @@ type Finding struct {
 	// Accepted reports that the finding is a note because an operator has accepted it.
 	Accepted bool `json:"accepted,omitempty"`
 
-	// Risks is empty unless an operator may accept the finding as deliberate. A worse state must add an entry, because the
-	// finding is a note only while all of its entries are accepted.
+	// Risks is empty unless an operator may accept the finding as deliberate. The finding is a note only while all of
+	// its risks are accepted. When the problem gets worse, the check must therefore add a risk, so that the finding is
+	// reported again.
 	Risks []Risk `json:"-"`
 	// MayNameObjects reports that Why quotes an error that can contain the key of an object.
 	MayNameObjects bool `json:"-"`
@@ -39,7 +40,7 @@ type Finding struct {
 
 	// variant separates the findings that have the same code and subject.
 	variant string
-	// wait is the wait of healing that the finding reports, or is zero.
+	// wait is the reason why healing is waiting, if the finding reports such a reason. Otherwise it is zero.
 	wait manage.HealingWait
 	// isShared reports that the finding stands for several disks, of which the subject is only the first.
 	isShared bool

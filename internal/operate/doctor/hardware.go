@@ -15,8 +15,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
-// Hardware finds the disks that fail together although the planner takes them for separate disks. It adds notes on
-// the disks about which Foci can promise nothing.
+// Hardware finds the disks that fail together although the planner treats them as independent. It adds notes on the
+// disks about which Foci can promise nothing.
 func Hardware(l *layout.Snapshot, nodes []inspect.NodeStatus) []Finding {
 	var anonymous, overlays, inMemory, pools, unchecked []string
 	names, fileSystems := map[foci.BackendID]string{}, map[foci.BackendID]uint64{}

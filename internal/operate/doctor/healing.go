@@ -29,8 +29,9 @@ func stepsOf(w *manage.HealingWait) (steps remedy.Steps) {
 	return steps
 }
 
-// Healing returns a finding for each wait of healing that needs an operator. The waits that have one cause in the whole
-// cluster share a finding. The waits do not matter while the keepers have no leader, which [Health] reports.
+// Healing returns a finding for each wait that needs an operator. A wait is a reason why healing cannot proceed yet.
+// Waits with the same cluster-wide cause share a finding. The waits do not matter while the keepers have no leader,
+// which [Health] reports.
 func Healing(s *manage.HealingStatus, nodes []inspect.NodeStatus) (found []Finding) {
 	if s.Decider == "" {
 		return nil
@@ -62,7 +63,8 @@ func Healing(s *manage.HealingStatus, nodes []inspect.NodeStatus) (found []Findi
 	return found
 }
 
-// vacantBackends finds a running node's vacant backends for which healing has no disk to take back.
+// vacantBackends finds the vacant backends of a running node that healing cannot put back into service, because their
+// disks are missing.
 func vacantBackends(s *manage.HealingStatus, n *inspect.NodeStatus) (found []Finding) {
 	for i := range n.Vacant {
 		b := &n.Vacant[i]
@@ -129,15 +131,15 @@ var obstacles = map[healing.Reason]string{
 	healing.NoSources:     "the working disks lack some of it",
 }
 
-// isCausedBy reports whether a wait of healing is the result of a failure. A wait of the placement names no disk, and
-// follows from any failure.
+// isCausedBy reports whether a wait of healing is the result of a failure. A wait of automatic placement names no disk,
+// so any failure counts as its cause.
 func (f *Finding) isCausedBy(failure Finding) bool {
 	w, s := &f.wait, failure.Subject
 	return failure.isFailure() && (w.Node == "" || w.Node == s.Node && (s.Type == OfNode || s.Disk == w.Backend))
 }
 
-// addHealing adds what healing has done or is going to do about a silent or stuck node, or a disk. It also explains a stalled
-// placement.
+// addHealing adds healing's past or planned actions to a finding about a disk, or about a silent or stuck node. It also
+// explains a stalled placement.
 func (c *Context) addHealing(f *Finding) {
 	s, l := c.Healing, c.Layout
 	switch {

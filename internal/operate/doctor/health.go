@@ -97,7 +97,7 @@ func (e *examination) keepers(l *manage.LayoutStatus) {
 		do("start these nodes"), lose("if they are permanently lost, replace them with %v", recoverLayout)).Thing = thing
 }
 
-// recoverLayout loses the layout changes that only the lost keepers have.
+// recoverLayout is a command that discards the layout changes that only the lost keepers have.
 const recoverLayout remedy.Command = "foci layout recover"
 
 // epoch reports a node that uses an old layout, or is out of quorum although its clock is correct.
@@ -127,7 +127,7 @@ func (e *examination) disks(n *inspect.NodeStatus) {
 		case b.NotReady != "":
 			e.add(DiskOut, subject, "the disk is out of service: "+problemOf(b, b.NotReady), e.remedyFor(n, b)...).Detail = b.NotReady
 			if b.Refusal.Cause != report.RefusalUnconfirmed {
-				continue // Single records of this backend cannot be repaired.
+				continue // Skip the other checks: the backend's records cannot be repaired individually.
 			}
 		default:
 			e.space(n, b)

@@ -59,7 +59,7 @@ func (e *examination) keeperVote(n *inspect.NodeStatus, l *manage.LayoutStatus, 
 	switch trouble := l.Keepers[i].Trouble; {
 	case trouble != "":
 		steps = remedy.Only("on %s, %s", n.Name, trouble)
-	case up == len(l.Keepers) && 2*voters <= up: // Only a majority can give a new directory the log.
+	case up == len(l.Keepers) && 2*voters <= up: // A keeper with a new directory can get the log only from a majority.
 		steps = remedy.Steps{lose("most voting nodes have lost their logs of layout changes, or found them damaged: run %v", recoverLayout)}
 	}
 	f := e.add(KeeperNotVoting, nodeNamed(n.Name), "the node runs but does not vote; healing and other layout changes need a majority of the votes", steps...)
@@ -116,7 +116,8 @@ func (e *examination) outOfSync(nodes []inspect.NodeStatus, l *manage.LayoutStat
 		f := e.add(ReplicasOutOfSync, Subject{Type: "replicas"},
 			fmt.Sprintf("%s have not been synchronized for %s, so some objects may lack a copy", pair, display.Duration(worst.Truncate(time.Minute))),
 			do("for the cause, see %v; fix the cause, and synchronize the disks with %v", see("foci repair status"), runRepair))
-		// A round can take hours in a very large cluster. Each doubling of the time is a further risk.
+		// A round can take hours in a very large cluster. Each doubling of the time is a new risk, which must be
+		// accepted again.
 		f.Risks = gradedRisks(riskSlowRounds.of(), bits.Len64(uint64(worst/maxUnsynced)))
 	}
 }
@@ -146,11 +147,11 @@ func lapsedJob(s *job.Status) []Finding {
 	case s.Health == job.Paused:
 		resume := do("end the pause with %v", run("foci jobs resume %s", name))
 		f = New(JobPaused, subject, s.Reason+"; the lag is "+lag, resume)
-		// An acceptance must not hide the next pause, which someone may forget.
+		// The risk names this pause only. Accepting it must not hide a later pause, which someone may forget to end.
 		f.Risks = []Risk{riskPaused.of(s.ID, s.Job.Resumed.UTC().Format(time.RFC3339Nano))}
 		if s.Job.Failback.Active && !s.Job.Failback.Complete {
 			f.SetSteps(do("complete the failback with %v, then %v", run("foci mirror failback %s", name), resume))
-		} else if s.Kind != job.Lifecycle { // The gateways would define that job again.
+		} else if s.Kind != job.Lifecycle { // The gateways would recreate a removed lifecycle job.
 			f.addSteps(do("if the job is obsolete, remove it with %v", run("foci jobs rm %s", name)))
 		}
 	case (s.Kind == job.Mirror || s.Kind == job.FileSystemMirror) && s.Lag > s.Job.Interval+maxMirrorLag:

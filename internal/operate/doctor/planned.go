@@ -31,8 +31,8 @@ type hardware struct {
 }
 
 // Planned finds the automatically placed buckets that have too few replicas, or that depend on one machine or zone.
-// A dependence is a problem even if the hardware allows nothing better, or if moves will end it, because a rebuild can
-// cause the dependence without an operator's consent.
+// Such a dependence is reported even if the hardware allows nothing better, or if running moves will end it. The reason
+// is that a rebuild can cause the dependence without an operator's consent.
 func Planned(l *layout.Snapshot, nodes []inspect.NodeStatus, isFinal bool) (found []Finding) {
 	if !l.IsAutomatic() {
 		return nil
@@ -80,8 +80,8 @@ func Planned(l *layout.Snapshot, nodes []inspect.NodeStatus, isFinal bool) (foun
 	return found
 }
 
-// absorbs merges a finding about the default redundancy into the open choice f, and reports whether it did. The other
-// finding's remedy does not apply while the choice is open. f may be nil.
+// absorbs merges a finding about the default redundancy into f, a result of openChoice, and reports whether it did. The
+// other finding's remedy does not apply while the choice is open. f may be nil.
 func (f *Finding) absorbs(other *Finding, l *layout.Snapshot, p layout.Placement) bool {
 	isDefault := p.Equal(l.TargetOf(""))
 	if f == nil || !isDefault && (l.DefaultErasure == nil || !p.Equal(*l.DefaultErasure)) {
@@ -94,7 +94,8 @@ func (f *Finding) absorbs(other *Finding, l *layout.Snapshot, p layout.Placement
 	return true
 }
 
-// openChoice returns nil if there is no trade.
+// openChoice returns the finding for a trade-off that the operator has to decide: a benefit that would cost usable
+// space. It returns nil if t is nil.
 func openChoice(t *capacity.Trade) *Finding {
 	if t == nil {
 		return nil

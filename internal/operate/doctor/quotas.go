@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/manage"
 )
 
-// quotaWarning is the used part of a limit from which on a quota is reported.
+// quotaWarning is the fraction of a limit at which a quota is reported.
 const quotaWarning = 0.9
 
 // quotaUse is the use of one limit of a quota.

@@ -11,8 +11,8 @@ import (
 // Risk is the key of one thing that can go wrong, and that an operator may accept. No message shows a key.
 type Risk string
 
-// riskFormat builds the keys of one type of risk. The formats are a stored format: a layout holds a hash of the kind and the
-// key of each accepted risk, so any change here brings accepted warnings back.
+// riskFormat builds the keys of one type of risk. Never change a format. A layout stores a hash of the kind and the key
+// of each accepted risk, so any change would bring accepted warnings back.
 type riskFormat string
 
 const (
@@ -92,7 +92,8 @@ func (f *Finding) markBucketAccepted(bucket string) {
 	f.markAccepted("foci bucket set " + bucket + " --accept-low-redundancy=false")
 }
 
-// failureRisks returns the risks of a subject that one failure stops, and whose data that failure may also destroy.
+// failureRisks returns the risks for a subject that a single failure makes unavailable. That failure may also destroy
+// the subject's data.
 func failureRisks(subject Risk, losesData bool) []Risk {
 	if losesData {
 		return []Risk{riskStops.of(subject), riskLosesData.of(subject)}

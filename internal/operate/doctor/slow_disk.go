@@ -28,7 +28,7 @@ func (e *examination) slowDisks(nodes []inspect.NodeStatus) {
 		return
 	}
 	slices.Sort(times)
-	peers := times[(len(times)-2)/2] // This is the lower median of the other disks for every disk that is slower.
+	peers := times[(len(times)-2)/2] // For any disk slower than this value, the value is the lower median of the other disks.
 	eachMeasuredDisk(nodes, func(n *inspect.NodeStatus, b *report.BackendReport) {
 		degraded := b.ServiceTime >= max(degradedServiceTime, degradedFactor*b.BestServiceTime)
 		if b.ServiceTime < slowDiskFactor*peers || b.ServiceTime < brokenServiceTime && !degraded {
@@ -38,7 +38,7 @@ func (e *examination) slowDisks(nodes []inspect.NodeStatus) {
 			b.ServiceTime.Round(time.Millisecond), peers.Round(10*time.Microsecond))
 		f := e.add(DiskSlow, diskOf(n, b), why,
 			do("readers avoid the disk; check dmesg, smartctl and whether another program uses the disk"), do("if the disk is failing, %v", replaceDisk(n, b)))
-		// Each doubling of the service time is a further risk.
+		// Each doubling of the service time is a new risk, which must be accepted again.
 		f.Risks = gradedRisks(riskSlowDisk.of(b.ID), bits.Len64(uint64(b.ServiceTime.Milliseconds())))
 	})
 }

@@ -32,14 +32,14 @@ func (e *examination) space(n *inspect.NodeStatus, b *report.BackendReport) {
 	const rejects = "the disk rejects writes: "
 	subject := diskOf(n, b)
 	free, used := float64(b.Free), float64(b.LogBytes)
-	if b.Growth.Total > 0 { // This figure leaves out the reserve, which is a large part of a small disk.
+	if b.Growth.Total > 0 { // Growth.Free excludes the reserve, which is a large part of a small disk.
 		free = float64(max(1, b.Growth.Free))
 	}
 	switch {
 	case b.ReadOnly == "":
 		if free > 0 && free/(free+used) < minFreeFraction {
 			f := e.add(DiskNearlyFull, subject, fmt.Sprintf("only %d MiB are free", uint64(free)>>20), makeRoom(n, b)...)
-			// Each halving of the free space is a further risk.
+			// Each halving of the free space is a new risk, which must be accepted again.
 			f.Risks = gradedRisks(riskNearlyFull.of(b.ID), int(math.Log2(minFreeFraction*(free+used)/free)))
 		}
 	case b.Refusal.Cause == report.RefusalNoReserve:

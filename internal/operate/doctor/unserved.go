@@ -13,7 +13,8 @@ import (
 const helpRemove remedy.Lookup = "foci help disk remove"
 
 // problemOf returns a node's reason for refusing requests or writes. The text omits the directory, which the finding
-// names, and the node's advice, which the steps replace. The complete text stands in if the node's release reports no parts.
+// names, and the node's advice, which the steps replace. If the node's release does not report these parts separately,
+// problemOf returns the complete text.
 func problemOf(b *report.BackendReport, complete string) string {
 	return cmp.Or(b.Refusal.Problem, complete)
 }
@@ -24,7 +25,8 @@ func unservedRemedy(n *inspect.NodeStatus, b *report.BackendReport) remedy.Steps
 	elsewhere := do("to use another path instead, %v", replaceDisk(n, b))
 	mount, repair := mountRemedies(n, b)
 	var advice remedy.Steps // The node knows more about some states than its report says.
-	// No other step says that a refill can keep the data of an outdated disk, which may be the only copy.
+	// Include the advice for an outdated disk too. No other step says that a refill can keep that disk's data, which
+	// may be the only copy.
 	if b.Refusal.Advice != "" && (b.Refusal.Cause == "" || isMergeable(b)) {
 		advice = remedy.Only("the node's own advice: %s", b.Refusal.Advice)
 		// For a foreign directory, the node may advise emptying the directory or giving up its data. The report does not say which.

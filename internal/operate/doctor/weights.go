@@ -22,7 +22,7 @@ const (
 	maxWeightCommands = 8
 )
 
-// weighed is a backend with its part of its disk's size.
+// weighed is a backend together with its share of the disk's size.
 type weighed struct {
 	*layout.Backend
 	dir  string

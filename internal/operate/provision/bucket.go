@@ -122,8 +122,8 @@ func (a applier) changeBucket(ctx context.Context, b *Bucket, last Bucket) error
 	return err
 }
 
-// changeRedundancy starts the conversion to newly declared replicas or a newly declared code. Nobody can confirm a
-// declaration, so it never lowers the redundancy of an existing bucket.
+// changeRedundancy starts the conversion to newly declared replicas or a newly declared code. Nobody is present to
+// confirm a risky change, so a declaration never lowers the redundancy of an existing bucket.
 func (b *Bucket) changeRedundancy(ctx context.Context, cl *client.Client, last Bucket) (err error) {
 	switch o := (manage.GroupOptions{Why: why}); {
 	case b.Replicas != 0 && b.Replicas != last.Replicas:
@@ -149,7 +149,7 @@ func CreateBucket(ctx context.Context, s *client.Session, name, reason string) (
 	}
 	inherits := peer.Of(s.Client()).Layout().InheritsPlacement(name)
 	_, err = bucketadmin.ApplyDefaults(ctx, s.Client(), name, reason)
-	if err != nil && inherits { // The bucket could be less safe than the default replicas.
+	if err != nil && inherits { // Undo the creation, because the bucket could be less safe than a bucket with the default replicas.
 		return false, bucketadmin.UndoCreation(ctx, s.Client(), name, reason, err)
 	}
 	return true, err

@@ -2,10 +2,10 @@
 //
 // The cluster keeps a record of the declaration that was last applied to each user and bucket. [Apply] changes only the
 // fields in which the present declaration differs from that record. An administrator's change therefore lasts until the
-// declaration of the same field changes, and a user or bucket that an administrator has removed stays removed.
-// A declared key that has been replaced comes back only through the node or the Helm release that has declared the present
-// key, because the variables of another node may be outdated.
-// [DisableUnlisted] disables the users that have left the values of a Helm release.
+// declaration of the same field changes, and a user or bucket that an administrator has removed stays removed. Once a
+// declaration has replaced a key, only the node or the Helm release that declared the current key can bring the old key
+// back, because another node's variables may be outdated. [DisableUnlisted] disables the users that were removed from
+// the values of a Helm release.
 //
 // Every write is a compare-and-set or is idempotent, so several nodes may apply the same declaration at once.
 //
@@ -34,8 +34,8 @@ const MaxItems = 256
 
 // Declaration lists users and buckets.
 type Declaration struct {
-	// Root is the deployment's main user, or nil. When its name changes, the user with the former name is removed.
-	// In contrast, [Apply] leaves a user or bucket alone that is dropped from the lists.
+	// Root is the deployment's main user, or nil. When its name changes, the user with the former name is removed. In
+	// contrast, [Apply] does not remove a user or bucket that is dropped from the lists.
 	Root    *User
 	Users   []User
 	Buckets []Bucket
@@ -136,7 +136,7 @@ type applier struct {
 	keys    *auth.Keys
 	log     *slog.Logger
 	release string // release names the Helm release, or is empty.
-	source  string // source is the release, whose pods share their Secrets, or else the node.
+	source  string // source identifies who declares the secrets: the Helm release, whose pods share their Secrets, or else the node.
 }
 
 // declared returns the table of the applied declarations of one type. Its records have names such as

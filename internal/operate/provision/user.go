@@ -140,7 +140,8 @@ func (a applier) addUser(ctx context.Context, u User, last *userRecord, next use
 	if err != nil {
 		return err
 	}
-	// A root user has all rights, so it gains nothing from the grants to its name.
+	// Reusing a removed name is safe for a root user, which has all rights and gains nothing from old grants to that
+	// name.
 	revives := removed && last.Retired && next.Root
 	if removed && !revives {
 		a.log.Warn("a declared user is not created, because its name belonged to a removed user; "+
@@ -268,7 +269,7 @@ func (a applier) retire(ctx context.Context, name string) error {
 	switch user, err := a.findUser(ctx, name); {
 	case err != nil:
 		return err
-	case user == nil: // An earlier attempt may have stopped before it changed the roles.
+	case user == nil: // An earlier attempt may have removed the user, but stopped before it updated the roles.
 		return account.Roles{Session: a.session}.DropUser(ctx, name)
 	}
 	r.Retired = true

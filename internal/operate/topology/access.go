@@ -90,16 +90,16 @@ func isPaused(l *layout.Snapshot, groups []foci.Group, needed int) bool {
 const linkingTime = 10 * time.Second
 
 // A viewpoint is a running node, with the running nodes that it reaches neither directly nor through a relay. The
-// node's gateway has to do without those nodes, although they respond to this process.
+// node's gateway cannot use those nodes, although they respond to this process.
 type viewpoint struct {
 	node      foci.NodeID
 	unreached []foci.NodeID
 }
 
-// viewpoints returns the distinct viewpoints that remain without the stopped nodes. A connected cluster has none.
+// viewpoints returns the distinct viewpoints that remain after the nodes have stopped. A connected cluster has none.
 func (c *stopCheck) viewpoints() (all []viewpoint) {
 	var running []foci.NodeID
-	unlinked := map[foci.NodeID][]foci.NodeID{} // unlinked has an entry for each node that has had time for its links.
+	unlinked := map[foci.NodeID][]foci.NodeID{} // unlinked has an entry for each node that has run long enough to open its links.
 	for i := range c.Nodes {
 		if n := &c.Nodes[i]; n.Node != nil && !slices.Contains(c.stopped, n.ID) {
 			running = append(running, n.ID)
@@ -158,8 +158,8 @@ func (s *ClusterState) CutOff() string {
 	return ""
 }
 
-// LostEpoch returns the highest epoch that some disks have used, if no running node has a layout that is as new.
-// Otherwise it returns 0. While an epoch is lost, the layout does not say which disks hold needed data.
+// LostEpoch returns the highest epoch that any disk has used, if the layouts of all running nodes are older than that
+// epoch. Otherwise it returns 0. While an epoch is lost, the layout does not say which disks hold needed data.
 func (s *ClusterState) LostEpoch() (lost foci.Epoch) {
 	for i := range s.Nodes {
 		if n := s.Nodes[i].Node; n != nil && n.DiskEpoch > s.Layout.Epoch {

@@ -76,7 +76,7 @@ func SpareGroups(l *layout.Layout) []foci.Group {
 // WiderGroups returns the default groups together with the unused groups, up to want groups. It returns nil if that
 // adds no group.
 //
-// The result includes the groups that other nodes have opened. Of two nodes that join at once, the later node
+// The result includes the groups that other nodes have created. Of two nodes that join at once, the later node
 // therefore requests a superset of the earlier request, and the cluster refuses the earlier request if it arrives last.
 func WiderGroups(l *layout.Layout, want int) []foci.Group {
 	unused := SpareGroups(l)

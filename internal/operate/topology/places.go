@@ -21,9 +21,9 @@ func PlacesOf(nodes []inspect.NodeStatus) layout.Places {
 	return places
 }
 
-// domainNamer returns a function that names a node's failure domain. The domains are the zones if every node has a zone,
-// and if no count in groupCounts forces a zone to hold more groups than a machine would have to hold.
-// Otherwise the domains are the machines.
+// domainNamer returns a function that names a node's failure domain. The domains are the zones if two conditions hold:
+// every node has a zone, and for each count in groupCounts, spreading that many groups over the zones puts no more
+// groups in one domain than spreading them over the machines. Otherwise the domains are the machines.
 func domainNamer(places layout.Places, nodes []foci.NodeID, groupCounts ...int) func(foci.NodeID) string {
 	machines, zones := map[layout.Domain]bool{}, map[layout.Domain]bool{}
 	useZones := true

@@ -133,7 +133,8 @@ func (c *safetyCheck) tolerance(bucket string) layout.Tolerance {
 	h.Disks, h.Places = c.disks, c.places
 	var lacking []foci.BackendID
 	for id, has := range c.handicaps {
-		// A damaged record may be one of the copies on which its write was acknowledged, and the other groups may lack it.
+		// A damaged record may be one of the copies that formed its write's quorum, and the other groups may lack the
+		// record.
 		h.Failed[id] = h.Failed[id] || c.damaged[id]
 		if has&incomplete != 0 && c.Layout.SchemeOf(bucket) != nil {
 			lacking = append(lacking, id)

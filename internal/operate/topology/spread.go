@@ -51,7 +51,7 @@ func PlanSpread(l *layout.Snapshot, places layout.Places) []NodeMove {
 		moves = append(moves, m)
 	}
 	for i := range moves {
-		if m := &moves[i]; !stays[m.From] { // One node stays for now, and takes the data of the others.
+		if m := &moves[i]; !stays[m.From] { // One node stays in the group for now, and takes the data of the nodes that leave.
 			m.Later, stays[m.From] = true, true
 		}
 	}

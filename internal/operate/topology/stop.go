@@ -32,10 +32,11 @@ type StopVerdict struct {
 	WaitFor      []string `json:"wait_for,omitempty"` // WaitFor lists the conditions that must end first.
 	Warnings     []string `json:"warnings,omitempty"` // Warnings lists the effects that do not forbid the stop.
 
-	// Needed reports that a bucket or the keepers would stop working without the nodes, though not in a healthy cluster.
+	// Needed reports that a bucket or the keepers would stop working without the nodes, although a healthy cluster
+	// could spare them.
 	Needed bool `json:"-"`
-	// NeededLater reports that a bucket or the keepers have already stopped working, and will need the nodes afterwards.
-	// One missed status request has the same effect as an outage.
+	// NeededLater reports that a bucket or the keepers have already stopped working, and will need the nodes once they
+	// recover. One missed status request has the same effect as an outage.
 	NeededLater bool `json:"-"`
 }
 
@@ -83,7 +84,7 @@ type stopCheck struct {
 // CheckStop decides whether every token range of every bucket, and of the default groups, keeps a quorum and enough
 // shards without the given nodes, and whether the keepers keep their majority.
 //
-// The check errs towards no: a manually placed backend that is out of quorum for some token ranges counts as out of
+// The check is conservative: a manually placed backend that is out of quorum for some token ranges counts as out of
 // quorum for all.
 func (s *ClusterState) CheckStop(nodes []foci.NodeID) (*StopVerdict, error) {
 	final, err := s.Layout.Forecast().Ring()
@@ -126,8 +127,9 @@ func (c *stopCheck) findHandicaps() {
 	}
 }
 
-// findLaggards marks the backends of the nodes that lack the layout of other nodes, because those backends refuse the
-// requests that use that layout. Only the check for a stop counts this lag, because every layout change causes a short lag.
+// findLaggards marks the backends of each node whose layout is older than another node's. Those backends refuse the
+// requests that use the newer layout. Only the check for a stop counts this lag, because every layout change causes a
+// short lag.
 func (c *stopCheck) findLaggards() {
 	var newest foci.Epoch
 	for i := range c.Nodes {
@@ -186,7 +188,7 @@ func handicapOf(l *layout.Snapshot, b *layout.Backend, n *report.NodeReport) (ha
 	case move.Merging || m != nil && m.Switched != 0:
 		return merging, name + " is taking over token ranges"
 	}
-	if r.MissingShards > r.LostRecords { // A record that is beyond repair does not depend on the stopping nodes.
+	if r.MissingShards > r.LostRecords { // Ignore lost records, because stopping the nodes cannot harm them.
 		h, cause = h|incomplete, name+" is rebuilding shards"
 	}
 	if r.Damaged > r.Irreparable {
@@ -204,8 +206,8 @@ func handicapOf(l *layout.Snapshot, b *layout.Backend, n *report.NodeReport) (ha
 	return h, cause
 }
 
-// byPlacement groups the buckets that depend on the same backends. The first list starts with "", which stands for
-// the default groups.
+// byPlacement groups the buckets that depend on the same backends. The first list of buckets starts with "", which
+// stands for the default groups.
 func byPlacement(l *layout.Snapshot) (all [][]string) {
 	index := map[string]int{}
 	for _, name := range append([]string{""}, l.ReportedBuckets()...) {
@@ -222,7 +224,7 @@ func byPlacement(l *layout.Snapshot) (all [][]string) {
 	return all
 }
 
-// without returns the health in which the backends with any of the given handicaps have failed.
+// without returns a health that treats each backend with any of the given handicaps as failed.
 func (c *stopCheck) without(mask handicap) layout.Health {
 	h := layout.Health{Failed: map[foci.BackendID]bool{}, Merging: map[foci.BackendID][]layout.TokenRange{}}
 	for id, has := range c.handicaps {
@@ -373,8 +375,8 @@ func (c *stopCheck) waitFor(condition string) {
 	}
 }
 
-// checkKeepers refuses a loss of the keepers' majority that waiting avoids. Any other loss is only a warning, because
-// reads and writes need no keepers.
+// checkKeepers refuses a stop that costs the keepers their majority, if waiting would avoid that loss. An unavoidable
+// loss is only a warning, because reads and writes need no keepers.
 func (c *stopCheck) checkKeepers() {
 	started := slices.ContainsFunc(c.Keepers, func(k manage.KeeperStatus) bool { return k.Joined })
 	keepers := "the keepers"
