@@ -296,7 +296,8 @@ func (r *objectRestore) putVersion(ctx context.Context, v *savedVersion, id foci
 
 // makeCurrent writes a version's content again, unless the target has the same content or must keep its own.
 func (r *objectRestore) makeCurrent(ctx context.Context, v *savedVersion) error {
-	// A bucket that this run has created is almost always empty, and the condition of the put protects an exception.
+	// A bucket that this run has created is almost always empty, so try a conditional put first. The condition protects
+	// any object that exists anyway.
 	if r.created && r.bucket.Versioning == client.VersioningOff {
 		if err := r.put(ctx, v, true); foci.KindOf(err) != foci.PreconditionFailed {
 			return err
@@ -351,7 +352,8 @@ func (r *objectRestore) compare(ctx context.Context, v *savedVersion) (exists, s
 	if err != nil || info.Size != v.size || !v.hasMeta(info.Meta) {
 		return err == nil, false, ignoreNotFound(err)
 	}
-	// The same version has the same content, unless that content is damaged. Only Overwrite could replace it.
+	// The same version has the same content, unless that content is damaged. Only Overwrite could replace damaged
+	// content, so skip the comparison without it.
 	if !r.Overwrite && info.VersionID == client.VersionID(v.ID.String()) && info.Written == v.Written {
 		return true, true, nil
 	}
@@ -370,7 +372,7 @@ func (r *objectRestore) compare(ctx context.Context, v *savedVersion) (exists, s
 	return true, same, ignoreDamage(err)
 }
 
-// ignoreDamage lets content that the cluster cannot read count as other content, which Request.Overwrite replaces.
+// ignoreDamage treats content that the cluster cannot read as different content, so that Request.Overwrite replaces it.
 func ignoreDamage(err error) error {
 	if volume.IsDamaged(err) {
 		return nil

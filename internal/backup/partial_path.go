@@ -60,7 +60,7 @@ func (p *partial) restorePath(ctx context.Context) error {
 		return err
 	}
 	err = p.copyPath(ctx, from, to, savedPath, toPath)
-	// The session also ends after an interruption, so that the other mounts need not wait for its leases to expire.
+	// End the session even after an interruption, so that the other mounts need not wait for its leases to expire.
 	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), to.Superblock().TTL)
 	defer cancel()
 	return cmp.Or(p.explainPath(err), to.Close(closing))
@@ -138,7 +138,7 @@ func (p *partial) copyPath(ctx context.Context, from, to *volume.Volume, savedPa
 	if err != nil {
 		return err
 	}
-	if int64(p.failures.total()) > p.conflicts.Load() { // A surplus file may be the renamed copy of a file that has failed.
+	if int64(p.failures.total()) > p.conflicts.Load() { // A surplus file may be the renamed copy of a file whose restore has failed.
 		p.warn("nothing is deleted, because some items are not restored")
 		return nil
 	}

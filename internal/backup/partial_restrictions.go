@@ -16,9 +16,9 @@ import (
 	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
-// keepRestrictions keeps the saved version v from giving more access than the target's newest content gives. An object's own ACL
-// shields it from the bucket's ACL, so v becomes private. Nobody can tell which tags give more access, so other tags are refused
-// if a policy tests tags.
+// keepRestrictions prevents the saved version v from granting more access than the target's newest content does. If
+// that content has its own ACL, which shields it from the bucket's ACL, then v becomes private. It is impossible to
+// tell which tags grant more access, so if a policy tests tags, a version with different tags is refused.
 func (r *objectRestore) keepRestrictions(ctx context.Context, v *savedVersion) error {
 	if r.adopted || v.marker {
 		return nil
@@ -109,7 +109,7 @@ func (p *partial) testsTags(ctx context.Context) (bool, error) {
 func namesTags(policy []byte) bool {
 	var parsed any
 	if json.Unmarshal(policy, &parsed) == nil {
-		policy, _ = json.Marshal(parsed) // The result has no escaped slashes or letters.
+		policy, _ = json.Marshal(parsed) // Encoding the policy again removes the escapes from slashes and letters.
 	}
 	return bytes.Contains(bytes.ToLower(policy), []byte(iam.ExistingTag))
 }

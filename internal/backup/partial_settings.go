@@ -52,9 +52,10 @@ func (p *partial) noteCreation(ctx context.Context) (string, error) {
 	return bucketMarker, p.put(ctx, p.creation(), []byte(bucketMarker), client.PutOptions{})
 }
 
-// isCreating reports whether an interrupted restore has created the existing target. If the record does not name the bucket,
-// somebody else may have created it. Neither guess is safe: the saved settings can lock that person's bucket for good, and
-// the restore's own bucket still lacks its restrictions. isCreating then fails once, and so leaves the choice to the operator.
+// isCreating reports whether an interrupted restore has created the existing target. If the creation record is still
+// empty, somebody else may have created the bucket. Neither guess is safe. Applying the saved settings to another
+// person's bucket can lock that bucket permanently, and skipping them leaves the restore's own bucket without its
+// restrictions. In this case isCreating fails once, and so leaves the choice to the operator.
 func (p *partial) isCreating(ctx context.Context) (bool, error) {
 	noted, version, err := held.Read(ctx, p.session, p.creation())
 	if err != nil || version.IsZero() {
@@ -132,7 +133,8 @@ func (p *partial) settingFor(ctx context.Context, prefix, bucketMarker string) (
 	case prefix != reserved.Website && prefix != reserved.Limits && prefix != reserved.Logging:
 		return content.Record, true, nil
 	}
-	// These settings name their bucket's marker; see [catalog.Bound]. An earlier bucket may have left the setting behind.
+	// These settings name their bucket's marker; see [catalog.Bound]. An earlier bucket of the same name may have left
+	// the setting behind.
 	old, found, err := p.readSetting(ctx, reserved.Marker)
 	return held.Record{Data: content.Data, Meta: []byte(bucketMarker)}, found && string(content.Meta) == old.written.String(), err
 }
@@ -218,7 +220,7 @@ func (p *partial) checkExisting(ctx context.Context) error {
 		return err
 	}
 	if !p.isCopy() { // The owner may have removed the statements on purpose.
-		saved, found, _ := p.readSetting(ctx, reserved.Policy) // The objects do not need the saved policy.
+		saved, found, _ := p.readSetting(ctx, reserved.Policy) // Ignore the error, because the saved policy is needed only for a warning.
 		if found && present.DropsReadDenyOf(iam.LoadPolicy(p.Bucket, saved.Data, string(saved.Meta))) {
 			p.warn("bucket %s keeps its present policy, which lacks a Deny statement that the backup has", p.Bucket)
 		}

@@ -27,7 +27,8 @@ type candidate struct {
 // outage hides the content and the backup does not need c. It is safe for concurrent use.
 func (s *saver) readContent(ctx context.Context, c *candidate, describe func() string, r storedRecord, f func(attempt int) error) error {
 	return s.retryUnlessLost(ctx, describe, r, func(attempt int) error {
-		// A request to a node that is down would last until its timeout.
+		// During an outage, check before reading, because a request to a node that is down would last until its
+		// timeout.
 		if attempt == 0 && s.hasOutage() && s.isReplaced(ctx, c, 0) {
 			return errFreed
 		}

@@ -332,7 +332,7 @@ func (r *restoring) checkCount(ctx context.Context) error {
 	for _, u := range r.units {
 		want += u.live
 	}
-	if err == nil && n+uint64(len(r.done.Own)) < want { // Each own record may replace one of the backup.
+	if err == nil && n+uint64(len(r.done.Own)) < want { // Each of the cluster's own records may replace a record of the backup.
 		err = &foci.Error{
 			Kind: foci.Internal, Where: r.dir, Msg: fmt.Sprintf("the cluster has %d objects and chunks after the restore, but the backup has %d", n, want),
 			Fix: "objects were deleted during the restore: create a new cluster and restore again",

@@ -16,8 +16,8 @@ import (
 // omitUnsealedKeys makes a backup incomplete if its encrypted repository may lack a master key that the backup needs. The
 // recovery key alone could then not restore the backup.
 //
-// A run cannot open the sealed sets, but they are never deleted. An earlier backup that names a master key, and does not
-// report that key as an omission, therefore proves that a set has the key.
+// A backup run cannot decrypt the sealed sets of keys, but those sets are never deleted. So if an earlier backup names
+// a master key and does not list that key as an omission, some set must contain the key.
 func (b *updating) omitUnsealedKeys(ctx context.Context, store repo.Store, m *archive.Description) error {
 	lacking, err := b.keysThatNodesLack(ctx, m.DataKeys)
 	lacking = slices.DeleteFunc(lacking, func(d keyring.DataKey) bool { return !b.mayNeed(m, d.Name) })
@@ -52,8 +52,9 @@ func (b *updating) mayNeed(m *archive.Description, name string) bool {
 	return isNeeded
 }
 
-// keysThatNodesLack returns nothing if one node has the master keys of all needed keys, because such a node seals the keys.
-// Otherwise any node may seal them, and the result has each key that a responding node lacks.
+// keysThatNodesLack returns the needed data keys whose master keys may be missing from the sealed set. If some node has
+// all the master keys, that node seals the set, and the result is empty. Otherwise any node may seal the set, so the
+// result has each key that any responding node lacks.
 func (b *updating) keysThatNodesLack(ctx context.Context, needed []keyring.DataKey) (lacking []keyring.DataKey, err error) {
 	if len(needed) == 0 {
 		return nil, nil

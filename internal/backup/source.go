@@ -29,9 +29,9 @@ type Source interface {
 	// records calls visit for the records of one object after the other. Each chunk precedes its first manifest record. It stops at
 	// the first damage, which may be in the middle of an object.
 	records(ctx context.Context, unit int, unwrap archive.UnwrapFunc, visit func(*record.Record) error) error
-	// objects calls visit for the selected objects, and perhaps for others. visit may pass an object to another
-	// goroutine. An object stays readable until the wait function has returned, which objects calls last.
-	// It continues after damage. The objects report their own damage, and the result reports any other damage.
+	// objects calls visit for the selected objects, and possibly for unselected objects too. visit may pass an object
+	// to another goroutine. An object stays readable until wait returns, and calling wait is the method's last step.
+	// The method continues after damage. The objects report their own damage, and the result reports any other damage.
 	objects(ctx context.Context, unit int, sel Selection, unwrap archive.UnwrapFunc, visit func(savedObject) error, wait func() error) error
 	// fileSystemObjects calls visit for the objects of a file system's unit. visit may keep the data, and may get
 	// an object twice. It passes the damage that it can skip to lost.

@@ -54,7 +54,7 @@ func (d *directory) verify(ctx context.Context, o *Options, unwrap archive.Unwra
 	return verify(ctx, d.m, d.dir, o, unwrap, wanted)
 }
 
-// unreadable names the file in an error of reading it.
+// unreadable adds the file's name to a read error.
 func (d *directory) unreadable(name string, err error) error {
 	return fileError(d.fs.PathJoin(d.dir, name), true, err)
 }

@@ -112,7 +112,7 @@ func (s *stored) sortLocks(ctx context.Context, buckets []string, sel Selection,
 	return nil
 }
 
-// lostLocks returns the error for damage that has cost up to n locks.
+// lostLocks returns the error for damage that has destroyed up to n locks.
 func lostLocks(n uint64, damage error) error {
 	return fmt.Errorf("object locks are lost (at most %d), so their versions are not protected until you set the locks again: %w", n, damage)
 }

@@ -62,7 +62,7 @@ func newStored(store repo.Store, m *repo.Manifest) *stored {
 	return s
 }
 
-// rangeOf returns the token range of one among n parts; see [repo.PartOf].
+// rangeOf returns the token range of one of n parts; see [repo.PartOf].
 func rangeOf(i, n int) ring.TokenRange {
 	last := math.MaxUint64 / uint64(n)
 	return ring.TokenRange{First: uint64(i) * (last + 1), Last: uint64(i)*(last+1) + last}

@@ -156,8 +156,9 @@ func (p *statePage) truncate(objects []wire.ObjectSum, after foci.ID) error {
 	return nil
 }
 
-// mergeStates merges two ascending lists. If they come from replicas of each other, an object must have the same sum in
-// both. Otherwise it must be in only one. Any other object gets unknownSum.
+// mergeStates merges two ascending lists. If replicas is true, the lists describe the same data, and an object must
+// have the same sum in both lists. Otherwise an object must be in only one list. An object that breaks this rule gets
+// unknownSum.
 func mergeStates(a, b []wire.ObjectSum, replicas bool) []wire.ObjectSum {
 	all := make([]wire.ObjectSum, 0, max(len(a), len(b)))
 	for len(a) > 0 || len(b) > 0 {

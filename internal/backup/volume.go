@@ -65,7 +65,7 @@ func (b *updating) saveVolume(ctx context.Context, bucket string) (archive.FileS
 		return saved, err
 	}
 	saved.Snapshots = len(history.Snapshots())
-	// The blocks of a snapshot that was removed during the backup may be missing, which is no damage.
+	// The blocks of a snapshot that was removed during the backup may be missing, which does not count as damage.
 	lost := slices.DeleteFunc(s.missing, func(id fsformat.BlockID) bool { return !history.Needs(id) })
 	b.warnOfDamage(bucket, tree.Damaged, len(lost))
 	for _, name := range history.Damaged() {
@@ -218,8 +218,8 @@ func (s *volumeSaver) saveMetadata(ctx context.Context, history *fscopy.History)
 	return p.finish(ctx)
 }
 
-// hash returns the sum of an object of metadata. The hash of an encrypted object has a secret key, because a reader of the
-// catalog could otherwise confirm a guess of a name or of a small file.
+// hash returns the sum of a metadata object. The hash of an encrypted object is keyed with a secret, because a reader
+// of the catalog could otherwise confirm a guess of a name or of a small file.
 func (s *volumeSaver) hash(ctx context.Context, o fscopy.Object) (record.Sum, error) {
 	var key []byte
 	name := s.sealWith(s.bucket, o.SealedWith)

@@ -20,8 +20,8 @@ var ErrVanished = errors.New("the repository has vanished")
 // systemEntries are the prefixes of the names that operating systems put on an empty disk.
 var systemEntries = []string{"lost+found", "System Volume Information", "$RECYCLE.BIN", ".Trash", ".DS_Store", ".fseventsd", ".Spotlight-", ".snapshot", ".zfs"}
 
-// directory is the raw store in a local directory. Its pin keeps writes out of the mount point of a disk that is unmounted
-// between a check and the write.
+// directory is the raw store in a local directory. If the disk is unmounted between a check and a write, the pin keeps
+// the write from landing in the empty mount point.
 type directory struct {
 	repo.Store
 	pin  *vfs.Pin

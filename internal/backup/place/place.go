@@ -163,7 +163,8 @@ func (a *Access) destination(ctx context.Context, name string) (*destination.Ope
 	return destination.NewStore(a.Client.Session(client.SessionOptions{})).Open(ctx, name, destination.S3)
 }
 
-// isRepository also accepts backups without the marker, because a lifecycle rule deletes the oldest file first.
+// isRepository also accepts a store that has backups but no marker. The marker is the oldest file, so a lifecycle rule
+// deletes it first.
 func (p *Place) isRepository(ctx context.Context) (bool, error) {
 	if marked, err := hasFile(ctx, p.raw, repo.MarkerName); marked || err != nil {
 		return marked, err

@@ -15,7 +15,8 @@ type Catalog struct {
 
 	// Damage describes the damage of a catalog from [Salvage], or is nil.
 	Damage error
-	// Partial reports that the damage has cost entries. Missing is then the number of objects that they listed.
+	// Partial reports that entries were lost to the damage. Missing is then the number of objects that the lost entries
+	// listed.
 	Partial bool
 	Missing uint64
 

@@ -78,9 +78,9 @@ func deleteRoots(ctx context.Context, s Store, id string) error {
 	return nil
 }
 
-// Policy selects old backups. It applies to each series separately, and always keeps the newest complete backup
-// of a series. If several fields are set, a backup must meet all conditions. A backup that is [Backup.Marked] or
-// [Manifest.Incomplete] does not count against an older backup that may hold the last copy of the missing data.
+// Policy selects old backups. It applies to each series separately, and always keeps the newest complete backup of a
+// series. If several fields are set, a backup must meet all conditions. A backup that is [Backup.Marked] or
+// [Manifest.Incomplete] does not replace an older backup that may hold the last copy of the missing data.
 type Policy struct {
 	Keep      int           // Keep, if positive, selects all but this many complete backups.
 	OlderThan time.Duration // OlderThan, if positive, selects the backups that began longer ago.
@@ -127,9 +127,9 @@ type Freed struct {
 // deletesAtOnce is how many files are deleted concurrently.
 const deletesAtOnce = 16
 
-// Collect deletes the data files that no backup needs, and their markers. It may run at the same time as any other operation, and may be
-// interrupted at any point. It stops if a manifest or a catalog is damaged, because any file could belong to it.
-// It deletes nothing while a removed backup has a [Lease].
+// Collect deletes the data files that no backup needs, and their markers. It may run at the same time as any other
+// operation, and may be interrupted at any point. It stops if a manifest or a catalog is damaged, because any file
+// could belong to the damaged backup. It deletes nothing while a removed backup has a [Lease].
 func Collect(ctx context.Context, s Store) (Freed, error) {
 	if isRead, err := hasOrphanedLease(ctx, s); isRead || err != nil {
 		return Freed{}, err
@@ -138,7 +138,7 @@ func Collect(ctx context.Context, s Store) (Freed, error) {
 	if err := c.collect(ctx, dataDir); err != nil {
 		return c.freed, err
 	}
-	freed := c.freed // The markers take no space that is worth reporting.
+	freed := c.freed // The markers are too small to be worth reporting.
 	return freed, c.collect(ctx, damageMarkersDir)
 }
 
@@ -183,7 +183,7 @@ func (c *collector) readRoots(ctx context.Context) ([]root, error) {
 		}
 		previous, complete = roots, true
 		for _, r := range roots {
-			if c.roots[r] != nil { // An earlier version of a draft protects at least as much.
+			if c.roots[r] != nil { // Do not read a root again. An earlier version of a draft protects at least the same files.
 				continue
 			}
 			if c.roots[r], _, err = r.read(ctx, c.store); isMissing(err) {

@@ -16,7 +16,7 @@ const copySuffix = ".copy"
 // and can be repaired or has a usable copy, read returns the manifest without an encoding.
 func (r root) read(ctx context.Context, s Store) (*Manifest, []byte, error) {
 	m, b, err := r.readFile(ctx, s, r.path())
-	// A flipped bit in the format number looks like a later release.
+	// Invalid can mean damage too, because a flipped bit in the format number looks like the format of a later release.
 	if err == nil || r.draft || !IsDamage(err) && foci.KindOf(err) != foci.Invalid {
 		return m, b, err
 	}

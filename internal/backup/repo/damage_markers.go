@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/backup/archive"
 )
 
-// A backup does not read the packs that it shares, so only a verification notices their damage. The verification leaves
-// a marker for each damaged file. The marker of data/PART/NAME is the file damaged/PART/NAME.
+// A backup does not read the packs that it shares with earlier backups, so only a verification notices their damage.
+// The verification leaves a marker for each damaged file. The marker of data/PART/NAME is the file damaged/PART/NAME.
 
 const (
 	dataDir          = "data"
@@ -44,7 +44,8 @@ func (m damageMarkers) concern(p *Part) bool {
 	return false
 }
 
-// affect reports whether a backup needs a marked file. The map known holds earlier results by the path of a top layer.
+// affect reports whether a backup needs a marked file. The argument known caches earlier results, keyed by the path of
+// a top layer.
 func (m damageMarkers) affect(ctx context.Context, s Store, backup *Manifest, known map[string]bool) (bool, error) {
 	for p := range backup.AllParts() {
 		if len(p.Layers) == 0 || !m.concern(&p) {

@@ -147,7 +147,7 @@ func (e *Editor) Flush(ctx context.Context) (Part, error) {
 	var top layer
 	if level == 0 {
 		all = slices.DeleteFunc(all, isDeleted)
-		top.entries = all[:0] // The layer has every entry, and a copy would raise the peak memory.
+		top.entries = all[:0] // Reuse the slice. The layer has every entry, so a copy would raise the peak memory.
 	}
 	for i := range all {
 		if int(all[i].layer) >= level {

@@ -34,7 +34,7 @@ type Kind uint8
 // The kinds of entries.
 const (
 	deleted Kind = iota // The entry hides the key's entries in the layers below.
-	Skipped             // The object is not part of the backup, or is a chunk. Its entry completes the sums.
+	Skipped             // The object is not part of the backup, or is a chunk. Its entry is needed only for the digest sums.
 	Removed             // The object has no current content.
 	Live                // The object has content.
 	Lock                // The object is the lock record of a version.
@@ -43,7 +43,7 @@ const (
 // Entry describes one object.
 type Entry struct {
 	Key Key
-	// Sum identifies a state of the object that the saved records include.
+	// Sum is the digest sum of a state of the object. The saved records are at least as new as that state.
 	Sum    record.Sum
 	Kind   Kind
 	layer  uint8

@@ -21,7 +21,8 @@ import (
 var leaseName = regexp.MustCompile(`^backups/(` + idPattern + `)\.reading-(\d{1,12})-[A-Z0-9]+$`)
 
 const (
-	// leaseTTL is long enough to resume an interrupted restore on the next day, and for clocks in the wrong time zone.
+	// leaseTTL is long enough to resume an interrupted restore on the next day, and to tolerate clocks that are set to
+	// the wrong time zone.
 	leaseTTL = 36 * time.Hour
 	// leaseRenewal is the time between two renewals of a lease.
 	leaseRenewal = time.Hour
@@ -95,7 +96,7 @@ func eachLease(ctx context.Context, s Store, visit func(name, id string, renewed
 func endLeases(ctx context.Context, s Store, removed []Backup) error {
 	return eachLease(ctx, s, func(name, id string, _ time.Time) {
 		if slices.ContainsFunc(removed, func(b Backup) bool { return b.ID == id }) {
-			_ = s.Delete(ctx, name) // The lease only delays the collection of garbage.
+			_ = s.Delete(ctx, name) // A leftover lease only delays garbage collection.
 		}
 	})
 }

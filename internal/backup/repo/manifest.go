@@ -39,7 +39,7 @@ type Manifest struct {
 	ID string `json:"id"`
 	// Parent is the ID of the backup that this backup was compared with, or empty. It is only informative.
 	Parent string `json:"parent,omitempty"`
-	// Description has no files in its file systems. In a draft, Ended is the time of the last checkpoint.
+	// The file systems in Description list no files. In a draft, Ended is the time of the last checkpoint.
 	archive.Description
 	// Nodes lists some nodes of the cluster, to tell apart clusters with the same name.
 	Nodes []foci.NodeID `json:"nodes"`
@@ -65,7 +65,7 @@ type Manifest struct {
 type Volume struct {
 	// Parts begins with the part of the metadata. The other parts divide the blocks like [Manifest.Parts].
 	Parts []Part `json:"parts"`
-	// HashKey is the key of the HMAC that stands for the state of encrypted metadata.
+	// HashKey is the key of the HMAC that serves as the sum of encrypted metadata.
 	HashKey *archive.WrappedKey `json:"hash_key,omitempty"`
 }
 

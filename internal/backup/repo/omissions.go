@@ -24,13 +24,13 @@ func (m *Manifest) deriveOmissions() {
 	}
 }
 
-// replaces reports whether a later backup of a series has everything that would be lost with an earlier backup. An incomplete
-// backup qualifies only if the earlier backup lacks the same data.
+// replaces reports whether a later backup of a series can replace an earlier backup. An incomplete backup qualifies
+// only if the earlier backup lacks the same data.
 func (m *Manifest) replaces(earlier *Manifest) bool {
 	return m.SameSeries(earlier) && m.lacksNoMoreThan(earlier)
 }
 
-// lacksNoMoreThan reports whether another backup lacks all the data that this backup has left out.
+// lacksNoMoreThan reports whether everything that this backup omits is missing from the earlier backup too.
 func (m *Manifest) lacksNoMoreThan(earlier *Manifest) bool {
 	for _, o := range m.Omissions {
 		absent := o.FileSystem != "" && earlier.FileSystem(o.FileSystem) == nil

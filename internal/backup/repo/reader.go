@@ -119,7 +119,7 @@ func (r *reader) fetch(ctx context.Context, slots []slot) (damage error) {
 				err = corrupt("the file is truncated")
 			case n == 1:
 				*s.frame = b
-			default: // A copy does not keep the whole response in memory.
+			default: // Copy the frame, so that it does not keep the whole response in memory.
 				*s.frame = bytes.Clone(b[from:][:s.length])
 			}
 		}

@@ -10,9 +10,9 @@ import (
 // and then the drafts. It selects only backups whose Manifest.Schedule is owner, and reads no clock. With a zero
 // retention, it selects only drafts.
 //
-// Several processes may act on listings of any age, as happens when a node has lost the schedule's lock. They never remove
-// the last good backup, because each selected backup has a later backup that replaces it. A draft may have been committed
-// since the listing, so it needs such a replacement too, unless its process has abandoned it.
+// Several processes may act on outdated listings at once, as happens when a node has lost the schedule's lock. They
+// never remove the last good backup, because each selected backup has a later backup that replaces it. A draft may have
+// been committed since the listing, so it needs such a replacement too, unless its process has abandoned it.
 func Expired(all []Backup, owner string, r schedule.Retention) []string {
 	own := slices.DeleteFunc(slices.Clone(all), func(b Backup) bool { return owner == "" || b.Manifest == nil || b.Manifest.Schedule != owner })
 	covers := func(m, other *Manifest) bool { return m.hasBucketsOf(other) && m.lacksNoMoreThan(other) }
@@ -38,8 +38,8 @@ func Expired(all []Backup, owner string, r schedule.Retention) []string {
 func (b *Backup) IsSound() bool { return b.Complete && b.Manifest != nil && !b.Marked }
 
 // isRetained reports whether a retention keeps the finished backup all[i]. The rules count only the backups that are at
-// least as good as that backup, so damaged and incomplete backups never displace a good one. A damaged backup keeps its place,
-// because one damaged file can affect all backups, and the rest of their content is intact.
+// least as good as that backup, so damaged and incomplete backups never displace a good one. A damaged backup is still
+// retained, because one damaged file can affect all backups, and the rest of their content is intact.
 func isRetained(all []Backup, i int, r schedule.Retention, covers func(m, other *Manifest) bool) bool {
 	var times []int64
 	at := 0

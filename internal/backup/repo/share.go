@@ -74,7 +74,7 @@ func VerifyShare(ctx context.Context, s Store, all []Backup, share Share, parall
 		if !b.Complete || b.Manifest == nil {
 			continue
 		}
-		lostCopy := b.Manifest.Schedule != "" && roots[b.ID+copySuffix] == 0 // Other backups may never have had a copy.
+		lostCopy := b.Manifest.Schedule != "" && roots[b.ID+copySuffix] == 0 // A backup without a schedule may never have had a copy.
 		if lostCopy || share.has(ShareAt(0, 1).place(b.ID)) {
 			if err := repairCopy(ctx, s, b.ID, lostCopy); err != nil {
 				return v.result, err

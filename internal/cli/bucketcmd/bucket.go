@@ -120,7 +120,8 @@ func bucketCreate(a *command.App) *cobra.Command {
 	return c
 }
 
-// warnAboutGrants names the grants on a bucket's name. The bucket has already been created or removed, so a failure is only a warning.
+// warnAboutGrants prints a warning that lists the existing grants for a bucket name. The bucket has already been
+// created or removed, so a failure is only a warning.
 func warnAboutGrants(ctx context.Context, a *command.App, cl *client.Client, name string) {
 	grants, err := account.ReadGrants(ctx, cl.Session(client.SessionOptions{}))
 	if err != nil {

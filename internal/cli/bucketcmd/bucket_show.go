@@ -66,7 +66,7 @@ func PrintBuckets(ctx context.Context, a *command.App, s *client.Session) error 
 		}
 		info := bucketInfo{Bucket: b}
 		switch u, known := usages[b.Name]; {
-		case b.Export != nil: // Counting the files would read the whole tree.
+		case b.Export != nil: // An export shows no usage, because counting its files would read the whole tree.
 		case known:
 			info.Usage = &u
 		case usageErr == nil:

@@ -17,7 +17,7 @@ const minSizeFlag = "erasure-min-size"
 // addMinSize adds --erasure-min-size to a command. The size stays zero unless the flag is given.
 func addMinSize(c *cobra.Command, size *int64) {
 	c.Flags().Var((*display.Size)(size), minSizeFlag, "store objects above this size as shards, from 16KiB to 256KiB; a new bucket has 256KiB, or 16KiB with a wide code such as 8+2")
-	c.Flags().Lookup(minSizeFlag).DefValue = "" // Without the flag, a bucket keeps its size.
+	c.Flags().Lookup(minSizeFlag).DefValue = "" // Show no default, because a bucket keeps its minimum size without the flag.
 }
 
 // checkMinSize validates the value of --erasure-min-size, if the flag was given.

@@ -108,7 +108,7 @@ func outageNotes(p *report.GroupPlan) (notes []string) {
 	return notes
 }
 
-// unitOf returns the word for one position of a quorum.
+// unitOf returns the word that the output uses for one member of a quorum.
 func unitOf(isAutomatic bool) string {
 	if isAutomatic {
 		return "replica"

@@ -70,7 +70,7 @@ seconds, also to existing keys, temporary credentials and logins.
 		}
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
-		text, err := a.ReadText(args[1], 4*iam.MaxPolicy) // The file may have CRLF, and the parser checks the size.
+		text, err := a.ReadText(args[1], 4*iam.MaxPolicy) // Leave room for CRLF line ends. The parser enforces the real limit.
 		if err != nil {
 			return command.Usage(err)
 		}
@@ -208,7 +208,8 @@ func policyShow(a *command.App) *cobra.Command {
 			l.Text = p.Text
 			return a.Print(l, func() error {
 				for line := range strings.Lines(p.Text) {
-					// Line would escape a tab, which JSON permits only as white space.
+					// Replace tabs, which a.Line would escape. This is safe because JSON permits tabs only as white
+					// space.
 					if err := a.Line("%s", strings.ReplaceAll(strings.TrimRight(line, "\r\n"), "\t", "  ")); err != nil {
 						return err
 					}

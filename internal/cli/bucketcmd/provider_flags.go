@@ -96,7 +96,7 @@ func (f *providerFlags) warnAboutNames(a *command.App) {
 	}
 }
 
-// warnAboutAudiences warns about each value of --audience that the tokens of other applications have too.
+// warnAboutAudiences warns about each value of --audience that also appears in the tokens of other applications.
 func (f *providerFlags) warnAboutAudiences(a *command.App, p *openid.Provider) {
 	for _, audience := range f.given.Audiences {
 		if p.IsSharedAudience(audience) {

@@ -54,7 +54,8 @@ func explainAdoption(ctx context.Context, a *command.App, n *node.Node, keyFile 
 	}
 }
 
-// reissueAdvice names everything that is derived from a cluster key or signed with it, and that the cluster does not list.
+// reissueAdvice names the credentials that are derived from a cluster key or signed with it. The cluster has no list of
+// them.
 const reissueAdvice = "give each mount and client a new credential with foci client-credential; " +
 	"share links, temporary credentials and the key pairs of foci access-key derive must be created again too"
 

@@ -12,8 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/operate/declare"
 )
 
-// pathList is the value of the repeatable flag -f. It implements pflag.Value and pflag.SliceValue. The lists of pflag
-// would change the flag's released default from "" to "[]".
+// pathList is the value of the repeatable flag -f. It implements pflag.Value and pflag.SliceValue. pflag's own list
+// types would change the default that the flag has in earlier releases from "" to "[]".
 type pathList []string
 
 func (l *pathList) Type() string          { return "path" }
@@ -29,8 +29,9 @@ func (l *pathList) Replace(paths []string) error {
 
 // readDeclaration reads the files and directories that -f names. A file that is named twice is read once.
 //
-// Subdirectories are not read, because they may hold other clusters' files. A prune would remove the resources of such a file, so
-// readDeclaration then fails if prunes is true, and otherwise warns.
+// Subdirectories are not read, because they may hold other clusters' files. If a subdirectory has a declaration file, a
+// prune would remove that file's resources. readDeclaration therefore fails in that case if prunes is true, and
+// otherwise warns.
 func readDeclaration(a *command.App, paths []string, prunes bool) (*declare.Declaration, error) {
 	if len(paths) == 0 || slices.Contains(paths, "") {
 		return nil, command.Usagef("give the declaration with -f FILE; see foci apply --help")

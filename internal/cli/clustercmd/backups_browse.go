@@ -112,7 +112,7 @@ func (b *browsing) browse(ctx context.Context, from backup.Source) (_ *backup.Br
 func (l location) masters(ctx context.Context, from backup.Source, given *keyring.Masters) (*keyring.Masters, error) {
 	keys, err := l.keys(ctx, backup.Summarize(from).Backup)
 	switch {
-	case foci.KindOf(err) == foci.Corrupt: // Only encrypted objects need the keys, and then name the missing key.
+	case foci.KindOf(err) == foci.Corrupt: // Only encrypted objects need the keys, and their errors name the missing key.
 		return given, nil
 	case err != nil || keys == nil || keys.Masters == nil:
 		return given, err

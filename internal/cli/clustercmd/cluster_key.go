@@ -56,8 +56,8 @@ type keyFile struct {
 	keys []auth.Key
 }
 
-// pendingPath names the file that holds the fingerprint of a new key. The key file alone does not say whether its second key
-// is new or old, so a repeated step could otherwise keep a stolen key, and remove its successor.
+// pendingPath names the file that holds the fingerprint of a new key. The key file alone does not say whether its
+// second key is new or old, so a repeated step could otherwise keep a stolen key, and remove the key that replaces it.
 func (f *keyFile) pendingPath() string { return f.Path + ".pending" }
 
 func (f *keyFile) secondFingerprint() string { return identity.FingerprintKeys(f.keys)[1] + "\n" }

@@ -24,7 +24,7 @@ type diskNames struct {
 	reports map[foci.BackendID]*report.BackendReport
 }
 
-// pathWait keeps a hung node from delaying the output a second time.
+// pathWait is the timeout for fetching the paths. It keeps a hung node from delaying the output a second time.
 const pathWait = 2 * time.Second
 
 // readDiskNames asks the nodes for the paths, because a disk may be mounted elsewhere than the layout says.

@@ -81,7 +81,7 @@ func changeLayout(ctx context.Context, a *command.App, cl *client.Client, s *cha
 	switch {
 	case err != nil && (s.dry || mayAsk):
 		return err
-	case err != nil: // No decision depends on the preview, so only the change itself may fail.
+	case err != nil: // No decision depends on the preview, so ignore its error and try the change.
 		plan = new(manage.LayoutPlan)
 	case s.dry:
 		return printPlan(a, l, plan, "would move")

@@ -143,8 +143,9 @@ func confirmMoreReplicas(ctx context.Context, a *command.App, r *command.Remote,
 	return confirmGrowth(ctx, a, notice, len(plan.From), len(plan.Target), isConfirmed)
 }
 
-// prepareWideDefault shows the tolerance of a wide code, which may be below the present one, and asks for confirmation. If the
-// default replicas have to rise, it gives the existing buckets their present number as a fixed number.
+// prepareWideDefault shows the fault tolerance of a wide code, which may be lower than the present tolerance, and asks
+// for confirmation. If the default number of replicas has to rise, it pins the existing buckets to their present number
+// of replicas.
 func prepareWideDefault(ctx context.Context, a *command.App, r *command.Remote, cl *client.Client, p layout.Placement, isConfirmed, dryRun bool) (err error) {
 	if p.Groups, err = defaultCodeGroups(cl, p); err != nil {
 		return err

@@ -126,7 +126,8 @@ func (p *placementState) progressText() string {
 	return fmt.Sprintf("about %v left to move, %s running", display.Size(p.Progress.BytesLeft), display.Plural(len(p.layout.Moves)+len(p.layout.Changes()), "move"))
 }
 
-// obstacle returns a wait that needs an operator, or nil. Running moves may still end a wait, for example by freeing space.
+// obstacle returns the first reason for waiting that only an operator can resolve, or nil. It returns nil while moves
+// are running, because a move may resolve the problem, for example by freeing space.
 func (p *placementState) obstacle() *manage.HealingWait {
 	isMoving := slices.ContainsFunc(p.layout.Moves, func(m report.MoveReport) bool { return !m.Stuck && m.Why == "" })
 	if isMoving {
@@ -140,7 +141,7 @@ func (p *placementState) obstacle() *manage.HealingWait {
 	return nil
 }
 
-// delays describes the waits and the stuck moves.
+// delays describes the reasons for waiting and the stuck moves.
 func (p *placementState) delays() (texts []string) {
 	for _, w := range p.Waits {
 		if healing.Reason(w.Reason) == healing.Busy {

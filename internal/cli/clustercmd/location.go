@@ -80,8 +80,8 @@ func parseLocation(name string) (place.Location, error) {
 	return l, command.Usage(err)
 }
 
-// withAccess calls do with the means to reach a location. It connects to the cluster if the caller or the location needs
-// the cluster. Otherwise Access.Client is nil.
+// withAccess calls do with everything that is needed to reach a location. It connects to the cluster if the caller or
+// the location needs the cluster. Otherwise Access.Client is nil.
 func (f *locationFlags) withAccess(ctx context.Context, name string, connect bool, patience time.Duration, do func(context.Context, place.Location, place.Access) error) error {
 	at, err := parseLocation(name)
 	if err != nil {
@@ -158,8 +158,8 @@ func refuseDowngrade(ctx context.Context, cl *client.Client, at place.Location) 
 			return err
 		}
 	}
-	// Ignore the error: a cluster that has lost the list must still be able to restore, and the store's operator cannot cause
-	// that loss.
+	// Ignore the error: a cluster that has lost the list must still be able to restore, and the store's operator,
+	// against whom this check protects, cannot make the cluster lose the list.
 	known, _ := backupplan.ReadKnown(ctx, cl.Session(client.SessionOptions{Timeout: knownTimeout}))
 	has := func(kind cryptrepo.Kind) bool {
 		return slices.ContainsFunc(known, func(r backupplan.Repository) bool {

@@ -188,7 +188,7 @@ func (t *task[R]) print(a *command.App, all []inspect.ProcessStatus[[]R], header
 			for _, r := range mergeReports(*p.Is, func(r *R) [2]foci.BackendID { return t.rowOf(t.run(r)) }, t.add) {
 				rows = append(rows, row(p.Name, &r))
 			}
-			if t.names.byDisk() { // A node reports its backends in no order that a user knows.
+			if t.names.byDisk() { // The order in which a node reports its backends means nothing to a user.
 				slices.SortFunc(rows[first:], slices.Compare)
 			}
 		}

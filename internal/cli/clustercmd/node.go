@@ -95,7 +95,8 @@ If the cluster encrypts data, start the node with a copy of the master key file.
 	return c
 }
 
-// dirsFlag collects the values of a repeated flag. It keeps the type and the default of the released flag, which took one value.
+// dirsFlag collects the values of a repeated flag. It keeps the type and the default that the flag had in earlier
+// releases, where it took one value.
 type dirsFlag []string
 
 // String returns the directories.

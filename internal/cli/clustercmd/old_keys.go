@@ -27,10 +27,11 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// This file uses the keys of a lost cluster for its successor. The old cluster key stays in the command's memory:
+// This file carries the keys of a lost cluster over to the cluster that replaces it. The old cluster key stays in the
+// command's memory:
 //
 //  1. The nodes get the master keys as a file.
-//  2. The command opens the key of the stored secrets, and seals that key for the nodes.
+//  2. The command decrypts the key that protects the stored secrets, and encrypts that key again for the nodes.
 //  3. The nodes take over the recovery key, and with it the repositories.
 //  4. The old key endorses the new key. The result waits for foci confirm-restore; see old_keys_confirm.go.
 
@@ -66,7 +67,8 @@ type oldKeys struct {
 func (f *oldKeyFlags) forRestore(ctx context.Context, l *locationFlags, cl *client.Client, at location, from backup.Source) (*oldKeys, error) {
 	var unsealed *cryptrepo.Keys
 	if at.repository != nil && at.repository.Kind == cryptrepo.Encrypted {
-		// The clients have followed every rotation, and the key of an older backup may have been retired after a theft.
+		// Use the keys of the newest backup. The clients have followed every rotation, and the key of an older backup
+		// may have been retired after a theft.
 		id, err := backup.NewestOfCluster(ctx, at.store, backup.Summarize(from).Backup)
 		if err == nil {
 			unsealed, err = at.keys(ctx, id)
@@ -175,14 +177,14 @@ func (k *oldKeys) recoverSecrets(ctx context.Context, s *client.Session, nodes [
 	if err == nil {
 		lost, err = sealing.LostKeys(ctx, s, nodes)
 	}
-	if foci.KindOf(err) == foci.Corrupt { // A repeated restore could not do better, and the objects matter more.
+	if foci.KindOf(err) == foci.Corrupt { // Do not fail. A repeated restore would hit the same damage, and the objects matter more.
 		k.notes = append(k.notes, "the stored secrets cannot be recovered: "+err.Error())
 		err = nil
 	}
 	return isFound, lost, err
 }
 
-// Finish recovers the secrets and the repositories, and holds the old credentials.
+// Finish recovers the secrets and the repositories, and stores the held item for the old credentials.
 func (k *oldKeys) Finish(ctx context.Context) error {
 	s := k.client.Session(client.SessionOptions{})
 	nodes, err := inspect.Nodes(ctx, k.client)

@@ -76,11 +76,13 @@ func (k *oldKeyStep) addFlags(c *cobra.Command) {
 	c.Flags().StringVar(&k.dir, "dir", "", nodeDirUsage)
 }
 
-// exposedKinds lists the items that stay off after a theft of the old key. The thief can open the secrets of users and providers.
-// A job would send new data and keys to a store and a repository whose keys the thief can open too.
+// exposedKinds lists the items that stay off after a theft of the old key. The thief can decrypt the secrets of users
+// and providers. A job would send new data and keys to a store and a repository, and the thief can decrypt the keys of
+// both.
 var exposedKinds = []held.Kind{held.User, held.Provider, held.Logging, held.Job}
 
-// choose completes the choice of a confirmation. Without an answer, the old credentials stay held, so --yes never trusts a key.
+// choose adds the decision about the old key to c. Without an answer, the old credentials stay held, so --yes never
+// trusts a key.
 func (k *oldKeyStep) choose(ctx context.Context, s *client.Session, c *held.Choice, mayAsk bool) error {
 	names := []string{string(held.ClusterKey), held.Item{Kind: held.ClusterKey, Name: oldKeyItem}.String()}
 	isNamed := func(list []string) bool {
@@ -154,7 +156,7 @@ func (k *oldKeyStep) trust(ctx context.Context, cl *client.Client, content []byt
 	if err := node.write(path, old.Succession); err != nil {
 		return err
 	}
-	wait.For(ctx, auth.ReloadInterval) // Success then means that the node has noticed the file.
+	wait.For(ctx, auth.ReloadInterval) // Wait, so that the node has loaded the file before the command reports success.
 	k.a.Message("the old credentials of mounts and clients work again; each renews itself under the new key when it connects")
 	if len(peer.Of(cl).Layout().Nodes) > 1 {
 		k.a.Message("copy %s to the same place on the other machines; until then, an old client must first connect to this machine", path)
@@ -220,7 +222,7 @@ func (k *oldKeyStep) finish(ctx context.Context, cl *client.Client) error {
 	}
 	k.a.Message("the old cluster key may have been stolen, so replace everything that the key has signed or can open:")
 	k.a.Message("%s", reissueAdvice)
-	// Nodes without keys can decrypt nothing, so this lists every secret.
+	// Pass a dummy node without keys. It can decrypt nothing, so the call lists every secret.
 	remedies, err := secretsUnknownTo(ctx, cl, []inspect.NodeStatus{{Node: new(report.NodeReport)}})
 	items, listErr := held.List(ctx, cl.Session(client.SessionOptions{}))
 	for _, it := range items {

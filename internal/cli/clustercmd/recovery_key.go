@@ -48,7 +48,7 @@ func (f *recoveryKeyFlag) load(a *command.App) (*recoverykey.Key, error) {
 }
 
 func loadRecoveryKey(path string) (*recoverykey.Key, error) {
-	if strings.Contains(strings.ToUpper(path), "AGE-SECRET-KEY-") { // Any other error would print the key.
+	if strings.Contains(strings.ToUpper(path), "AGE-SECRET-KEY-") { // The error from loading the file would print the key.
 		return nil, command.Usagef("give the path of a file with the recovery key, not the key itself")
 	}
 	return recoverykey.Load(path)

@@ -96,7 +96,7 @@ func (c *redundancyChange) gatherFacts(ctx context.Context) (s *redundancyFacts,
 	return s, err
 }
 
-// compare continues a sentence with the space and the risks of a choice.
+// compare returns the end of a sentence, which describes the usable space and the risks of a choice.
 func (s *redundancyFacts) compare(c *capacity.Choice) (text string) {
 	if s.IsMeasured() {
 		text = fmt.Sprintf("; the usable space goes from %v to %v", display.Size(s.present.Usable), display.Size(c.Usable))
@@ -163,7 +163,8 @@ func (c *redundancyChoice) row(isPresent bool) []string {
 	return []string{c.Redundancy, display.Size(c.Usable).String(), failures(t.Disks, t.Machines, t.Zones), failures(t.DataDisks, t.DataMachines, t.DataZones), fits}
 }
 
-// show lists the present redundancy, the advised one, and the common ones for which the cluster has enough disks.
+// show lists the present redundancy, the recommended redundancy, and the common choices for which the cluster has
+// enough disks.
 func (s *redundancyFacts) show(a *command.App) error {
 	now := s.present.String()
 	report, line := redundancyReport{Redundancy: now, Suited: now, Choices: []redundancyChoice{reportOf(&s.present)}}, "the default is "+s.present.Describe()
@@ -218,7 +219,7 @@ func (c *redundancyChange) run(ctx context.Context, s *redundancyFacts) error {
 	return c.report("")
 }
 
-// spread makes the trade that foci status offers.
+// spread trades usable space for a higher fault tolerance, as foci status suggests.
 func (c *redundancyChange) spread(ctx context.Context, s *redundancyFacts) error {
 	t := s.Trade()
 	if t == nil {
@@ -240,7 +241,7 @@ func (c *redundancyChange) spread(ctx context.Context, s *redundancyFacts) error
 	return c.report("the data moves in the background; follow it with foci layout placement --wait")
 }
 
-// report prints an effect, or else the default.
+// report prints the effect of a change. If effect is empty, it prints the cluster's default redundancy.
 func (c *redundancyChange) report(effect string) error {
 	now := capacity.RedundancyOf(c.layout().Layout)
 	return c.a.Print(map[string]string{"redundancy": now.String(), "suited": now.String(), "effect": effect}, func() error {

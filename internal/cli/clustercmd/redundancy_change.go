@@ -30,7 +30,7 @@ type redundancyChange struct {
 	to                    capacity.Redundancy
 	isConfirmed, isDryRun bool
 
-	spreads bool // spreads means that the data fits in the space that the best tolerance leaves.
+	spreads bool // spreads reports that the data still fits if it is spread for the best fault tolerance.
 	bar     *command.Bar
 }
 
@@ -103,8 +103,8 @@ func (c *redundancyChange) confirm(ctx context.Context, effect string) error {
 
 // convert changes the defaults and the buckets. It raises the number of replicas after the conversions, which need the room.
 //
-// The buckets that follow the default convert together, and their conversion changes the default code as it begins. A change of
-// the code in place is started for all buckets first, so that the nodes finish even if this command ends.
+// The buckets that follow the default convert together, and their conversion changes the default code as it begins. An
+// in-place change of the code is started for all buckets first, so that the nodes finish even if this command ends.
 func (c *redundancyChange) convert(ctx context.Context) error {
 	c.bar = c.a.PercentBar("converting to " + c.to.Describe())
 	defer c.bar.Done()
@@ -152,8 +152,9 @@ func (c *redundancyChange) convert(ctx context.Context) error {
 	return c.setReplicas(ctx, c.to.Replicas, true)
 }
 
-// expandDefault converts the buckets that follow the default to replicas, if the command asks for replicas. They go directly to
-// the groups that will remain when the default replicas fall, which is allowed only after the default code is off.
+// expandDefault converts the buckets that follow the default to replicas, if the command asks for replicas. The buckets
+// go directly to the groups that will remain after the default number of replicas is lowered. That number can be
+// lowered only after the default code is off.
 func (c *redundancyChange) expandDefault(ctx context.Context) error {
 	l := c.layout()
 	if c.to.IsCoded() || l.SchemeOf(layout.DefaultBucket) == nil {
@@ -172,7 +173,8 @@ func (c *redundancyChange) expandDefault(ctx context.Context) error {
 	return err
 }
 
-// joinDefaultGroups moves the replicated buckets that follow the default to the default groups, if they have ended on other groups.
+// joinDefaultGroups moves the replicated buckets that follow the default to the default groups, if the conversion has
+// left them on other groups.
 func (c *redundancyChange) joinDefaultGroups(ctx context.Context) error {
 	if c.to.IsCoded() || !c.layout().HasDefaultBucket() {
 		return nil
@@ -197,7 +199,7 @@ func (c *redundancyChange) setDefaultCode(ctx context.Context, code string) erro
 
 func (c *redundancyChange) setReplicas(ctx context.Context, n int, bestTolerance bool) error {
 	advance := c.bar.Reach
-	if c.to.IsCoded() { // The buckets are the larger part of the work.
+	if c.to.IsCoded() { // Do not advance the bar, because converting the buckets is most of the work.
 		advance = func(float64) {}
 	}
 	plan, err := c.request(ctx, func(ctx context.Context, o manage.GroupOptions) (*report.GroupPlan, error) {
@@ -258,8 +260,9 @@ func (c *redundancyChange) convertBuckets(ctx context.Context) error {
 	return err
 }
 
-// startBuckets converts one bucket after the other, because each conversion frees the space for the next. Changes of the code in
-// place are only started, and are returned. They need little space, and compaction copies less if they run together.
+// startBuckets converts one bucket after the other, because each conversion frees the space for the next. It only
+// starts the in-place changes of the code, and returns their plans. They need little space, and compaction copies less
+// if they run together.
 func (c *redundancyChange) startBuckets(ctx context.Context) (running []*report.GroupPlan, err error) {
 	buckets, err := c.unconverted(ctx)
 	if err != nil {

@@ -23,7 +23,7 @@ const rebuildPatience = 2 * time.Minute
 func checkShards(ctx context.Context, a *command.App, c *client.Client, s *taskFlags, names diskNames) error {
 	for last, progress := int64(-1), time.Now(); ; {
 		one, cancel := context.WithTimeout(ctx, s.Timeout)
-		nodes, _ := inspect.Nodes(one, c) // A timeout is also reported for each node that it affects.
+		nodes, _ := inspect.Nodes(one, c) // Ignore the error, because each affected node's status reports the timeout too.
 		cancel()
 		if ctx.Err() != nil {
 			return foci.Errorf(foci.Canceled, "the command was stopped: %w", context.Cause(ctx))

@@ -104,7 +104,7 @@ func scrubRun(r *report.ScrubReport) taskRun {
 	return taskRun{backend: r.Backend, requested: r.Asked, ended: r.Ended, errorText: &r.Error}
 }
 
-// addScrub makes a disk look only as well scrubbed as its least scrubbed backend.
+// addScrub adds a backend's report to its disk's sum. The disk shows the progress of its least scrubbed backend.
 func addScrub(sum, r *report.ScrubReport) {
 	if sum.Phase == "idle" || sum.Phase == "" {
 		sum.Phase = cmp.Or(r.Phase, sum.Phase)

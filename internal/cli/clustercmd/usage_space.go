@@ -43,7 +43,7 @@ func (s *bucketShares) add(u client.Usage, diskBytes, trash int64) {
 type diskTotals struct{ live, garbage, history, leftovers, indexes, other int64 }
 
 func sumBackends(nodes []inspect.NodeStatus) (t diskTotals) {
-	used := map[uint64]int64{} // used holds the space of each device that Foci's logs and indexes do not explain.
+	used := map[uint64]int64{} // used holds each device's used space apart from Foci's logs and indexes.
 	isMeasured := map[uint64]bool{}
 	for _, n := range nodes {
 		if n.Node == nil {

@@ -13,7 +13,7 @@ func DurationVar(flags *pflag.FlagSet, p *time.Duration, name string, value time
 	*p = value
 	f := flags.VarPF((*durationFlag)(p), name, "", help)
 	if value == 0 {
-		f.DefValue = "0" // The help text omits this default, but would show "0s".
+		f.DefValue = "0" // pflag omits a default of "0" from the help text, but would show "0s".
 	}
 }
 

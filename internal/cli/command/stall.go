@@ -28,7 +28,7 @@ func (a *App) NewProgressLine() *mpb.Progress {
 	return line
 }
 
-// ExplainStalls prints a message when a long command makes no progress while nodes are down, also if standard error is
+// ExplainStalls prints a message when a long command makes no progress while nodes are down, even if standard error is
 // not a terminal. The result of progress must change whenever the command advances. needs says which steps cannot do
 // without those nodes. ExplainStalls watches until stop is called.
 func (a *App) ExplainStalls(ctx context.Context, c *client.Client, progress func() int64, needs string) (stop func()) {

@@ -79,7 +79,7 @@ func (t *tree) Leave(f *backup.File) error {
 	if err != nil {
 		return t.tolerate(f.Path, local(err))
 	}
-	_ = t.root.Chtimes(f.Below, time.Time{}, f.Info.ModTime()) // The files have caused a warning for the same failure.
+	_ = t.root.Chtimes(f.Below, time.Time{}, f.Info.ModTime()) // If this fails, the files have already caused the same warning.
 	return t.tolerate(f.Path, cmp.Or(t.describe(dir, f), local(dir.Close())))
 }
 

@@ -103,7 +103,7 @@ func (f *file) eachBlock(ctx context.Context, visit func(block []byte, offset in
 	for offset := int64(0); offset < f.size; offset += blockSize {
 		block := buffer[:min(blockSize, f.size-offset)]
 		_, err := io.ReadFull(r, block)
-		if err == io.EOF || err == io.ErrUnexpectedEOF { // Not errors.Is, because a store's failure may wrap these errors.
+		if err == io.EOF || err == io.ErrUnexpectedEOF { // Do not use errors.Is, because a store's failure may wrap these errors.
 			return foci.Errorf(foci.Corrupt, "the backup has fewer than the recorded %d bytes", f.size)
 		}
 		if err := cmp.Or(err, context.Cause(ctx)); err != nil {
@@ -139,7 +139,8 @@ func hasContent(ctx context.Context, root *os.Root, name string, f *file) (bool,
 	return err == nil, err
 }
 
-// publish gives a complete file its name. A link, unlike a rename, never replaces a file that has appeared meanwhile.
+// publish gives a complete file its name. A hard link, unlike a rename, never replaces a file that has appeared
+// meanwhile.
 func (x *extraction) publish(root *os.Root, part, name string) error {
 	if !x.Overwrite && root.Link(part, name) == nil {
 		return nil

@@ -82,7 +82,8 @@ foci destination add. The rule covers the writes that begin after this command h
 // eventAliases maps the short names that mc uses to S3's names.
 var eventAliases = map[string]string{"put": notification.AllCreated, "delete": notification.AllRemoved}
 
-// addRule completes a rule and stores it. If the same rule exists, it keeps its events and becomes an administrator's rule.
+// addRule completes a rule and stores it. If the same rule exists, that rule keeps its undelivered events and becomes
+// an administrator's rule.
 func addRule(ctx context.Context, s *client.Session, bucket, to string, rule *notification.Rule) error {
 	d, err := destination.NewStore(s).Get(ctx, to)
 	if err != nil {

@@ -85,7 +85,8 @@ func (r *Runner) Run(ctx context.Context, l *Spec) error {
 		}
 		return err
 	}
-	// The context keeps the removed nodes, so that its name stays, and so that it matches a remote that lists them.
+	// The saved context includes the removed nodes, so that its name does not change, and so that it still matches a
+	// --remote that lists those nodes.
 	name, contextErr := l.saveContext(l.members())
 	if err := r.event(Event{Kind: Ready, Nodes: nodes, Context: name, ContextErr: contextErr}); err != nil {
 		return err

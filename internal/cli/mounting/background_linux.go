@@ -30,7 +30,7 @@ func Spawn(ctx context.Context, args []string, stderr io.Writer) (ready Ready, e
 	}
 	defer readyIn.Close()
 	cmd := exec.Command(self, args...)
-	cmd.Args[0], cmd.ExtraFiles = "foci", []*os.File{readyOut} // The name must not select a mount helper.
+	cmd.Args[0], cmd.ExtraFiles = "foci", []*os.File{readyOut} // With the name of a mount helper, the child would act as that helper.
 	messages, err := cmd.StderrPipe()
 	if err == nil {
 		err = cmd.Start()

@@ -12,7 +12,7 @@ import (
 const (
 	// forcePatience is how long foci umount --force waits for a response before the connection is aborted.
 	forcePatience = 5 * time.Second
-	// forceSignal precedes SIGTERM, and asks the mount process to free its callers even if that loses changes made
+	// forceSignal precedes SIGTERM, and asks the mount process to unblock its callers even if that loses changes made
 	// through mmap.
 	forceSignal = syscall.SIGUSR1
 )

@@ -12,8 +12,8 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// valueOptions maps each fstab option that has a value to the flag of foci mount. The context's option
-// has a prefix because mount(8) takes context= for an SELinux option, and does not pass it on.
+// valueOptions maps each fstab option that has a value to the flag of foci mount. The option that selects a Foci
+// context has a prefix, because mount(8) takes context= for an SELinux option, and does not pass it on.
 var valueOptions = map[string]string{
 	"foci_context": "context", "remote": "remote", "cluster": "cluster", "credential": "credential", "tables": "tables",
 	"sniff": "sniff", "timeout": "timeout", "stall": "stall", "resends": "resends", "forward": "forward",

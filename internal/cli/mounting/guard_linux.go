@@ -17,11 +17,11 @@ const (
 
 // guard is a child process that aborts the FUSE connection when the mount process dies.
 //
-// The kernel aborts a connection by itself when the last thread of the mount process has exited. But a thread
-// that invalidates the kernel's cache waits for the requests that have locked the same pages or directory, and on
-// many kernels SIGKILL does not end this wait. No thread is left to respond to these requests, so the process and its
-// callers would hang forever. For the same reason, the guard cannot wait for the end of the process or of a pipe. It
-// uses the parent death signal, which the kernel sends as soon as the thread that started the guard exits.
+// The kernel aborts a connection by itself when the last thread of the mount process has exited. But a thread that
+// invalidates the kernel's cache waits for the requests that have locked the same pages or directory, and on many
+// kernels SIGKILL does not end this wait. No thread is left to respond to these requests, so the process and its
+// callers would hang forever. For the same reason, the guard cannot wait for the process to exit or for a pipe to
+// close. It uses the parent death signal, which the kernel sends as soon as the thread that started the guard exits.
 type guard struct {
 	abortFile *os.File
 	cmd       *exec.Cmd

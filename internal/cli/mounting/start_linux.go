@@ -154,7 +154,7 @@ func (m *Mount) serve() (err error) {
 }
 
 // guardMount starts the guard. It must run before the FUSE server starts, because go-fuse then opens a file in the
-// mount, and a process that is killed during its own request cannot exit.
+// mount, and a process that is killed while it waits for its own mount cannot exit.
 func (m *Mount) guardMount() {
 	hideDeviceFromChildren()
 	table, err := readMountTable()

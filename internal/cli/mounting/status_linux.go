@@ -61,7 +61,7 @@ func serveStatus(device string, log *slog.Logger) *statusServer {
 
 // listen runs serve on a new goroutine for each connection of root or of this process's user.
 func listen(address *net.UnixAddr, serve func(*net.UnixConn)) (*net.UnixListener, error) {
-	// The kernel reuses a device number at once, perhaps before the previous mount has noticed its end.
+	// The kernel reuses a device number at once, so the process of the previous mount may still hold the address.
 	for start := time.Now(); ; time.Sleep(20 * time.Millisecond) {
 		l, err := net.ListenUnix("unix", address)
 		if err == nil {

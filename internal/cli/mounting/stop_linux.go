@@ -103,7 +103,7 @@ func (m *Mount) remove(ctx context.Context) error {
 		table, inUse, err = m.listed()
 	}
 	if inUse && abortMount(table.at(m.cfg.Dir)) != nil {
-		err = removeMount(m.cfg.Dir, true) // The calls fail when the session has ended.
+		err = removeMount(m.cfg.Dir, true) // The remaining calls fail once the session has ended.
 	}
 	if m.guard != nil {
 		err = errors.Join(err, m.guard.stop())
