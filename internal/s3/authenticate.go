@@ -20,7 +20,7 @@ func (c *call) parseClaim() (*sigv4.Claim, error) {
 	}
 	bucket, hosted := c.hostBucket()
 	if hosted && bucket == "" {
-		return nil, s3err.InvalidBucketName // The signature would be that of a path-style request.
+		return nil, s3err.InvalidBucketName // With an empty bucket, the signature would be verified as if the request were path-style.
 	}
 	return sigv4.ParseV2(c.req.HTTP, c.req.Query, bucket, c.req.Now())
 }

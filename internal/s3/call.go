@@ -23,8 +23,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		r = s.cfg.Begin(r)
 	}
 	if r.ContentLength == 0 && r.Header.Get("Expect") != "" {
-		// Package http sends 100 Continue only if there is a body. Without it, botocore misparses
-		// the response to its next request and waits for that response to end.
+		// Package http sends 100 Continue only if there is a body. Without a 100 Continue, botocore misparses the
+		// response to its next request and waits for that response to end.
 		w.WriteHeader(http.StatusContinue)
 	}
 	c := s.newCall(request.New(w, r))
@@ -77,7 +77,7 @@ func (c *call) serve() error {
 // serveS3 passes the request to a website or to the S3 API, according to its host.
 func (c *call) serveS3() error {
 	if c.req.Sent.TLS == nil && c.server.RequiresHTTPS() {
-		if !c.server.cfg.Ready() { // The layout may allow plain HTTP, so the client should try again.
+		if !c.server.cfg.Ready() { // The layout has not arrived yet and may allow plain HTTP, so the client should try again.
 			return errNoLayout
 		}
 		return errPlainHTTP
@@ -224,7 +224,7 @@ func (c *call) serveSTS() (err error) {
 // mayReadDocument reports whether the operation may decode its body as XML or JSON.
 func (c *call) mayReadDocument() bool {
 	switch c.req.Op.Name {
-	case "PutObject", "UploadPart", "CopyObject", "UploadPartCopy": // These are admitted by the size of their content.
+	case "PutObject", "UploadPart", "CopyObject", "UploadPartCopy": // These operations are admitted by the size of their content.
 		return false
 	}
 	return c.req.HTTP.Method == http.MethodPut || c.req.HTTP.Method == http.MethodPost

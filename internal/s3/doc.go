@@ -22,8 +22,7 @@
 // Content is streamed. A request holds at most 16 MiB in memory (a copy 32 MiB), and package limit
 // admits a request before its body is read.
 //
-// A Server runs one goroutine that accepts connections, two for periodic tasks, and up to 1,024 that
-// clean up after uploads, four at a time. Package net/http adds one per connection, and each
-// copy adds one that sends keep-alive bytes. This package
-// has no locks of its own.
+// A Server runs one goroutine that accepts connections, up to four for periodic tasks, and up to 1,024 that clean up
+// after uploads, four at a time. Package net/http adds one per connection, and each copy adds one that sends keep-alive
+// bytes. This package has no locks of its own.
 package s3

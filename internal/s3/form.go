@@ -38,7 +38,7 @@ func (c *call) postObject() error {
 		return c.acceptForm(file, &sigv4.Policy{Max: -1}, fields)
 	}
 	if !account.IsSession(p.Claim.AccessKey) {
-		p.Claim.Token = "" // A form of a permanent key may have any field that its policy allows.
+		p.Claim.Token = "" // For a permanent key, the token is an ordinary form field that the policy may allow.
 	}
 	if err := c.find(p.Claim); err != nil {
 		c.req.Refused = true

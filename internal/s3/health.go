@@ -30,8 +30,8 @@ func (s *Server) isReady(context.Context) bool {
 	return s.cfg.Ready() && (s.cfg.Unready == nil || s.cfg.Unready() == "")
 }
 
-// servesRequests also accepts an unready node that can read from a quorum. Applications wait for MinIO's checks
-// before they start, and must not wait because one disk of a server has failed.
+// servesRequests is like isReady, but also accepts an unready node that can read from a quorum. Applications wait for
+// MinIO's checks before they start, and must not wait because one disk of a server has failed.
 func (s *Server) servesRequests(ctx context.Context) bool {
 	if s.isReady(ctx) {
 		return true
@@ -66,8 +66,9 @@ func (c *call) healthCheck() func(*Server, context.Context) bool {
 
 // serveHealth responds to a health check with only a status. A check needs neither HTTPS nor the headers of a proxy.
 //
-// The path may also name a public object or bucket, whose readers must not get an empty response instead. If the
-// bucket exists, the check therefore replaces only a failure of the S3 request.
+// The path may also name a public object or bucket, whose readers must not get an empty response instead. If the bucket
+// exists, serveHealth therefore serves the S3 request first, and responds with the health status only if that request
+// fails.
 func (c *call) serveHealth(check func(*Server, context.Context) bool) error {
 	ctx := c.req.Context()
 	if c.pathNamesBucket() {

@@ -24,7 +24,7 @@ func (c *call) serveSite(bucket string) error {
 	if origin := c.req.HTTP.Header.Get("Origin"); origin != "" {
 		bucketCORS(c).AddHeaders(origin)
 	}
-	if err := c.throttle(); err != nil { // The request is refunded if the site denies it without an error document.
+	if err := c.throttle(); err != nil { // The charge is refunded if the site denies the request without an error document.
 		return err
 	}
 	return c.site.Serve()

@@ -24,7 +24,7 @@ func (c *call) throttle() (err error) {
 }
 
 // sourceBucket returns the other bucket from which a copy reads, or "". It returns "" for a source that the client may
-// not read, so that a stranger cannot use up that bucket's allowance. The handler refuses such a copy.
+// not read, so that an unauthorized client cannot use up that bucket's allowance. The handler refuses such a copy.
 func (c *call) sourceBucket() string {
 	if c.req.Op.Name != "CopyObject" && c.req.Op.Name != "UploadPartCopy" {
 		return ""

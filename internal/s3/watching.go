@@ -20,10 +20,10 @@ const (
 	maxWatchedReason = 2048
 )
 
-// Watchers returns the watches of foci requests on this gateway.
+// Watchers returns the watches that the command "foci requests" has started on this gateway.
 func (s *Server) Watchers() *livetrace.Hub { return &s.watchers }
 
-// tellWatchers passes a finished request to the watches of foci requests. err is the request's result.
+// tellWatchers passes a finished request to the watches of the command "foci requests". err is the request's result.
 func (c *call) tellWatchers(began time.Time, err error) {
 	r := &c.req
 	if !r.Watched {

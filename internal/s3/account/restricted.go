@@ -7,13 +7,14 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
-// Restrictions are stored in two encodings, which releases before 0.6.0 could neither use nor drop. Stored records depend
-// on both encodings, and a reader that ignored them would widen access:
+// Restrictions are stored in two encodings that releases before 0.6.0 cannot parse, so those releases can neither use a
+// restricted record nor drop its restrictions. Stored records depend on both encodings, and a reader that ignored them
+// would widen access:
 //
 //   - In the record of a disabled user, or of a user or role with a policy, the field "name" holds an object instead of a string.
 //   - A key's policies are a part of the text of its rights.
 
-// storedName returns the value of the field name in the record of a user or a role.
+// storedName returns the value of the field "name" in the record of a user or a role.
 func storedName(name string, restricted bool) any {
 	if restricted {
 		return map[string]string{"restricted": name}

@@ -140,7 +140,8 @@ func (s Roles) add(ctx context.Context, r Role, takeOver bool) error {
 		return err
 	}
 	exists := r.fail(foci.PreconditionFailed, "the role already exists", "change it with foci role set "+r.Name)
-	// The role is read before the marker, which Remove writes first, so a concurrent removal cannot hide both.
+	// Read the role before the removal marker. Remove writes the marker before it deletes the role, so even during a
+	// concurrent removal, at least one of the two reads finds its record.
 	switch _, err := s.Get(ctx, r.Name); {
 	case err == nil, foci.KindOf(err) == foci.Corrupt:
 		return exists
@@ -155,7 +156,7 @@ func (s Roles) add(ctx context.Context, r Role, takeOver bool) error {
 			return errRemovedName("role", r.Name)
 		}
 	}
-	if err := dropLimit(ctx, s.Session, RoleLimits, r.Name); err != nil { // Release 0.5.0 left the limit of a removed role.
+	if err := dropLimit(ctx, s.Session, RoleLimits, r.Name); err != nil { // Release 0.5.0 left a removed role's rate limit behind.
 		return err
 	}
 	_, err = s.table().Put(ctx, r.Name, record, foci.Version{})
@@ -260,6 +261,6 @@ func (s Roles) Remove(ctx context.Context, name string) error {
 	if err := s.table().Delete(ctx, name); err != nil {
 		return err
 	}
-	_ = dropLimit(ctx, s.Session, RoleLimits, name) // Adding the role again removes a limit that is left.
+	_ = dropLimit(ctx, s.Session, RoleLimits, name) // If this fails, adding the role again removes the leftover limit.
 	return nil
 }

@@ -9,8 +9,9 @@ import (
 // DefaultGrace is how long a replaced secret stays valid, unless the administrator chooses another period.
 const DefaultGrace = 24 * time.Hour
 
-// implicitGrace is how long a previous secret outlasts its rotation if the record has no end for that secret. Releases
-// up to 0.8.0 wrote such records. The period counts from the rotation, so that a restore cannot start it again.
+// implicitGrace is how long a previous secret stays valid after its rotation if the record has no expiry for that
+// secret. Releases up to 0.8.0 wrote such records. The period counts from the rotation, so that a restore cannot start
+// it again.
 const implicitGrace = 30 * 24 * time.Hour
 
 // Rotation says what happens to a user's existing keys when the user gets a new secret. The zero value ends the
@@ -38,8 +39,8 @@ func (u Users) renew(ctx context.Context, user *User, secret string, r Rotation,
 	if err != nil {
 		return err
 	}
-	// A keyring belongs to the user only if the new secret is one of its anchors. A single write therefore revokes
-	// all keys, including a key that a thief is adding at this moment.
+	// A keyring belongs to the user only if the new secret is one of its anchors. RevokeAll skips the anchoring, so the
+	// single write of the user's record revokes all keys, including a key that a thief is adding at this moment.
 	if !r.RevokeAll {
 		if err := u.anchorKeys(ctx, user, sealed); err != nil {
 			return err
@@ -60,7 +61,7 @@ func (u Users) renew(ctx context.Context, user *User, secret string, r Rotation,
 	return nil
 }
 
-// PreviousUntil returns the end of the user's previous secret, or zero if the user has no previous secret that is
+// PreviousUntil returns the expiry of the user's previous secret, or zero if the user has no previous secret that is
 // valid at the given time.
 func (user *User) PreviousUntil(now time.Time) time.Time {
 	if len(user.Secrets) < 2 {

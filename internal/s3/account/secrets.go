@@ -32,7 +32,8 @@ func (b *Directory) userClient(ctx context.Context, user *User, now time.Time) (
 	}
 	c := &Client{Name: user.Name, Rights: r, named: r.Named(), Identity: Identity{User: user.Name, Secret: secrets[0].fingerprint}, stored: true}
 	c.setSecrets(secrets)
-	// The client is cached. Cached user groups would make a change of a user group take longer than a change of the user.
+	// The resulting client is cached, so bypass the cache for its user groups. Otherwise a change of a user group would
+	// take longer to apply than a change of the user.
 	return c, resolver{Directory: b, now: now, fresh: true}.restrict(ctx, c, user)
 }
 

@@ -25,7 +25,8 @@ import (
 // MaxUserGroups limits the user groups of one user.
 const MaxUserGroups = 64
 
-// UserGroup gives identity policies to its members. It has no rights of its own, so it never makes an administrator.
+// UserGroup gives identity policies to its members. It has no rights of its own, so membership never makes a user an
+// administrator.
 type UserGroup struct {
 	Name     string   `json:"-"`
 	Policies []string `json:"policies,omitempty"`
@@ -182,7 +183,7 @@ func (s UserGroups) update(ctx context.Context, name string, change func(*UserGr
 
 // write stores a user group if the record still has g.Version. attached holds the policies of that version.
 func (s UserGroups) write(ctx context.Context, g *UserGroup, attached []string) (err error) {
-	if g.Version.IsZero() { // A new user group revokes nothing, so it must not use the room that a full disk keeps for revocations.
+	if g.Version.IsZero() { // A new user group revokes nothing, so it must not use the space that a full disk reserves for revocations.
 		s.Session = peer.With(s.Session, peer.Options{Ordinary: true})
 	}
 	if g.Policies, err = Policies(s).checkAttached(ctx, g.Policies, attached); err != nil {

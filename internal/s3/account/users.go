@@ -33,7 +33,7 @@ type User struct {
 	Name    string   `json:"name"`
 	Rights  string   `json:"rights"`
 	Secrets []Secret `json:"secrets"` // Secrets holds the current secret, and then any previous secrets. It is empty if the user was removed.
-	// PreviousEnd is the end of all previous secrets. Use [User.ValidSecrets] to authenticate.
+	// PreviousEnd is when all previous secrets expire. Use [User.ValidSecrets] to authenticate.
 	PreviousEnd time.Time `json:"previous_end,omitzero"`
 	// Origin keeps the result of [Users.Origin] when a secret is replaced.
 	Origin string `json:"origin,omitempty"`
@@ -216,7 +216,7 @@ func (u Users) Remove(ctx context.Context, name string) error {
 	if err := u.write(ctx, &User{Name: user.Name}, version); err != nil {
 		return err
 	}
-	_ = dropLimit(ctx, u.Session, reserved.UserLimits, name) // Adding the user again removes a limit that is left.
+	_ = dropLimit(ctx, u.Session, reserved.UserLimits, name) // If this fails, adding the user again removes the leftover limit.
 	_ = job.Store{Session: u.Session}.EndOwner(ctx, name)    // Adding the user again repeats this step.
 	if unreadable == nil && !ring.version.IsZero() {
 		ring.Keys = nil
@@ -239,7 +239,8 @@ func (u Users) After(ctx context.Context, name string) iter.Seq2[*User, error] {
 	return u.after(ctx, name, nil)
 }
 
-// UserCache spares repeated listings the reads of unchanged users. It never gives an outdated result; see [table.Cache].
+// UserCache lets a repeated listing skip the reads of unchanged users. It never gives an outdated result; see
+// [table.Cache].
 type UserCache = table.Cache[userRecord]
 
 func (u Users) after(ctx context.Context, name string, cache *UserCache) iter.Seq2[*User, error] {

@@ -54,7 +54,7 @@ func Create(ctx context.Context, cl *client.Client, name string, c *Creation) er
 	if c.isOrdinary(peer.Of(cl).Layout(), name) {
 		return createOrdinary(ctx, cl, name, c.BucketOptions)
 	}
-	// The keepers cannot refuse an ordinary bucket, because it has no entry.
+	// Check the marker here. An existing ordinary bucket has no layout entry, so the keepers would not refuse its name.
 	if _, err := cl.Session(client.SessionOptions{}).Stat(ctx, reserved.Name(reserved.Marker, name)); err == nil && !cl.HasBucket(name) {
 		return errExists(name)
 	}

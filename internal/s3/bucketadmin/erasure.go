@@ -83,7 +83,7 @@ func useDefaultPlacement(l *layout.Snapshot, o *client.BucketOptions) {
 func ApplyDefaults(ctx context.Context, cl *client.Client, name, why string) (tried bool, err error) {
 	l, o := peer.Of(cl).Layout(), client.BucketOptions{Why: why, AcceptLowerRedundancy: true}
 	_, isListed := l.Buckets[name]
-	mayLoseEntry := !isListed || slices.Contains(l.Dropping, name) // The marker prevents later drops, but a running drop may have missed it.
+	mayLoseEntry := !isListed || slices.Contains(l.Dropping, name) // The marker keeps the entry from being dropped later, but a drop in progress may have missed the marker.
 	if !l.InheritsPlacement(name) && !(l.IsDefaultOutdated() && mayLoseEntry) {
 		return false, nil
 	}
@@ -109,14 +109,14 @@ func convert(ctx context.Context, cl *client.Client, name string, o client.Bucke
 	useDefaultPlacement(l, &o)
 	options := manage.GroupOptions{AcceptLowerRedundancy: true, Why: o.Why}
 	left := l.TargetOf(name)
-	isSafe := !left.IsCoded() && slices.Equal(left.Groups, l.TargetOf("").Groups) // The default replicas may serve in the meantime.
+	isSafe := !left.IsCoded() && slices.Equal(left.Groups, l.TargetOf("").Groups) // The bucket may use the default replicas until the conversion ends.
 	await := func(plan *report.GroupPlan, err error) error {
 		if err != nil || isSafe {
 			return err
 		}
 		return manage.WaitForGroups(ctx, cl, plan, nil)
 	}
-	if left.IsCoded() && o.Replicas == 0 { // The bucket is empty, so the way through replicas is free, and allows any groups.
+	if left.IsCoded() && o.Replicas == 0 { // The bucket is empty, so converting to replicas first costs nothing, and allows any groups afterwards.
 		if err := await(manage.SetErasure(ctx, cl, name, client.ErasureOff, nil, options)); err != nil {
 			return err
 		}

@@ -18,8 +18,8 @@ import (
 type AuthorizeFunc func(ctx context.Context, operation string) error
 
 // Permissions reads and changes the policy and the public access block of one bucket for one caller. Each method
-// authorizes the S3 operation that it stands for, and applies that operation's checks. It fails with NotFound if the
-// bucket does not exist.
+// authorizes the S3 operation that it corresponds to, and applies that operation's checks. It fails with NotFound if
+// the bucket does not exist.
 //
 // A change takes the version that the caller has read, and fails with PreconditionFailed if the setting has another
 // version. The zero version stands for a missing setting. A nil version replaces the setting in any state, as S3 does.
@@ -82,13 +82,13 @@ func (p Permissions) apply(ctx context.Context, operation string, d *catalog.Doc
 	return p.translate(p.catalog.Apply(ctx, catalog.Edit{By: p.editor, Operation: operation, Bucket: p.bucket, Document: d, Text: text, Was: was}))
 }
 
-// Policy stands for GetBucketPolicy. The text is empty if the bucket has no policy.
+// Policy corresponds to GetBucketPolicy. The text is empty if the bucket has no policy.
 func (p Permissions) Policy(ctx context.Context) (string, foci.Version, error) {
 	text, version, err := p.read(ctx, "GetBucketPolicy", catalog.Policy)
 	return string(text), version, err
 }
 
-// SetPolicy stands for PutBucketPolicy. An error in the text has the kind Invalid, and wraps an [iam.Problem].
+// SetPolicy corresponds to PutBucketPolicy. An error in the text has the kind Invalid, and wraps an [iam.Problem].
 func (p Permissions) SetPolicy(ctx context.Context, text []byte, was *foci.Version) error {
 	if err := p.Check(ctx, "PutBucketPolicy"); err != nil {
 		return err
@@ -104,7 +104,7 @@ func (p Permissions) SetPolicy(ctx context.Context, text []byte, was *foci.Versi
 	return p.apply(ctx, "PutBucketPolicy", catalog.Policy, catalog.Policy.Trim(text), was)
 }
 
-// RemovePolicy stands for DeleteBucketPolicy.
+// RemovePolicy corresponds to DeleteBucketPolicy.
 func (p Permissions) RemovePolicy(ctx context.Context, was *foci.Version) error {
 	if err := p.Check(ctx, "DeleteBucketPolicy"); err != nil {
 		return err
@@ -112,7 +112,7 @@ func (p Permissions) RemovePolicy(ctx context.Context, was *foci.Version) error 
 	return p.apply(ctx, "DeleteBucketPolicy", catalog.Policy, nil, was)
 }
 
-// HasPublicPolicy stands for GetBucketPolicyStatus. It ignores the public access block.
+// HasPublicPolicy corresponds to GetBucketPolicyStatus. It ignores the public access block.
 func (p Permissions) HasPublicPolicy(ctx context.Context) (bool, error) {
 	if err := p.Check(ctx, "GetBucketPolicyStatus"); err != nil {
 		return false, err
@@ -122,7 +122,7 @@ func (p Permissions) HasPublicPolicy(ctx context.Context) (bool, error) {
 	return policy != nil && policy.Public(), err
 }
 
-// HasPublicACL stands for GetBucketAcl. It reports whether a grant to everybody is in force.
+// HasPublicACL corresponds to GetBucketAcl. It reports whether a grant to everybody is in force.
 func (p Permissions) HasPublicACL(ctx context.Context) (bool, error) {
 	if err := p.Check(ctx, "GetBucketAcl"); err != nil {
 		return false, err
@@ -132,7 +132,7 @@ func (p Permissions) HasPublicACL(ctx context.Context) (bool, error) {
 	return acl.Public(), err
 }
 
-// PublicAccessBlock stands for GetPublicAccessBlock. A missing setting blocks nothing.
+// PublicAccessBlock corresponds to GetPublicAccessBlock. A missing setting blocks nothing.
 func (p Permissions) PublicAccessBlock(ctx context.Context) (iam.PublicAccessBlock, foci.Version, error) {
 	text, version, err := p.read(ctx, "GetPublicAccessBlock", catalog.PublicAccessBlock)
 	if err != nil || text == nil {
@@ -142,7 +142,7 @@ func (p Permissions) PublicAccessBlock(ctx context.Context) (iam.PublicAccessBlo
 	return block, version, err
 }
 
-// SetPublicAccessBlock stands for PutPublicAccessBlock.
+// SetPublicAccessBlock corresponds to PutPublicAccessBlock.
 func (p Permissions) SetPublicAccessBlock(ctx context.Context, block iam.PublicAccessBlock, was *foci.Version) error {
 	if err := p.Check(ctx, "PutPublicAccessBlock"); err != nil {
 		return err

@@ -37,7 +37,7 @@ type policyDocument struct {
 // variablesVersion is the version of the policy language in which a resource can escape special characters.
 const variablesVersion = "2012-10-17"
 
-// PublicFolders stands for GetBucketPolicy.
+// PublicFolders corresponds to GetBucketPolicy.
 func (p Permissions) PublicFolders(ctx context.Context) (*PublicFolders, error) {
 	text, version, err := p.read(ctx, "GetBucketPolicy", catalog.Policy)
 	if err != nil {
@@ -151,7 +151,7 @@ func (f *PublicFolders) CheckAdd(prefix string) error {
 	return nil
 }
 
-// Add adds the statement for a folder, unless the policy has that statement. It stands for PutBucketPolicy.
+// Add adds the statement for a folder, unless the policy has that statement. It corresponds to PutBucketPolicy.
 func (f *PublicFolders) Add(ctx context.Context, prefix string) error {
 	if err := f.CheckAdd(prefix); err != nil || slices.Contains(f.All(), asFolder(prefix)) {
 		return err
@@ -164,7 +164,8 @@ func (f *PublicFolders) Add(ctx context.Context, prefix string) error {
 	return f.save(ctx, append(slices.Clone(f.policy.Statement), statement))
 }
 
-// Remove removes the statement for a folder. It stands for PutBucketPolicy, or for DeleteBucketPolicy if no statement remains.
+// Remove removes the statement for a folder. It corresponds to PutBucketPolicy, or to DeleteBucketPolicy if no
+// statement remains.
 func (f *PublicFolders) Remove(ctx context.Context, prefix string) error {
 	rest := slices.DeleteFunc(slices.Clone(f.policy.Statement), func(s json.RawMessage) bool {
 		folder, ok := f.folderOf(s)

@@ -74,7 +74,8 @@ func (h Handlers) Create() error {
 	return h.answerCreated()
 }
 
-// authorizeSettings fails if the new bucket would get a setting that the credentials could not give it afterwards.
+// authorizeSettings fails if the request gives the new bucket a setting that the client would not be allowed to set in
+// a separate call.
 func (h Handlers) authorizeSettings(tags url.Values, acl iam.ACL) error {
 	header := h.Req.HTTP.Header
 	owns, locked := header.Get("X-Amz-Object-Ownership"), strings.EqualFold(header.Get(objlock.BucketHeader), "true")

@@ -70,8 +70,8 @@ func (h Settings) masterKey(d *s3xml.DefaultEncryption) (string, error) {
 	return key, h.Catalog.RequireMasterKey(h.Req.Context(), key, d.SSEAlgorithm == s3xml.KMS)
 }
 
-// checkRestricted fails if the client is a restricted key, and the rule neither adds the first default nor repeats the
-// bucket's rule.
+// checkRestricted fails if the client is a restricted key, unless the rule adds the bucket's first default encryption
+// or repeats the bucket's current rule.
 func (h Settings) checkRestricted(rule s3xml.EncryptionRule) error {
 	if !h.Req.Client.Restricted() {
 		return nil

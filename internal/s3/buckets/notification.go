@@ -55,8 +55,8 @@ func (h Notifications) Put() error {
 		rules = append(rules, notification.Rule{ID: q.ID, ARN: q.ARN, Events: q.Events, Prefix: q.Filter.Value("prefix"), Suffix: q.Filter.Value("suffix")})
 	}
 	if len(rules) > 0 {
-		// Events reveal keys, so the user must be allowed to list the whole bucket. A prefix or a delimiter in this request's
-		// query must not satisfy a policy that allows only such listings.
+		// Events reveal keys, so the user must be allowed to list the whole bucket. A prefix or a delimiter in this
+		// request's query must not satisfy a policy that allows only listings with that prefix or delimiter.
 		req.Query = nil
 		if err := h.Access.May(rights.Read, "ListObjects", "", req.Bucket, ""); err != nil {
 			return err

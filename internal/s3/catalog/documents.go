@@ -94,7 +94,7 @@ var Encryption = &Document{Prefix: reserved.Encryption, Parse: func(_ string, te
 	return old.BlocksCustomerKeys() && !next.BlocksCustomerKeys()
 })}
 
-// weakensIf returns a value for Document.weakening. The function drops gets the zero value for a missing setting.
+// weakensIf returns a value for Document.weakening. The drops callback receives the zero value for a missing setting.
 func weakensIf[T any](change string, drops func(next, old T) bool) func(old, next any) string {
 	return func(old, next any) string {
 		from, _ := old.(T)

@@ -29,8 +29,9 @@ func (c *Catalog) IsFileSystem(bucket string) bool {
 	return l != nil && l.Buckets[bucket].FileSystem
 }
 
-// Route calls exported if the bucket is an export, and stored otherwise. Either call may update the layout. If the bucket
-// then turns out to have another definition, Route starts again, unless stored has succeeded.
+// Route calls the exported callback if the bucket is an export, and the stored callback otherwise. Either callback may
+// update the layout. If the bucket's export definition has then changed, Route starts again, unless the stored callback
+// has succeeded.
 func (c *Catalog) Route(bucket string, stored func() error, exported func(client.Export) error) (err error) {
 	if c.exports == nil {
 		return stored()

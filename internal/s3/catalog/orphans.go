@@ -10,10 +10,10 @@ import (
 	"github.com/foci-store/foci/internal/s3/restoring"
 )
 
-// TidySettings handles the settings that release 0.3.0 stored for buckets without a marker. If the
-// bucket exists, it gets a marker, so that it keeps its settings when it becomes empty. Otherwise the
-// setting is removed, so that a bucket which an object creates later does not inherit the setting.
-// TidySettings fails with Busy during a restore.
+// TidySettings handles the settings that release 0.3.0 stored for buckets without a marker. If the bucket exists, it
+// gets a marker, so that it keeps its settings when it becomes empty. Otherwise the setting is removed, so that a
+// bucket that is later created implicitly by a put does not inherit the setting. TidySettings fails with Busy during a
+// restore.
 func (c *Catalog) TidySettings(ctx context.Context) error {
 	for _, prefix := range reserved.Settings {
 		for item, err := range c.session.List(ctx, reserved.Bucket, client.ListOptions{Prefix: prefix}) {

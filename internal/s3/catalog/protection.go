@@ -44,9 +44,9 @@ type Administrator struct{ Editor }
 // IsAdmin implements [Editor]. No other method is called for an administrator.
 func (Administrator) IsAdmin() bool { return true }
 
-// Permit fails unless an editor may weaken a protection. The argument setBy names the user who has set the protection. The
-// argument privilege is the result of [Editor.MayWeaken]. Permit reports whether the editor may make the change only because
-// the protection is its own.
+// Permit fails unless an editor may weaken a protection. The argument setBy names the user who has set the protection.
+// The argument privilege is the result of [Editor.MayWeaken]. Permit reports whether the editor may make the change
+// only because the editor has set the protection itself.
 func (c *Catalog) Permit(ctx context.Context, e Editor, bucket, setBy string, privilege error) (isOwn bool, err error) {
 	if !errors.Is(privilege, s3err.AccessDenied) || !owns(e, setBy) {
 		return false, privilege
@@ -115,7 +115,7 @@ func (c *Catalog) CheckSettings(ctx context.Context, e Editor, bucket string, s 
 	return o, nil
 }
 
-// settingChange is the part of a change that one S3 operation stands for.
+// settingChange is the part of a change that corresponds to one S3 operation.
 type settingChange struct {
 	operation string
 	layout.BucketChange

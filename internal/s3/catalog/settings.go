@@ -88,7 +88,7 @@ func (c *Catalog) store(ctx context.Context, bucket string, d *Document, text []
 	_, err := c.session.Put(ctx, d.record(bucket), bytes.NewReader(text), int64(len(text)), o)
 	c.settings.Forget(d.Prefix + bucket)
 	if err == nil && d == Lifecycle {
-		_ = job.Store{Session: c.session}.SetLifecycle(ctx, true) // The rules are stored. Each gateway repeats this call hourly, and logs a failure.
+		_ = job.Store{Session: c.session}.SetLifecycle(ctx, true) // The error is ignored: the rules are stored, and each gateway repeats this call hourly and logs a failure.
 	}
 	return err
 }

@@ -67,8 +67,8 @@ func (c *Catalog) lookUpStored(ctx context.Context, n foci.Name, text string) (c
 	return objmeta.VersionInfo(n.Bucket, &v), err
 }
 
-// ErrOtherVersion is the result of a read that found a null version by the ID that the store uses
-// for it. S3 clients know such a version only as "null".
+// ErrOtherVersion is the error of a read that selected a null version by the store's internal ID for that version. S3
+// clients know such a version only as "null".
 var ErrOtherVersion = foci.Errorf(foci.NotFound, "no version has this ID")
 
 // errDeleteMarker returns the error of a read that found the delete marker v.

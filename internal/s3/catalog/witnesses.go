@@ -47,7 +47,8 @@ func (c *Catalog) CheckWitnesses(ctx context.Context) error {
 	return nil
 }
 
-// addWitnesses raises the witnesses of the records with one prefix, and deletes those witnesses from the map.
+// addWitnesses raises the witness of each record with the given prefix to that record's version, and deletes those
+// witnesses from the listed map.
 func (c *Catalog) addWitnesses(ctx context.Context, prefix string, listed map[string]foci.Version) error {
 	p := peer.Of(c.session.Client())
 	eg, ctx := errgroup.WithContext(ctx)

@@ -172,7 +172,8 @@ func (p pattern) bucketPattern() string {
 	return bucket
 }
 
-// find returns the first Deny or Allow that matches every request of the target, or else that could match some request.
+// find returns the first matching Deny if deny is set, and otherwise the first matching Allow. If every is set, the
+// statement must match every request of the target. Otherwise it is enough that the statement could match some request.
 func (all Attachments) find(r *Request, t Target, deny, every bool) (Match, bool) {
 	r = r.forIdentity()
 	action := strings.ToLower(t.Action)

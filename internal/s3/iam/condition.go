@@ -53,7 +53,8 @@ func (c *condition) holdsFor(r *Request, values []string, deny bool) bool {
 			passed++
 		}
 	}
-	// A plain operator sees several values if tag names differ only in case. It then fails closed.
+	// A plain operator sees several values if tag names differ only in case. The operator then fails closed: a Deny
+	// holds if any value passes, and an Allow only if all values pass.
 	if c.forAny || deny && !c.forAll {
 		return passed > 0
 	}

@@ -30,7 +30,8 @@ func CleanText(text []byte) []byte {
 }
 
 // ParseIdentityPolicy validates an identity policy before it is stored. Its error is a [Problem]. The warnings name the
-// parts that have no effect, and each Deny that misses versions. Store the text together with [SupportedActions].
+// parts that have no effect, and each Deny that covers an action on objects but not the same action on versions. Store
+// the text together with [SupportedActions].
 func ParseIdentityPolicy(text []byte) (policy *Policy, warnings []Problem, err error) {
 	p := parser{session: true, identity: true, warns: true, text: CleanText(text)}
 	if err := p.checkSyntax(); err != nil {
@@ -105,7 +106,7 @@ func unknownIdentityAction(s *statement, action string) error {
 		return malformed("The action %.100q is malformed: write an action such as s3:GetObject", action)
 	case s.notAction && !strings.HasPrefix(name, "s3:"): // An exception for another service changes nothing.
 		return nil
-	case name == "admin:createuser": // MinIO's policy readonly has this Deny. It holds, because every Deny suspends the admin right.
+	case name == "admin:createuser": // MinIO's "readonly" policy has this Deny. Foci honors it, because every Deny suspends the admin right.
 		return nil
 	case s.notAction:
 		return malformed("The action %.100q in NotAction is not known: remove it or correct its name", action)

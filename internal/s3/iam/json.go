@@ -48,7 +48,7 @@ func parseObject(text []byte) (object, bool) {
 	return o, true
 }
 
-// original returns the last part of text that equals a copied value.
+// original maps a copied value back to a slice of text. It returns the last occurrence of value in text.
 func original(text, value []byte) []byte {
 	start := bytes.LastIndex(text, value)
 	return text[start : start+len(value)]

@@ -124,8 +124,8 @@ func (p pattern) resolve(r *Request) (pattern, bool) {
 	return p, true
 }
 
-// value returns the value of a variable, or else its default. In an identity policy, a name or a claim that could leave
-// its folder has no value, and the default does not replace it.
+// value returns the value of a variable, or else its default. In an identity policy, a name or a claim that could make
+// the pattern match another user's folder has no value, and the default does not replace it.
 func (t token) value(r *Request) (string, bool) {
 	value, ok := r.lookup(t.key)
 	if !ok {

@@ -8,8 +8,8 @@ import (
 
 // Author describes the client that has stored a bucket's setting. The zero value is an administrator.
 type Author struct {
-	// User names the user who has set all the protection in the setting, such as the Deny statements of a policy. It is empty
-	// if an administrator or several users have had a part in that protection.
+	// User names the user who has set all the protection in the setting, such as the Deny statements of a policy. It is
+	// empty if an administrator or several users have contributed to that protection.
 	User string
 	// IsLimited reports that the author of a policy was not allowed to weaken the bucket. The policy then does not let anyone
 	// weaken the bucket.

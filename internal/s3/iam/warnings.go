@@ -68,8 +68,8 @@ func (p *parser) unlistedBucket(policy *Policy, s *statement) string {
 }
 
 // missedVersions returns the actions on versions, such as s3:GetObjectVersion, that the policy does not deny although s
-// denies the matching action on objects. The version ID "null" names the object in a bucket without versioning, so such
-// a Deny protects no object.
+// denies the matching action on objects. The version ID "null" names the object in a bucket without versioning, so a
+// client can evade such a Deny for every object.
 func (p *parser) missedVersions(policy *Policy, s *statement) (missed []string) {
 	if !s.deny || !p.reaches(s, objectResource) {
 		return nil
@@ -120,8 +120,9 @@ func includesObjects(outer, inner []pattern) bool {
 	return !slices.ContainsFunc(inner, func(q pattern) bool { return q.canMatch(objectResource) && !anyIncludes(outer, q) })
 }
 
-// anyIncludes reports whether one of the patterns matches every text that q matches. It tries a short and a long text
-// of characters that no policy contains, so that only a "*" can match another "*".
+// anyIncludes reports whether one of the patterns matches every text that q matches. It tests two examples of q, one
+// short and one long, in which the wildcards are replaced with a character that no policy contains. A "*" in q can
+// therefore be matched only by another "*".
 func anyIncludes(patterns []pattern, q pattern) bool {
 	const char = "\x00"
 	name := func(t token) string { return "\x01" + t.key + "\x01" }

@@ -76,8 +76,8 @@ func (r rule) expired(info *client.Info) bool {
 	return due && r.selects(info.Size, info.Meta)
 }
 
-// sieve sorts versions into those that a rule deletes and those that it keeps, in constant memory.
-// Call add with the versions of one key, newest first, and then call endKey.
+// sieve separates versions into those that a rule deletes and those that it keeps, in constant memory. Call add with
+// the versions of one key, newest first, and then call endKey.
 type sieve struct {
 	rule
 	// drop receives each expired version. successor is nil for a delete marker that is the only

@@ -22,7 +22,7 @@ const Interval = job.LifecycleInterval
 // maxFailed limits Progress.Failed. Further failures wait for the next run.
 const maxFailed = 32
 
-// Position is a point in a run. A run takes the buckets in the order of their names. A step is one action of one rule.
+// Position is a point in a run. A run visits the buckets in the order of their names. A step is one action of one rule.
 type Position struct {
 	Bucket string `json:"bucket"`
 	// Rules is a digest of the rules to which Step and After refer. It is empty if the bucket's first step has not begun.
@@ -80,9 +80,9 @@ func HasRules(ctx context.Context, s *client.Session) (bool, error) {
 	return false, nil
 }
 
-// Continue takes the run from its Progress to its end. A step that fails does not stop the other steps. Continue returns the
-// errors of all such steps, and a later call repeats only those steps. So that a lasting failure cannot suspend all other
-// rules, the run starts again once it is older than [Interval].
+// Continue takes the run from its Progress to its end. A step that fails does not stop the other steps. Continue
+// returns the errors of all such steps, and a later call repeats only those steps. The run starts again from the
+// beginning once it is older than [Interval], so that a persistent failure cannot suspend all other rules.
 func (r *Run) Continue(ctx context.Context) error {
 	if r.Began.IsZero() || r.Listed && r.Now.Sub(r.Began).Abs() >= Interval {
 		r.Progress = Progress{Began: r.Now}

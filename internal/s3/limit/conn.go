@@ -10,8 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/base/memory"
 )
 
-// A client is disconnected if it transfers less than paceBytes while the gateway waits for it for one
-// stall timeout. The default stall timeout is StallTimeout.
+// A client is disconnected if the gateway spends one stall timeout waiting for it, and the client transfers less than
+// paceBytes in that time. The default stall timeout is StallTimeout.
 const (
 	paceBytes    = 64 << 10
 	StallTimeout = time.Minute

@@ -7,8 +7,8 @@ import (
 )
 
 // A download normally reserves MaxRequest bytes, and reads ahead. A slow client can keep that memory for hours. If such
-// clients hold most of the pool, the pool is clogged, and further downloads do not wait for it. They proceed in steps,
-// and each step uses the first of these options for which memory is free:
+// clients hold most of the pool, the pool is clogged, and further downloads do not wait for a reservation. They read
+// their content in steps, and each step reads the first of these options for which memory is free:
 //
 //  1. The rest of the content, with memory from [Budget.Reads].
 //  2. MaxSmall bytes, with memory from the pool for steps.

@@ -99,7 +99,7 @@ func (r *Rates) Admit(ctx context.Context, rules []Rule) (*Pass, error) {
 	return p, nil
 }
 
-// minSweep is the number of idle allowances that are not worth a sweep.
+// minSweep is the number of allowances below which a sweep is not worthwhile.
 const minSweep = 1024
 
 // sweep drops the allowances that are back in their initial state. It runs whenever the number of allowances has doubled.

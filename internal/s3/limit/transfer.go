@@ -10,7 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// A transfer under a limit on bytes runs in the first of these ways that is possible:
+// A transfer under a limit on bytes per second uses the first of these options that applies. An account's debt is the
+// time that the account needs, at its rate, to pay off the bytes that it has been charged.
 //
 //  1. If the content fits the burst, it is charged in advance and moves at full speed.
 //  2. If the pool of paced transfers has room, the transfer pauses after each portion.
@@ -93,8 +94,8 @@ func (p *Pass) hasRoom(memory int64) bool {
 	return true
 }
 
-// Await waits until the earlier transfers are paid off, or fails with SlowDown if that would take too long. Call it
-// before a request that transfers content reserves memory.
+// Await waits until the debt of the earlier transfers is paid off, or fails with SlowDown if that would take too long.
+// Call it before a request that transfers content reserves memory.
 func (p *Pass) Await() error {
 	if !p.limitsBytes() {
 		return nil
@@ -145,7 +146,7 @@ func (p *Pass) choose(size, memory int64) (paced bool, err error) {
 		p.prepay(now, size)
 	case afterFirst <= maxDebt && p.hasRoom(memory):
 		p.hold(memory)
-		p.prepay(now, first) // This bounds the number of paced transfers, and thereby their pauses.
+		p.prepay(now, first) // Charging the first portion in advance bounds the number of paced transfers, and thereby their pauses.
 	case known && afterAll <= maxDebt:
 		p.prepay(now, size)
 	default:

@@ -19,8 +19,9 @@ func (f *Finder) ReadsObject() bool {
 // HideAbsence replaces the NoSuchKey error of an allowed read with AccessDenied, unless the client may learn that the
 // key is missing. The holder of a share link knows that its object has existed. Other errors are returned unchanged.
 //
-// A website reports every missing page that its visitor could read, because browsers and routing rules need the status
-// 404. If that right depends on the object's tags, the difference between 403 and 404 would reveal private pages.
+// A website reports a page as missing if its visitor would be allowed to read that page, because browsers and routing
+// rules need the status 404. This does not apply if the right to read depends on the object's tags, because the
+// difference between 403 and 404 would then reveal private pages.
 func (f *Finder) HideAbsence(n foci.Name, err error) error {
 	if !errors.Is(err, s3err.NoSuchKey) || f.Req.Client.IsShareLink() || f.Website && !f.Access.DependsOnObject(n) {
 		return err

@@ -169,7 +169,7 @@ func (h Handlers) choose(u *upload.Upload, named []s3xml.Part) ([]*upload.Part, 
 	stored := make(map[int]*upload.Part, len(named))
 	for i := range named {
 		if i > 0 && named[i].PartNumber > 0 && named[i].PartNumber <= named[i-1].PartNumber {
-			return nil, s3err.InvalidPartOrder // In the wrong order, the last part would be reported as too small.
+			return nil, s3err.InvalidPartOrder // Check the order first, or a misplaced last part would be reported as too small.
 		}
 		stored[named[i].PartNumber] = nil
 	}

@@ -130,7 +130,7 @@ func (h Handlers) sharePart(u *upload.Upload, number int, from *objwrite.Source,
 		objwrite.Free(h.Req.Context(), one)
 		return nil, err
 	}
-	if !p.FitsRecord(u.ID) { // The range spans too many parts of the source. Another part may need the hold, so let the hold expire.
+	if !p.FitsRecord(u.ID) { // The range spans too many parts of the source. Another part may need the hold on the shared chunks, so let the hold expire instead of ending it.
 		return h.streamPart(u, number, from, at, length)
 	}
 	return p, nil

@@ -81,7 +81,7 @@ func (h Handlers) partNumber() (int, error) {
 // An abort or a completion ends the upload, and then discards the recorded parts. addPart records the part, and then
 // looks for the upload. At least one of the two requests therefore sees the other's write, and discards the part.
 func (h Handlers) addPart(u *upload.Upload, p *upload.Part, earlier []string) error {
-	ctx := context.WithoutCancel(h.Req.Context()) // A client that aborts an upload also closes its connections.
+	ctx := context.WithoutCancel(h.Req.Context()) // Ignore cancellation, because a client that aborts an upload also closes its connections.
 	replaced, err := h.Uploads.AddPart(ctx, u.ID, h.SSE.SealPart(u, p), earlier)
 	if len(replaced) > 0 {
 		session, n := h.Session, u.Name

@@ -132,10 +132,10 @@ func (s Store) checkRemovals(oldJobs []job.Job, old, rules []Rule) error {
 	return nil
 }
 
-// takesOver reports whether a user who puts an unchanged rule replaces the rule's record of its owner. A named key does
-// not take over rules that were put with its user's own secret, because those rules would then pause when the key ends.
-// A new user does not take over the rules of a removed user of the same name, because clients put back all rules
-// whenever they add a rule.
+// takesOver reports whether a user who puts an unchanged rule replaces the owner that is recorded in the rule. A named
+// key does not take over rules that were put with its user's own secret, because those rules would then pause when the
+// key ends. A new user does not take over the rules of a removed user of the same name, because clients put back all
+// rules whenever they add a rule.
 func takesOver(user, owner job.Owner) bool {
 	isSameUser := user.Name == owner.Name && !owner.IsRemoved() && (owner.Origin == "" || owner.Origin == user.Origin)
 	return isSameUser && (user.Key == "" || owner.Key != "")

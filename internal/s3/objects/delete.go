@@ -33,8 +33,9 @@ type Deletes struct {
 	Throttle func() error
 }
 
-// deletesAtOnce is how many keys of a DeleteObjects request are removed concurrently. Concurrent deletions share the fsyncs
-// of a backend. A higher value would take all of the reads that a backend allows the gateway, and delay other S3 users.
+// deletesAtOnce is how many keys of a DeleteObjects request are removed concurrently. Concurrent deletions share the
+// fsyncs of a backend. A higher value would use all of the concurrent reads that a backend allows the gateway, and
+// delay other S3 users.
 const deletesAtOnce = 96
 
 // DeleteMany handles DeleteObjects. The response has the result for each key.
@@ -53,7 +54,7 @@ func (h Deletes) DeleteMany() error {
 	if err := in.Drain(); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(asked.Objects, h.mayDelete) { // A stranger must not use up the bucket's allowance.
+	if slices.ContainsFunc(asked.Objects, h.mayDelete) { // An unauthorized client must not use up the bucket's rate limit.
 		if err := h.Throttle(); err != nil {
 			return err
 		}

@@ -100,7 +100,7 @@ func (h Reads) getRange(want *objmeta.Range, id string, ticket *limit.Ticket) er
 	ticket.Shrink(info.Size)
 	h.Finder.ShowVersion(info.VersionID)
 	if !h.wantsChecksum() {
-		a.Sum, a.PartSums = "", nil // Decrypting them would cost a key derivation each.
+		a.Sum, a.PartSums = "", nil // Decrypting the checksums would cost a key derivation each.
 	}
 	key, err := sse.CheckCustomerKey(h.SSE.Customer, &info, a)
 	if err != nil {

@@ -130,7 +130,8 @@ func (h Puts) answerPost(etag string, fields map[string]string) error {
 		if to.RawQuery != "" {
 			to.RawQuery += "&"
 		}
-		// The order is that of AWS. url.Values would sort the parameters, including those of the page.
+		// Append the parameters in the same order as AWS. url.Values would sort them, together with the redirect URL's
+		// own parameters.
 		to.RawQuery += "bucket=" + url.QueryEscape(h.Req.Bucket) + "&key=" + url.QueryEscape(h.Req.Key) + "&etag=" + url.QueryEscape(objmeta.Quoted(etag))
 		header.Set("Location", to.String())
 		h.Req.W.WriteHeader(http.StatusSeeOther)

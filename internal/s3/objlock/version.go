@@ -80,7 +80,7 @@ func (l *Locks) PutRetention() error {
 }
 
 // setRetention changes the retention of a version. A retention that an administrator has set beyond the maximum may be
-// repeated or shortened.
+// set again unchanged, or shortened.
 func (l *Locks) setRetention(s *client.Session, id client.VersionID, lock client.ObjectLock) error {
 	ctx, n := l.Req.Context(), l.Req.Name()
 	refusal := l.CheckMaximum(lock)

@@ -103,7 +103,7 @@ func Of(info *client.Info) *Attributes {
 	a.usePlainSize(info)
 	isAppended := info.Appends > 0 || a.Size != nil && *a.Size != info.Size
 	if isAppended || a.Size == nil && a.Rewrite != nil && a.Rewrite.Size != info.Size {
-		a.Written, a.WrittenFor = 0, 0 // Lifecycle rules would count the new content as old.
+		a.Written, a.WrittenFor = 0, 0 // Otherwise lifecycle rules would count the new content as old.
 	}
 	if isAppended {
 		a.Content = Content{Upload: a.Upload}
@@ -142,8 +142,8 @@ const metaReserve = foci.MaxKeyLen*4/3 + 128
 // Encode encodes the attributes as the metadata of a new object.
 func (a *Attributes) Encode() ([]byte, error) { return a.encode(foci.MaxMetaLen - metaReserve) }
 
-// EncodeChanged encodes the changed attributes of an existing object. It may use the bytes that Encode
-// leaves free, except for the room of the writer. Otherwise long tags could push the writer out of the version.
+// EncodeChanged encodes the changed attributes of an existing object. It may use the bytes that Encode leaves free,
+// except for the bytes that record the version's writer. Otherwise long tags could leave no room to record the writer.
 func (a *Attributes) EncodeChanged() ([]byte, error) {
 	if a.isOversized { // The lower limit would forbid every change, even one that makes the object private.
 		return a.encode(foci.MaxMetaLen)

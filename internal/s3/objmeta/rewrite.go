@@ -11,8 +11,8 @@ import (
 // Rewrite marks a write that stored unversioned content again, with other attributes. In the log, such a write looks like
 // a put. Notification rules and mirrors use the marker to see that the content is not new.
 //
-// Clients copy metadata to other content, so a marker counts only in the write that directly follows Of. Any writer can
-// still forge a marker, so a caller that would lose content must compare the content too.
+// Clients copy metadata to other content, so a marker counts only in the write that directly follows the version in the
+// field Of. Any writer can still forge a marker, so a caller that would lose content must compare the content too.
 type Rewrite struct {
 	Of      string `json:"of"`      // Of is the version that the write replaced.
 	Content string `json:"content"` // Content is the write that first stored the content.

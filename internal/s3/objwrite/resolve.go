@@ -70,7 +70,7 @@ func (src *Sources) choose(spaced, literal foci.Name, id string) (foci.Name, err
 	case hasLiteral:
 		return literal, nil
 	case !hasSpaced && id == "" && src.Access.MayLearnOfAbsence(literal) != nil:
-		return literal, nil // NoSuchKey for the key with spaces would reveal that this key is missing too.
+		return literal, nil // NoSuchKey for the key with spaces would reveal that the literal key is missing too.
 	}
 	return spaced, nil
 }

@@ -161,7 +161,7 @@ func SourceError(err error) error {
 	if errors.Is(err, foci.Gone) && foci.KindOf(err) != foci.OutcomeUnknown {
 		return s3err.SlowDown.With("The source was deleted or replaced during the copy. Nothing was copied. Send the request again.").Because(err)
 	}
-	if errors.Is(err, foci.Corrupt) { // A put would report the corrupt source as an invalid request.
+	if errors.Is(err, foci.Corrupt) { // The usual translation for a put would report the corrupt source as an invalid request.
 		return s3err.Internal.Because(err)
 	}
 	return err

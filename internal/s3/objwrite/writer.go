@@ -82,7 +82,7 @@ func (w *Writer) ResumeLock(headers map[string]string) (err error) {
 	if w.lock, err = objmeta.ParseLock(h); err != nil {
 		return err
 	}
-	return w.Locks.CheckMaximum(w.lock) // The maximum may be newer than the upload.
+	return w.Locks.CheckMaximum(w.lock) // The maximum retention may have been set after the upload began.
 }
 
 // ContentSession returns the session with which the request writes content.
@@ -147,7 +147,7 @@ func (w *Writer) storeBytes(r io.Reader, size int64, when Precondition, a *objme
 		if err != nil {
 			Free(ctx, u)
 		}
-		if isPlain { // A default that was set during the upload has not encrypted the first chunks.
+		if isPlain { // If a default encryption was set during the upload, the first chunks are still unencrypted.
 			res.Encryption = client.Encryption{}
 		}
 		return res, err

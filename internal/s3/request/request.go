@@ -55,7 +55,8 @@ type Request struct {
 	// Verified reports whether the request has a valid signature. Refused reports whether authentication or
 	// authorization has failed. The audit log uses both.
 	Verified, Refused bool
-	// Watched reports whether foci requests was running when the request began. A denial then gets an explanation.
+	// Watched reports whether the command "foci requests" was running when the request began. A denial then gets an
+	// explanation.
 	Watched bool
 
 	// Deletions holds the results of a DeleteObjects request, for the access log.

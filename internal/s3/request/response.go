@@ -62,7 +62,7 @@ func (r *Request) NoteFailure(err error) *s3err.Fault {
 	if f.Status == http.StatusInternalServerError && foci.KindOf(err) == foci.OutcomeUnknown && errors.Is(r.HTTP.Context().Err(), context.Canceled) {
 		f = s3err.RequestTimeout.Because(err) // The client has disconnected, and that has interrupted the write.
 	}
-	if f.Code == s3err.QuotaExceeded.Code && !r.Verified { // An anonymous uploader must not learn a tenant's use.
+	if f.Code == s3err.QuotaExceeded.Code && !r.Verified { // An anonymous uploader must not learn a tenant's usage.
 		f = s3err.QuotaExceeded.Because(err)
 	}
 	err = loggable(err, f)

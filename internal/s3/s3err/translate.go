@@ -63,7 +63,8 @@ func (f *Fault) OverQuota(err error) *Fault {
 // IsFull reports whether a replica refused a failed request because its disk is full.
 func IsFull(err error) bool { return errors.Is(err, foci.ErrNoSpace) }
 
-// isOverQuota reports whether a quota has refused a write for certain. A replica that has not responded may have stored the write.
+// isOverQuota reports whether a quota has definitely refused a write. It returns false if the outcome is unknown,
+// because a replica that has not responded may have stored the write.
 func isOverQuota(err error) bool {
 	return errors.Is(err, foci.ErrQuotaExceeded) && foci.KindOf(err) != foci.OutcomeUnknown
 }

@@ -10,9 +10,10 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// Many SDKs put the bucket into the host name. If the gateway does not know that host, it takes the first segment of the
-// key for the bucket. An upload then looks like CreateBucket, and a listing like ListBuckets. A success would make the
-// client delete the only copy of a file, so [Operation.CheckIntent] looks for the traces of another call.
+// Many SDKs put the bucket into the host name. If the gateway does not know that host, it takes the first segment of
+// the key for the bucket. An upload then looks like CreateBucket, and a listing like ListBuckets. A success would make
+// the client delete the only copy of a file, so [Operation.CheckIntent] looks for signs that the client meant another
+// call.
 
 // OtherCall returns the given error with a message that explains addressing. The reason is a complete sentence.
 func OtherCall(f *s3err.Fault, reason string) *s3err.Fault {
@@ -42,8 +43,9 @@ var (
 	objectParameters = []string{"versionId", "partNumber", "uploadId"}
 
 	downloadHeaders = []string{"Range", "If-Match", "X-Amz-Checksum-Mode"}
-	// objectHeaders holds, for each call on a bucket, the prefixes of the headers that only its counterpart for objects has.
-	// Content-MD5, Cache-Control and Expect are missing, because some clients add them to every request.
+	// objectHeaders holds, for each call on a bucket, the prefixes of the headers that belong only to the corresponding
+	// call on an object. Content-MD5, Cache-Control and Expect are omitted, because some clients add them to every
+	// request.
 	objectHeaders = map[string][]string{
 		"ListObjects":  downloadHeaders,
 		"HeadBucket":   downloadHeaders,
@@ -91,8 +93,8 @@ func (o *Operation) CheckIntent(r *http.Request, query url.Values) error {
 
 func (o *Operation) reads() bool { return o.Method == http.MethodGet || o.Method == http.MethodHead }
 
-// canServe reports whether o does what a client expects of the operation that the SDK has named. Applications turn the URL
-// of a read into a HEAD request, and that of an upload into a copy.
+// canServe reports whether o does what a client expects of the operation that the SDK has named. Applications turn the
+// URL of a read into a HEAD request, and the URL of an upload into a copy.
 func (o *Operation) canServe(meant *Operation) bool {
 	isVariant := o.Method == http.MethodHead && meant.reads() || o.Header != "" && meant.Method == o.Method
 	return meant == o || meant.Level == o.Level && isVariant

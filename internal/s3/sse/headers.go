@@ -31,14 +31,14 @@ func (s *State) CheckHeader(name, value string) (err error) {
 	unsupported := strings.ToLower(name) + " header is not supported for this operation."
 	switch name {
 	case request.SSEHeader, request.KMSKeyHeader, request.ContextHeader, request.BucketKeyHeader:
-		if !creates && s.req.Op.Name != "CompleteMultipartUpload" { // The MinIO SDK repeats them in a completion.
+		if !creates && s.req.Op.Name != "CompleteMultipartUpload" { // The MinIO SDK repeats these headers in a completion.
 			return s3err.Argument(strings.ToLower(name), value, "%s", unsupported)
 		}
 	case ssec.Prefix + "Algorithm", ssec.Prefix + "Key", ssec.Prefix + "Key-Md5":
 		if !creates && !slices.Contains(needsCustomerKey, s.req.Op.Name) {
 			return s3err.EncryptionNotApplicable
 		}
-		if s.Customer == nil { // Another of the three headers may have come first.
+		if s.Customer == nil { // The key may have been parsed already for another of the three headers.
 			s.Customer, err = s.customerKey(ssec.Prefix)
 		}
 	case ssec.SourcePrefix + "Algorithm", ssec.SourcePrefix + "Key", ssec.SourcePrefix + "Key-Md5":

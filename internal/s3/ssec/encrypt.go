@@ -84,7 +84,7 @@ func (e *encrypter) next() error {
 		plain[0], n = e.ahead, 1
 	}
 	var err error
-	for n < len(plain) && err == nil { // io.ReadFull would make a broken source look like a short one.
+	for n < len(plain) && err == nil { // With io.ReadFull, a truncated source would look like content that has ended.
 		var k int
 		k, err = e.from.Read(plain[n:])
 		n += k

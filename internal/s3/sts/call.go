@@ -163,7 +163,7 @@ func (q *Call) set(name, value string) (err error) {
 	case name == "Policy":
 		q.policy = []byte(value)
 	case name == "WebIdentityToken":
-		q.token = strings.TrimSpace(string(files.TrimByteOrderMark([]byte(value)))) // SDKs send a token file as it is.
+		q.token = strings.TrimSpace(string(files.TrimByteOrderMark([]byte(value)))) // SDKs send the content of a token file without trimming it.
 	}
 	return err
 }

@@ -116,7 +116,7 @@ func (s Store) Get(ctx context.Context, of Subject) (Limit, error) {
 	return l, nil
 }
 
-// Check fails if [Store.Set] would refuse a limit for another reason than a missing subject. It sends no request.
+// Check fails if [Store.Set] would refuse a limit for any reason other than a missing subject. It sends no request.
 func (s Store) Check(of Subject, l Limit) error {
 	if err := cmp.Or(of.Validate(), l.Validate()); err != nil || l == (Limit{}) {
 		return err
@@ -143,7 +143,7 @@ func (s Store) Set(ctx context.Context, of Subject, l Limit) error {
 	}
 	text, _ := json.Marshal(l) // never fails
 	d := documents[of.Kind]
-	if of.Kind == Bucket { // The catalog keeps the bucket from vanishing with its last object.
+	if of.Kind == Bucket { // The catalog also writes the bucket's marker, so that the bucket outlives its last object.
 		return s.catalog().Store(ctx, of.Name, d, text)
 	}
 	_, err := s.Session.Put(ctx, reserved.Name(d.Prefix, of.Name), bytes.NewReader(text), int64(len(text)), client.PutOptions{})

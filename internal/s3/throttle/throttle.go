@@ -26,8 +26,8 @@ type Throttle struct {
 	Rates   *limit.Rates
 }
 
-// strangers is the holder of a bucket's second allowance. Anonymous requests and links from foci share use that allowance,
-// so they cannot use up the allowance of the bucket's users.
+// strangers is the holder of a bucket's second allowance. Anonymous requests and links from the command "foci share"
+// use that allowance, so they cannot use up the allowance of the bucket's users.
 const strangers = "anonymous"
 
 // Admit charges an authorized request to the limits of its user, its roles and its bucket, or fails with SlowDown. The

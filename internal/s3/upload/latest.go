@@ -17,9 +17,10 @@ import (
 //
 // Releases before 0.7.0 wrote no pointer, and removed all earlier records. Therefore:
 //
-//  1. If the record that a pointer names still exists, no such release has replaced that record, so it is the latest.
-//  2. The record of such a release, or of a concurrent or failed upload, may remain
-//     beside the latest record until the upload ends.
+//  1. If the record that a pointer names still exists, no gateway of an older release has replaced that record, so it
+//     is the latest.
+//  2. A record that was written by an older release, or by a concurrent or failed upload, may remain beside the latest
+//     record until the upload ends.
 
 // pointerName returns the name of a part number's pointer. A listing of the upload's parts does not include that name.
 func pointerName(id string, number int) foci.Name {

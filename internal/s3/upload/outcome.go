@@ -13,15 +13,17 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// A completion takes effect when it stores the object, and an abort when it removes the upload's record. These are two
-// different keys, so the two calls exclude each other as follows:
+// A completion takes effect when it stores the object, and an abort takes effect when it removes the upload's record.
+// These are two different keys, so the two calls exclude each other as follows:
 //
-//  1. Before each attempt to store the object, a completion writes the attempt's limit into the record, by
-//     compare-and-set. See [client.Upload.Announce].
-//  2. An abort settles the object up to that limit. Unless the object then comes from the upload, the abort removes the
-//     record by compare-and-set. That removal fails if another attempt has been announced.
+//  1. Before each attempt to store the object, a completion writes the attempt's limit (the latest timestamp that its
+//     version may have) into the record, by compare-and-set. See [client.Upload.Announce].
+//  2. An abort settles the object up to that limit, so that every announced attempt has either taken effect or never
+//     will. Unless the object then comes from the upload, the abort removes the record by compare-and-set. That removal
+//     fails if another attempt has been announced.
 //  3. An upload whose record has a limit is open only while no version of the object comes from the upload.
-//  4. A completion ends the upload of the object that it replaces, because rule 3 needs that object.
+//  4. If a completion replaces an object that came from another upload, it ends that upload first. Otherwise rule 3
+//     would treat that upload as open again.
 //
 // See docs/adr/0169-an-abort-settles-the-object.md.
 
@@ -96,7 +98,7 @@ func (s Store) requireUncompleted(ctx context.Context, u *Upload) error {
 		case err != nil:
 			return err
 		case objmeta.Decode(v.Meta).Upload == u.ID:
-			_ = s.End(ctx, u.Name, u.ID) // After a failure, the next request finds the same version.
+			_ = s.End(ctx, u.Name, u.ID) // If this fails, the next request finds the same version and tries again.
 			return s3err.NoSuchUpload
 		case v.Created.Before(oldest):
 			return nil
@@ -105,7 +107,8 @@ func (s Store) requireUncompleted(ctx context.Context, u *Upload) error {
 	return nil
 }
 
-// requireOpen fails with NoSuchUpload if an upload has been completed, although the caller has found its record.
+// requireOpen fails with NoSuchUpload if an upload has been completed. A completed upload may still have a record, so
+// finding the record is not enough.
 func (s Store) requireOpen(ctx context.Context, u *Upload) error {
 	if u.Completion.Limit.IsZero() {
 		return nil
@@ -113,7 +116,8 @@ func (s Store) requireOpen(ctx context.Context, u *Upload) error {
 	if err := s.requireUncompleted(ctx, u); err != nil {
 		return err
 	}
-	// Another completion may have replaced the upload's object, but has then removed the record.
+	// Read the record again. If another completion has replaced this upload's object, it has also removed this upload's
+	// record.
 	_, err := s.read(ctx, u.Name, u.ID)
 	return err
 }

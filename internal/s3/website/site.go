@@ -44,7 +44,7 @@ type Site struct {
 	path string
 	// config is nil until Load has succeeded.
 	config *s3xml.Website
-	// serving reports whether Serve has run. Only its errors select a routing rule or the error document.
+	// serving reports whether Serve has run. Only errors from Serve select a routing rule or the error document.
 	serving bool
 }
 
