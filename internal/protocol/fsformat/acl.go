@@ -116,8 +116,8 @@ func (a ACL) Mode() uint32 {
 	return uint32(owner.Perm<<6 | group.Perm<<3 | other.Perm)
 }
 
-// SafeMode returns the nine permission bits that grant no user more access than a valid ACL grants, for a program
-// that checks only the mode. uid and gid are the inode's owners. The ACL must not be empty.
+// SafeMode approximates a valid ACL by nine permission bits, for a program that checks only the mode. The bits grant no
+// user more access than the ACL does. uid and gid are the inode's owners. The ACL must not be empty.
 func (a ACL) SafeMode(uid, gid uint32) uint32 {
 	owner, mask, others := a.modeEntries()
 	group, other := mask.Perm, others.Perm
@@ -128,7 +128,7 @@ func (a ACL) SafeMode(uid, gid uint32) uint32 {
 		case e.Tag == ACLUser && e.ID != uid: // The user may or may not be in the owning group.
 			group &= e.Perm
 			other &= e.Perm & mask.Perm
-		case e.Tag == ACLGroup && e.ID != gid: // The entry takes nothing from a member of the owning group.
+		case e.Tag == ACLGroup && e.ID != gid: // This entry cannot reduce the access of a member of the owning group.
 			other &= e.Perm & mask.Perm
 		}
 	}

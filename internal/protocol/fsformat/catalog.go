@@ -13,8 +13,8 @@ const MaxCatalogEntries = 2 * MaxSnapshots
 
 // Catalog lists the snapshots of a file system. The zero value stands for a file system of format 1.
 //
-// A new snapshot always gets the current generation and raises it. An outdated catalog therefore still has all
-// snapshots below its own generation.
+// A new snapshot always gets the current generation, and the catalog's generation then increases. An outdated catalog
+// therefore still has all snapshots below its own generation.
 type Catalog struct {
 	Generation Generation // Generation is the current generation.
 	Edits      uint64     // Edits grows with every change of the catalog.
@@ -35,7 +35,8 @@ type Snapshot struct {
 	Seq   uint32
 	// LastSession is the newest session that may have written before the snapshot.
 	LastSession SessionID
-	// NextBlocks holds, for each session that outlived the snapshot, its first block after the snapshot.
+	// NextBlocks holds, for each session that continued after the snapshot, the number of the first block that the
+	// session wrote afterwards.
 	NextBlocks []BlockID
 }
 

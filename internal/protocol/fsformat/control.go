@@ -18,12 +18,12 @@ type Superblock struct {
 // Geometry holds the sizes that decide where data and metadata are stored.
 type Geometry struct {
 	StripeSize    uint32 // StripeSize is the size of the ranges into which a file is cut, and the largest block.
-	InlineSize    uint32 // InlineSize is the most content that is stored in an inode's page.
+	InlineSize    uint32 // InlineSize is the size limit of content that is stored in an inode's page.
 	DirectStripes uint32 // DirectStripes is the number of leading stripes whose extents are in the inode's page.
 	MapStripes    uint32 // MapStripes is the number of stripes that one map page covers.
 	PageInodes    uint32 // PageInodes is the number of inodes in an inode page.
 	PageEntries   uint32 // PageEntries is the number of entries at which a directory page splits.
-	MaxExtents    uint32 // MaxExtents is the number of blocks above which a stripe is defragmented, and scales its limit on extents.
+	MaxExtents    uint32 // MaxExtents is the number of blocks above which a stripe is defragmented. A stripe's limits on extents are multiples of it.
 }
 
 // DefaultGeometry is the geometry of new file systems.
@@ -83,7 +83,7 @@ func DecodeSuperblock(b []byte) (s Superblock, err error) {
 // Counter hands out session IDs.
 type Counter struct {
 	Last  SessionID // Last is the highest ID that has been handed out.
-	Nonce uint64    // Nonce lets the mount that took Last recognize its own write.
+	Nonce uint64    // Nonce lets the mount that allocated the ID Last recognize its own write.
 }
 
 // Encode returns the content of the counter's object.
@@ -137,9 +137,9 @@ type Session struct {
 // CannotFreeze is the value of [Session.Frozen] while the mount has no space for its changes. No freeze has this ID.
 const CannotFreeze = 1 << 63
 
-// Disowns reports whether a page that the session holds is a leftover that must be treated as missing.
-// Recovery confirms every page that an untrimmed slot created, by clearing [Page.Born]. If Born still names
-// such a slot after the recovery, a delayed write has stored the page after the real page was deleted.
+// Disowns reports whether a page that the session holds is a leftover that must be treated as missing. Recovery clears
+// [Page.Born] in every page that was created by a slot from First on. If Born still names such a slot after the
+// recovery, a delayed write has stored the page after the real page was deleted.
 func (s *Session) Disowns(p *Page) bool { return s.State >= Recovered && p.Born >= s.First }
 
 // Encode returns the content of the session's object.

@@ -56,8 +56,8 @@ func ParseSpanKey(prefix, key string) (Span, bool) {
 // SavedKey returns the key of a saved copy of the page.
 func (p PageID) SavedKey(s Span) string { return s.KeyPrefix(SavedPrefix) + p.Key() }
 
-// HeldKey returns the key of a held list, which is an encoded [Trash] that waits for the removal of a snapshot.
-// The key depends on the content, so mounts that process the same trash store only one list.
+// HeldKey returns the key of a held list, which is an encoded [Trash] whose content cannot be deleted until a snapshot
+// is removed. The key depends on the content, so mounts that process the same trash store only one list.
 func HeldKey(snapshot Generation, content []byte) string {
 	return fmt.Sprintf("%s%016x", Span{snapshot, snapshot + 1}.KeyPrefix(HeldPrefix), xxhash.Sum64(content))
 }

@@ -12,8 +12,8 @@ type Slot struct {
 	Delayed, Due Garbage
 	// Generation is the generation in which the slot was written.
 	Generation Generation
-	// Inodes is the number of inodes that the session has created in format 2, up to this slot, less the number
-	// of inodes whose last name it has removed.
+	// Inodes is the session's net inode count up to this slot: the inodes that it has created in format 2, minus the
+	// inodes whose last name it has removed.
 	Inodes int64
 }
 

@@ -1,9 +1,9 @@
 package fsformat
 
-// Tree lists the sessions that may remove or rename directories. While it lists no other session, a mount trusts the
-// cached names of directories. It exists only in format 2, where the first mount creates it.
+// Tree lists the sessions that may remove or rename directories. A mount trusts its cached directory names as long as
+// the list has no other session. The tree object exists only in format 2, where the first mount creates it.
 type Tree struct {
-	Edits    uint64 // Edits counts the writes, so that no content repeats.
+	Edits    uint64 // Edits counts the writes, so that the object never has the same content twice.
 	Changers []SessionID
 	// Disabled reports that the list was lost. Every session then counts as listed, permanently.
 	Disabled bool

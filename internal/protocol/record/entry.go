@@ -18,7 +18,7 @@ type Entry struct {
 	Length   uint32 // bytes of payload
 	// Compressed is the length of the full copy's payload if that payload is compressed, and otherwise 0.
 	Compressed uint32 `json:"-"`
-	Hash       Hash   // Hash covers the operation, the kind of payload, the metadata and the payload. It may be hidden by a [Salt].
+	Hash       Hash   // Hash covers the operation, the kind of payload, the metadata and the payload. It may be salted; see [Salt].
 
 	// Encryption is the record's encryption label. The index does not store labels, so a response has the
 	// label only for an entry that comes with its metadata or with some of its payload.

@@ -7,11 +7,11 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// A fact is a small record that states something about a version that can never become false: a
-// [Keep] or an [Erasure]. Replicas therefore merge facts by union, in any order.
+// A fact is a small record, a [Keep] or an [Erasure], that makes a statement about a version. The statement can never
+// become false. Replicas therefore merge facts by union, in any order.
 //
-// A fact's record is derived entirely from the statement, so every process builds the same record.
-// Its version lies just below the record that it is about, and so below the object's base.
+// A fact's record is derived entirely from the statement, so every process builds the same record. The fact's version
+// lies just below the version of the record that it describes, and so below the object's base.
 
 // Keep states that a quorum has stored a version in a certain record. Among the Keep facts of one
 // version, the one with the highest At applies.

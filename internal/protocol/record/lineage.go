@@ -15,10 +15,11 @@ type Lineage struct {
 	// Of is the existing content that the record confirms under a new ballot. It is
 	// zero if the record is a new change.
 	Of State
-	// Since bounds Done: every newer transaction that took effect is in Done.
+	// Since says how far back Done reaches: Done lists every transaction that took effect and is newer than Since.
 	Since foci.Version
 	// Blind is the newest put or remove without a condition that took effect. A record that is stored directly as a
-	// noncurrent version has no history. Its Blind is the record whose metadata it changes, or zero if it brings content.
+	// noncurrent version has no history, and uses the field differently. If such a record only changes a version's
+	// metadata, Blind is that version's previous record. If it stores content, Blind is zero.
 	Blind foci.Version
 	Done  []foci.Version // transactions that took effect, oldest first
 	// Fences holds the tokens that the object has seen, at most [MaxFences]. It is

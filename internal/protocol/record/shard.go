@@ -47,8 +47,8 @@ func (c Code) Shards() int { return int(c.Data) + int(c.Parity) }
 // IsWide reports whether a quorum of the code's groups has too few shards to decode. It is false for the zero code.
 func (c Code) IsWide() bool { return int(c.Data) > int(c.Parity)+2 }
 
-// Needed returns how many of a bucket's groups must serve for every read and write to succeed. The zero code stands for
-// replication.
+// Needed returns how many of a bucket's groups must be available for every read and write to succeed. The zero code
+// stands for replication.
 func (c Code) Needed(groups int) int { return max(foci.Quorum.Need(groups), int(c.Data)) }
 
 // ShardLen returns the length of each shard of a payload of the given size. The last data shards are padded with zeros.
@@ -170,8 +170,9 @@ func (s *Shard) Decode(r *codec.Reader) {
 // a bucket's own minimum size can change.
 func (e *Entry) IsCodable() bool { return e.IsCodedAbove(MinCodable) }
 
-// IsCodedAbove reports whether a coded bucket with the given minimum size stores the record as shards. The uncompressed
-// size decides, because full copies of a compressed record in all groups could take more space than the shards of its content.
+// IsCodedAbove reports whether a coded bucket with the given minimum size stores the record as shards. The limit
+// applies to the uncompressed size. Otherwise a record that compresses to below the limit would be stored in full in
+// every group, which could take more space than the shards of the uncompressed content.
 func (e *Entry) IsCodedAbove(minSize uint32) bool {
 	return !e.Manifest && (e.Size > uint64(minSize) || e.Op == OpChunk && e.Size > MinCodedChunk)
 }

@@ -75,9 +75,9 @@ func (u Usage) SavedBytes() int64 { return u.InlineSaved + u.ChunkSaved }
 // StoredTotal returns the size of the objects, versions and uploads after compression. Like [Usage.UploadBytes], it is
 // meaningful only for the sum of a whole group.
 //
-// Those sizes count a shared chunk once for each object, and omit the chunks that only history lists. Subtracting all of
-// ChunkSaved could therefore give a negative result, so StoredTotal scales the content in chunks by the chunks' average
-// compression ratio.
+// The sizes of objects and versions count a shared chunk once for each object, and omit the chunks that only history
+// lists. Subtracting all of ChunkSaved could therefore give a negative result, so StoredTotal scales the content in
+// chunks by the chunks' average compression ratio.
 func (u Usage) StoredTotal() int64 {
 	objects := u.Bytes + u.VersionBytes - u.InlineSaved
 	total := objects + u.UploadBytes()

@@ -25,9 +25,9 @@ func (v *ReplicaState) HasAppends() bool { return v.Count > 1 || v.Count == 1 &&
 
 // Written returns the identity of unversioned content. Its time is that of the newest transaction.
 //
-// The newest version alone does not identify content with appends, because a delayed append or put can arrive
-// with an older version. Written therefore mixes the sum of all transactions into the nonce. The nonce changes
-// only if the newest version has the pattern, so that content from releases without the pattern keeps its ETag.
+// The newest version alone does not identify content with appends, because a delayed append or put can arrive with an
+// older version. Written therefore mixes the sum of all transactions into the nonce. It does so only if the newest
+// version's nonce contains noncePattern, so that content from releases that did not write this pattern keeps its ETag.
 func (v *ReplicaState) Written() foci.Version {
 	switch {
 	case v.Count == 1 && !v.Base.IsZero():

@@ -79,9 +79,10 @@ type PlannedImpact struct {
 	Pauses bool `json:"pauses,omitempty"`
 	// Wait says why the moves cannot start or finish yet, or is empty.
 	Wait string `json:"wait,omitempty"`
-	// Pinned lists the buckets whose groups the switch to automatic placement leaves manual.
+	// Pinned lists the buckets that keep their manually chosen groups after the switch to automatic placement.
 	Pinned []string `json:"pinned_buckets,omitempty"`
-	// Unpinned lists the buckets with groups of their own that the switch takes back, because Foci has placed them before.
+	// Unpinned lists the buckets with their own groups that the switch returns to automatic placement, because Foci has
+	// placed them before.
 	Unpinned []string `json:"unpinned_buckets,omitempty"`
 }
 
@@ -97,7 +98,7 @@ type PlacementImpact struct {
 	Before Tolerance `json:"tolerance_before"`
 	After  Tolerance `json:"tolerance_after"`
 	Room   Room      `json:"room"`
-	// Usable is the room that empty disks would have. Only automatic placement sets it.
+	// Usable is the room that the disks would offer if they were empty. Only automatic placement sets it.
 	Usable Room `json:"usable,omitzero"`
 	// LowersRedundancy reports that the objects survive fewer failures, either now or once all backends work.
 	LowersRedundancy bool `json:"lowers_redundancy"`

@@ -12,7 +12,8 @@ type HardwareReport struct {
 	IsInMemory bool `json:"in_memory,omitempty"`
 	// IsOverlay reports an overlay file system, such as a container's own files, which vanish with the container.
 	IsOverlay bool `json:"overlay,omitempty"`
-	// IsAnonymous reports an anonymous volume, which a container engine creates by itself and does not give to the next container.
+	// IsAnonymous reports an anonymous volume, which a container engine creates implicitly and does not reuse for the
+	// next container.
 	IsAnonymous bool `json:"anonymous_volume,omitempty"`
 	// IsUnchecked reports that the physical disks are hidden, as in some containers. Devices then names the file system.
 	IsUnchecked bool `json:"unchecked,omitempty"`

@@ -44,7 +44,7 @@ type NodeReport struct {
 	AuthFileError string   `json:"auth_file_error,omitempty"` // AuthFileError says why the cluster key or certificate file cannot be loaded, or is empty.
 
 	MasterKeys   []KeyFingerprint `json:"master_keys,omitempty"`    // MasterKeys lists the node's master keys, in the order of its file.
-	KeyError     string           `json:"key_error,omitempty"`      // KeyError names a master key that the node needs and lacks, or is empty.
+	KeyError     string           `json:"key_error,omitempty"`      // KeyError names a master key that the node needs but does not have, or is empty.
 	KeyFileError string           `json:"key_file_error,omitempty"` // KeyFileError says why the last reload of the master key file failed, or is empty.
 
 	// RestartError says why the node would not start with the configuration that is on its disk, or is empty.
@@ -122,8 +122,9 @@ type BackendReport struct {
 	// DiskID is equal for the backends that automatic placement has put on one disk, and is the ID of one of them.
 	DiskID foci.BackendID `json:"disk_id,omitzero"`
 
-	// ServiceTime is the median time that the disk has needed for one operation, without queueing, in the fastest of the last five
-	// minutes. BestServiceTime is the lowest value that the disk has kept for five minutes. Both are 0 for five minutes after a start.
+	// ServiceTime is the disk's median time for one operation, without queueing. It is measured for each of the last
+	// five minutes, and the lowest result is reported. BestServiceTime is the lowest value that the disk has sustained
+	// for five minutes. Both are 0 for five minutes after a start.
 	ServiceTime     time.Duration `json:"service_time_ns,omitempty"`
 	BestServiceTime time.Duration `json:"best_service_time_ns,omitempty"`
 

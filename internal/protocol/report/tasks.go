@@ -87,7 +87,7 @@ type ComparisonReport struct {
 	Error    string    `json:"error,omitempty"` // why the last comparison, or one of its repairs, failed
 }
 
-// OldestSync names the pair of backends that a node's anti-entropy has not synchronized for the longest time.
+// OldestSync names the pair of backends that a node's anti-entropy has synchronized least recently.
 type OldestSync struct {
 	Backend foci.BackendID `json:"backend"`
 	With    foci.BackendID `json:"with"`

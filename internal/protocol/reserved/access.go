@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// IsAccess reports whether a key names the record of named keys, of a role, of a user group, of an identity policy, of an
-// OpenID provider or of the API tokens.
+// IsAccess reports whether a key names an access control record. These records hold named keys, roles, user groups,
+// identity policies, OpenID providers and the API tokens.
 func IsAccess(key string) bool {
 	return strings.HasPrefix(key, AccessKeys) || strings.HasPrefix(key, Roles) || strings.HasPrefix(key, Providers) ||
 		strings.HasPrefix(key, IdentityPolicies) || strings.HasPrefix(key, UserGroups) || key == Tokens

@@ -8,7 +8,8 @@ import "time"
 //  1. Each side writes its own claim, and then lists the claims of the other side. At least one side thus sees the other.
 //  2. A side that sees an unexpired claim gives up with Busy.
 //  3. A delivery then checks that the target's marker is unchanged, and a removal checks that the bucket is empty.
-//  4. Each side sends its writes within ClaimTime, and then removes its claim. The claim stays if an outcome is unknown.
+//  4. Each side sends its writes within ClaimTime, and then removes its claim. The claim stays if the outcome of a
+//     write is unknown.
 //
 // In the key of a claim, the prefix is followed by the bucket's name, a slash and a unique text.
 const (

@@ -11,10 +11,10 @@ const (
 	privateACL = `"private"`
 )
 
-// CopiedMeta returns the metadata for a copy of an object. A copy is a new version, so it must
-// not inherit the version ID or the age of its source. If the source has its own ACL, the copy is
-// private: the grants could publish the copy, and so could the ACL of the copy's bucket. Metadata
-// that the gateway did not write is returned unchanged.
+// CopiedMeta returns the metadata for a copy of an object. A copy is a new version, so it must not inherit the version
+// ID or the age of its source. If the source has its own ACL, the copy gets a private ACL. Keeping the source's grants
+// could make the copy public, and so could falling back to the ACL of the copy's bucket. Metadata that the gateway did
+// not write is returned unchanged.
 func CopiedMeta(meta []byte) []byte {
 	var fields map[string]json.RawMessage
 	if json.Unmarshal(meta, &fields) != nil {

@@ -4,8 +4,8 @@ import "strings"
 
 const locksPrefix = Reserved + "lock"
 
-// LocksOf returns the reserved bucket that holds the lock records of a bucket's versions. It uses the
-// same groups as that bucket, and is named like the result of [ReferencesOf].
+// LocksOf returns the reserved bucket that holds the lock records of a bucket's versions. The reserved bucket uses the
+// same groups as the given bucket, and is named like the result of [ReferencesOf].
 func LocksOf(bucket string) string {
 	return locksPrefix + strings.TrimPrefix(ReferencesOf(bucket), referencesPrefix)
 }

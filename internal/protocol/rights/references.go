@@ -14,9 +14,9 @@ const (
 	hashedReferences = referencesPrefix + "-"
 )
 
-// ReferencesOf returns the reserved bucket that holds the reference records of a bucket's uploads. It
-// uses the same groups as that bucket. If the bucket's name is too long to be included, the result has
-// a hash of the name.
+// ReferencesOf returns the reserved bucket that holds the reference records of a bucket's uploads. The reserved bucket
+// uses the same groups as the given bucket. If the bucket's name is too long to be included, the result has a hash of
+// the name.
 func ReferencesOf(bucket string) string {
 	if len(namedReferences)+len(bucket) <= foci.MaxBucketLen {
 		return namedReferences + bucket

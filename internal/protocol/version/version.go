@@ -1,7 +1,6 @@
-// Package version implements the clock rules: how a new transaction chooses its
-// version, and which versions a replica accepts. Versions are never merged into
-// a clock, so a version from a bad clock affects only its own key. The package
-// has no state, goroutines or locks.
+// Package version implements the clock rules: how a new transaction chooses its version, and which versions a replica
+// accepts. A received version never advances a process's clock, so a version from a bad clock affects only its own key.
+// The package has no state, goroutines or locks.
 package version
 
 import (

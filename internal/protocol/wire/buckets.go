@@ -41,11 +41,11 @@ type BucketsReply struct {
 	Epoch foci.Epoch
 	Names []string
 	Next  string // Next is the After value for the next page, or empty on the last page.
-	// HasLegacy reports that the backend has a record, even a tombstone, of a versioning setting of release 0.3.0 for a
-	// requested bucket. It is false unless the requester may read those records.
+	// HasLegacy reports that a requested bucket has a versioning setting from release 0.3.0 on this backend. A
+	// tombstone of such a setting counts too. It is false unless the requester may read those records.
 	HasLegacy bool
-	// Markers has the backend's markers of the buckets in the page's range that the requester may read.
-	// It is empty for an administrator, who reads the markers directly.
+	// Markers has the backend's bucket markers within the page's range, for the buckets that the requester may read. It
+	// is empty for an administrator, who reads the markers directly.
 	Markers []BucketMarker
 }
 

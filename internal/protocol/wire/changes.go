@@ -161,7 +161,8 @@ func decodeChanged(r *codec.Reader) (all []Changed) {
 	return all
 }
 
-// Locate asks whether a backend holds records of a bucket, and since when. Only a backend that is in sync responds.
+// Locate asks whether a backend holds the given records of a bucket, and whether they arrived before a given cursor.
+// Only a backend that is in sync responds.
 type Locate struct {
 	Target
 	Bucket  string

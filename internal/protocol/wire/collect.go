@@ -64,7 +64,7 @@ const (
 	// Tombstones are removed objects and emptied chunks.
 	Tombstones Leftover = iota
 	// Erasures are erased version IDs. The replica confirms an erasure if it holds the erasure and none of its records
-	// needs the erasure.
+	// refers to the erased ID.
 	Erasures
 	// LockedVersions are the version IDs of lock records. The second half of each object's ID is zero. The replica confirms that it
 	// does not have the version. With Destroy, it first raises the watermark, so that the version cannot arrive later.

@@ -38,9 +38,9 @@ type Fetch struct {
 // not apply to the payload. The entry e is the first entry of the response.
 func (f *Fetch) IsRedirected(e *record.Entry) bool { return f.OfContent && e.IsCompressed() }
 
-// PayloadRange returns where the response begins in the payload of its first entry, and the limit for the response's bytes.
-// A redirected request gets the complete payload if it asks for all content, and otherwise the table of blocks.
-// In a mode other than FetchContent, a redirected request gets no payload.
+// PayloadRange returns where the response begins in the payload of its first entry, and the limit for the response's
+// bytes. A redirected request (see IsRedirected) gets the complete payload if it asks for all content, and otherwise
+// the table of blocks. In a mode other than FetchContent, a redirected request gets no payload.
 func (f *Fetch) PayloadRange(first *record.Entry) (offset, maxBytes uint32) {
 	switch {
 	case !f.IsRedirected(first):

@@ -21,7 +21,7 @@ type Prepare struct {
 	// Anchor is the key of another object in the bucket of a file system. If it is set, a replica asks that object's
 	// owners for evidence of a ballot that is ahead of its clock. Anchor is omitted from the encoding when empty.
 	Anchor string
-	// Trial is omitted from the encoding unless it is asked.
+	// Trial is omitted from the encoding unless Trial.Asked is set.
 	Trial Trial
 
 	// Evidence is the replica's own evidence for the ballot's time. It is not
@@ -82,9 +82,10 @@ type PrepareReply struct {
 	Name         foci.Name
 	Entries      []FetchedEntry // Entries have no payloads. The first is the base, with its metadata. See AddFenced.
 	More         bool           // there are more entries than the Limit
-	// PassedTrial reports that the replica has exactly the request's layout, and that its quotas and its disk have room for the
-	// version in [Prepare.Trial]. For a tombstone, it reports that the replica has no other version than Trial.Clears, and no other
-	// record in the place of that version's erasure. It is omitted from the encoding when false.
+	// PassedTrial reports that the replica has exactly the request's layout, and that its quotas and its disk have room
+	// for the version in [Prepare.Trial]. For a tombstone, it reports that the replica has no other version than
+	// Trial.Clears, and that no other record has the version that the erasure of Trial.Clears would get. It is omitted
+	// from the encoding when false.
 	PassedTrial bool
 	// VersionSum is the digest of the object's version set, if a tombstone has passed the trial.
 	VersionSum record.Hash

@@ -8,9 +8,9 @@ import (
 // MaxProbed is the maximum number of IDs, and of prefixes, in one Probe.
 const MaxProbed = 64
 
-// Probe asks one backend whether it has any record, even a tombstone, of some objects and below some key prefixes. It
-// replaces many reads of objects that rarely exist. The response is [Verdicts], with one entry for each ID and then one for
-// each prefix.
+// Probe asks one backend whether it has any record of each given object, and under each given key prefix. Tombstones
+// count as records. It replaces many reads of objects that rarely exist. The response is [Verdicts], with one entry for
+// each ID and then one for each prefix.
 type Probe struct {
 	Target
 	Bucket   string

@@ -29,7 +29,8 @@ func (p LogPos) append(b []byte) []byte {
 
 func (p *LogPos) decode(r *codec.Reader) { p.Segment, p.Offset = r.U64(), int64(r.U64()) }
 
-// Run is the part of a log that one opening of the directory has written. A run ends where the next run begins.
+// Run is the part of a log that was written between opening the directory and closing it. A run ends where the next run
+// begins.
 type Run struct {
 	ID    uint64 `json:"id,omitzero"` // ID is random, and is never zero.
 	Began LogPos `json:"began,omitzero"`
@@ -65,7 +66,8 @@ type Generation struct {
 	Opening uint64     // Opening is random, and changes whenever the directory is opened.
 	End     LogPos     // End is the durable end of the log. It is zero while the directory is out of quorum.
 	Runs    Runs       // Runs lists the runs that have written the log up to End, or is zero if they are unknown.
-	// Verified repeats the End of an earlier response, which the sender has found in its log. It is otherwise zero.
+	// Verified is the sync point (the End) from an earlier response, if the sender has confirmed that its log contains
+	// that position. Otherwise it is zero.
 	Verified LogPos
 	New      bool // New reports that the directory has not taken part in a quorum yet.
 }
@@ -119,7 +121,8 @@ func (l *Generations) Decode(r *codec.Reader) {
 type GenerationsReply struct {
 	Founding bool       // the responder had only new backends when it was started
 	Epoch    foci.Epoch // Epoch is the epoch of the responder's layout.
-	// Known lists the states that the responder remembers from other openings, with at most two for each backend.
+	// Known lists the states that the responder remembers from other runs of the backends, with at most two for each
+	// backend.
 	Known []Generation
 }
 

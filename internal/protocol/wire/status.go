@@ -25,8 +25,8 @@ const AskCompliance = "compliance "
 // would have. The directory may be empty.
 const AskNewDisk = "new disk "
 
-// AskMeasure, followed by a directory, asks a node to describe that directory as a future disk. Without a directory, the
-// node describes its unused directories. The request may exceed MaxAsk by maxAskedDir.
+// AskMeasure, followed by a directory, asks a node to describe that directory as a future disk. Without a directory,
+// the node describes its unused directories. The request's text may be up to maxAskedDir bytes longer than MaxAsk.
 const AskMeasure = "measure "
 
 const maxAskedDir = 1024
@@ -34,8 +34,8 @@ const maxAskedDir = 1024
 // AskExpiries asks a node when the secrets and CA certificates of destinations and OpenID providers expire.
 const AskExpiries = "expiries"
 
-// AskRequests, followed by a poll in JSON, asks a node for the latest requests of its S3 gateway; see package livetrace.
-// The request may be as long as AskMeasure.
+// AskRequests, followed by a poll in JSON, asks a node for the latest requests of its S3 gateway; see package
+// livetrace. The request has the same length limit as an AskMeasure request.
 const AskRequests = "requests "
 
 // AskJobState, followed by a job's ID, asks a node for the state that it keeps in memory for that job. The response is

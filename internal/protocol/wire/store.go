@@ -43,8 +43,9 @@ type Store struct {
 	// Ballot is set on a repair if every owner has promised this ballot to the sender. A replica accepts such a record
 	// unless it has promised a newer ballot since. Ballot is omitted when zero.
 	Ballot foci.Version
-	// Recode marks a repair that converts a record to another erasure code. It acts like Reform, but fails unless the replica
-	// ends up with a form that satisfies the sent form. Recode and From are omitted if Recode is false.
+	// Recode marks a repair that converts a record to another erasure code. It acts like Reform, but the request fails
+	// unless the replica ends up with a form that satisfies the sent form. Recode and From are omitted if Recode is
+	// false.
 	Recode bool
 	From   record.Shard
 	// Admitted reports that another replica has stored the record, so a quota must not refuse it. Unlike Repair, the field
@@ -68,7 +69,8 @@ type Store struct {
 	// Inherited reports that the record comes from a previous owner in a range
 	// transfer. It is not encoded.
 	Inherited bool
-	// Witnessed reports that this process has raised the record's witness. It is not encoded.
+	// Witnessed reports that this process has stored the record's version in the record's witness; see package witness.
+	// It is not encoded.
 	Witnessed bool
 	// Reform replaces the form of a stored record, even with a form that holds less data. The replica stores nothing
 	// unless it holds the record in the form From. Reform is not encoded.
@@ -213,7 +215,7 @@ func (s *StoreReply) Decode(r *codec.Reader) {
 func (s *Store) About() foci.ID { return s.Record.ID }
 
 func (s *Store) needs() Need {
-	if s.Adds { // The version can have any time, and gets no default retention.
+	if s.Adds { // This needs the admin right, because an inserted version can have any time, and gets no default retention.
 		return Need{Op: rights.Write | rights.Admin, Verb: "insert versions into", Bucket: s.Record.Name.Bucket}
 	}
 	return Need{Op: rights.Write, Verb: "write", Bucket: s.Record.Name.Bucket}
