@@ -46,7 +46,7 @@ func (e *env) auditChange(in *mesh.Incoming, q status.ChangeRequest, done *statu
 	switch {
 	case q.Revocations != nil && len(q.Revocations.Lift) > 0:
 		entry.Action = "revocation.lift"
-		lifted := map[string][]byte{} // The log must not show a proof, which stays valid if the request has failed.
+		lifted := map[string][]byte{} // Keep the proofs out of the log, because they stay valid if the request fails.
 		for entry := range q.Revocations.Lift {
 			lifted[entry] = nil
 		}

@@ -23,7 +23,8 @@ import (
 // the node does. The node goes on without a backend whose disk hangs, or whose index takes long to rebuild or copy. These
 // rules apply to such a late backend:
 //
-//  1. Until it joins, the backend is listed as refused with a NotReady error, so nothing takes it for empty or lost.
+//  1. Until it joins, the backend is listed as refused with a NotReady error, so nothing mistakes it for an empty or
+//     lost backend.
 //  2. The other nodes get a chance to report a rollback before the backend serves.
 //  3. The backend joins between two adoptions of layouts, and adopts the newest layout first.
 //
@@ -166,8 +167,9 @@ func (o *opening) abandon() {
 	close(o.done)
 }
 
-// birth returns the generation with which the backend is being created, or zero. It may be called during the open: an
-// opening that replaces a refusal has its decision before it becomes visible, and no other opening creates a generation.
+// birth returns the generation with which the backend is being created, or zero. It is safe to call during the open.
+// Only an opening that replaces a refusal creates a generation, and such an opening has its decision before other
+// goroutines can see it.
 func (o *opening) birth() foci.Birth {
 	if o == nil || o.former.why == nil {
 		return foci.Birth{}
@@ -315,7 +317,8 @@ func (bs *backendSet) compareLate(o *opening) bool {
 	return !o.birth().IsZero() || bs.awaitObservers() // A directory that was just created cannot be an older copy.
 }
 
-// awaitObservers gives the other nodes time to contradict the node's backends. It returns false if the node is closing.
+// awaitObservers gives the other nodes time to report a rollback of this node's backends. It returns false if the node
+// is closing.
 func (bs *backendSet) awaitObservers() bool {
 	for began := time.Now(); time.Since(began) < rollbackWait; {
 		if bs.layout.Load() != nil && bs.detector.AllResponded() {

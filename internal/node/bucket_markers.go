@@ -10,9 +10,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// addMarkers adds to a page of buckets the backend's markers of the buckets that the requester may
-// read. Only an administrator can read the markers directly. If there are more markers than fit in a
-// page, addMarkers ends the page earlier.
+// addMarkers adds the backend's bucket markers to a page of buckets, but only for the buckets that the requester may
+// read. Only an administrator can read the markers directly. If there are more markers than fit in a page, addMarkers
+// ends the page earlier.
 func addMarkers(reply *wire.BucketsReply, b *store.Backend, may rights.Rights, m *wire.Buckets) error {
 	add := func(name string, key *wire.Listed) bool {
 		switch n := len(reply.Markers); {

@@ -11,7 +11,8 @@ import (
 // changes serves a page of the change feed.
 func (rs *replicaService) changes(in *mesh.Incoming, m *wire.Changes) {
 	rs.serveFeed(in, &m.Target, m.Bucket, func(b *store.Backend) (codec.Message, error) {
-		// The watermarks are read last, so that the sum covers every destruction before the end of the page.
+		// The watermarks are read last, so that their sum reflects every tombstone destroyed before the page was
+		// complete.
 		reply, err := b.Changes(m)
 		if err == nil {
 			owned := rs.layout.Load().Ring.Owned(ring.Member{Group: m.Group, Backend: m.Backend})

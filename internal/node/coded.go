@@ -47,8 +47,8 @@ func checkForm(in *mesh.Incoming, l *layout.Snapshot, m *wire.Store) error {
 	return l.SchemeOf(r.Name.Bucket).Admit(m.Group, r.Shard)
 }
 
-// checkHeadroom refuses a full copy with which a conversion between two codes would take the clients' last space. The
-// conversion's other writes are exempt, because they lead to the removal of such copies.
+// checkHeadroom refuses a full copy from a conversion between two codes if the copy would use up the space that is left
+// for clients. The conversion's other writes are exempt, because they lead to the removal of such copies.
 func checkHeadroom(b *store.Backend, m *wire.Store) error {
 	if !m.Recode || !m.Record.Shard.IsFull() {
 		return nil

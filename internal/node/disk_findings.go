@@ -24,7 +24,7 @@ var diskStates = map[disklife.State]string{
 	disklife.Returned: report.DiskReturned, disklife.Kept: report.DiskKept, disklife.Emptied: report.DiskEmptied,
 }
 
-// because returns an invisible cause that gives a refusal its code.
+// because returns a cause that attaches a code to a refusal without changing the refusal's text.
 func because(code string) error { return foci.Cause(health.Cause(code)) }
 
 // explain returns the reason for the state that the inspection has led to.
@@ -178,7 +178,7 @@ func heldAnd(v *diskwatch.View) string {
 	return "the directory held data of the cluster, and " + what
 }
 
-// doubtOf says why an empty directory may not be on a new disk.
+// doubtOf explains why the node is not sure that an empty directory is on a new disk.
 func doubtOf(v *diskwatch.View, f diskhealth.Finding) string {
 	switch f {
 	case diskhealth.OtherMount:

@@ -36,7 +36,7 @@ func (bs *backendSet) checkNewDisk(dir string) error {
 	v := bs.volumeOf(dir)
 	place := bs.newDisks.keys.Place(&v)
 	err := bs.newDisks.Check(dir, place, isReplacement)
-	// The start has checked the configured directories, and knows which of them replace a disk.
+	// The configured directories were already checked at startup, when it was known which of them replace a disk.
 	if err != nil && slices.ContainsFunc(bs.cfg.Backends, func(b Backend) bool { return b.Dir == dir }) {
 		return bs.newDisks.Check(dir, place, true)
 	}

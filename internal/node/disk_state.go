@@ -41,8 +41,8 @@ func (bs *backendSet) stateOf(id foci.BackendID) *diskState {
 	return s.(*diskState)
 }
 
-// sharedOn returns the resources of the disk on a mount, or on the latest mount if mountID is empty. A replacement gets its
-// own resources, because a call on a hung disk can hold the former ones forever.
+// sharedOn returns the resources of the disk on a mount, or on the latest mount if mountID is empty. A replacement gets
+// its own resources, because a call on a hung disk can hold the former disk's resources forever.
 func (s *diskState) sharedOn(mountID string) *store.Disk {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -16,8 +16,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/datadir"
 )
 
-// This file is the shell of package disklife. It checks each backend's disk periodically, and performs the machine's
-// actions. See docs/adr/0127-disks-that-fail-and-return.md.
+// This file performs the I/O for the state machine of package disklife. It checks each backend's disk periodically, and
+// performs the machine's actions. See docs/adr/0127-disks-that-fail-and-return.md.
 
 // maxSteps limits the steps of one check, in case the layout or the disk keeps changing.
 const maxSteps = 16

@@ -40,7 +40,7 @@ func (bs *backendSet) mainOf(disk foci.BackendID) *mainBackend {
 		return &mainBackend{served: b, state: disklife.Main{State: disklife.InUse}}
 	}
 	r := bs.refusal(disk)
-	if o := r.opening; o != nil && o.former.why != nil && o.progress.Load() == nil { // The attempt may fail like the last one.
+	if o := r.opening; o != nil && o.former.why != nil && o.progress.Load() == nil { // This open may fail like the last one, so keep the former refusal.
 		r = o.former
 	}
 	return &mainBackend{state: r.life.AsMain(), why: r.why}

@@ -84,7 +84,7 @@ func (rs *replicaService) fetch(in *mesh.Incoming, m *wire.Fetch) {
 	}
 	isLeftover := leftovers(rs.layout.Load(), b, m.Group)
 	reply, content, err := b.Open(m)
-	if err == nil && isLeftover(reply) { // Respond as after the sweep. The reader then resolves the object again.
+	if err == nil && isLeftover(reply) { // Respond as if the sweep had dropped the log. The reader then resolves the object again.
 		_ = content.Close() // never fails
 		in.Reply((&wire.FetchReply{Epoch: m.Epoch}).Append(nil), nil)
 		return

@@ -83,7 +83,7 @@ func (ls *layoutService) withGroups(ctx context.Context, l *layout.Snapshot, p l
 	}
 	seen := healer.Observe(ctx, ls.observer, l, nil)
 	for _, b := range l.Backends {
-		if !seen.Up[b.Node] { // A new backend stays out of quorum until every node has confirmed that it replaces no other.
+		if !seen.Up[b.Node] { // A new backend stays out of quorum until every node has confirmed that its directory does not replace an earlier one.
 			return nil, &foci.Error{
 				Kind: foci.NoQuorum, Where: "node " + l.NodeName(b.Node), Fix: "start or remove the node, or wait until healing has rebuilt its data",
 				Msg: "the node is down, and the first use of " + layout.DescribeRedundancy(p.Erasure(), len(p.Groups)) + " needs all nodes",

@@ -82,8 +82,9 @@ type diverged struct {
 
 // divergence returns why this node's layout may have diverged from the cluster's, or nil.
 //
-// A layout that is older than the disks counts too. Changes to such a layout would reuse the lost epochs, until the disks
-// accepted a layout that does not describe them, and dropped the data that it does not assign to them.
+// A layout that is older than the one that the disks have used counts too. Changes to such a layout would reuse the
+// lost epochs. The disks would eventually accept a layout that does not describe them, and would drop the data that it
+// does not assign to them.
 func (qg *quorumGuard) divergence() error {
 	if p := qg.diverged.Load(); p != nil {
 		return p.err

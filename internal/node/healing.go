@@ -91,7 +91,8 @@ func (ad *adminService) describeDisks() *status.Disks {
 		}
 		d.State = diskStateOf(r, isBroken, trouble != "")
 		if o := ad.backends.refusal(r.ID).opening; o != nil && d.State == status.DiskRecovering && trouble == "" {
-			// The part advances only once per segment, and not at all before and after the replay.
+			// OpenPart advances only once per segment, and only during the replay, so the disk's reads count as
+			// progress too.
 			d.Progress = fmt.Sprint(r.Opening, " ", r.OpenPart, " ", o.disk.Reads())
 		}
 		all.Backends[r.ID] = d

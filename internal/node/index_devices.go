@@ -60,7 +60,7 @@ func (o *opening) indexPlace() store.IndexPlace {
 }
 
 // checkIndexMount returns an error if root lies in the empty mount point of the device that held a backend's index. The
-// backend's directory has the same record, but a new disk lacks it.
+// backend's directory records that mount point too, but a new disk has no such record.
 func checkIndexMount(fs vfs.FS, root, point string) error {
 	if point == "" || !mounts.Contains(point, root) || vfs.Mounts().Has(point) {
 		return nil

@@ -28,8 +28,8 @@ import (
 //  2. A reader takes the newest copy that it finds, and needs a majority of the disks that hold data under that copy. By
 //     rule 1, one of these disks would have any successor that the node has used.
 //
-// Rule 1 binds only while the node is the cluster's only node. Otherwise the other nodes have the layout, and a node
-// whose only disk has died must still adopt the layout that accepts the replacement.
+// Rule 1 is enforced only while the node is the cluster's only node. Otherwise the other nodes have the layout, and a
+// node whose only disk has died must still adopt the layout that accepts the replacement.
 
 var errTooFewCopies = errors.New("too few disks have stored the layout")
 
@@ -105,8 +105,9 @@ func (lc *layoutCopies) store(previous, next *layout.Snapshot) error {
 	return nil
 }
 
-// isListedDisk reports whether the served disk has the generation that l lists. A replacement must not count for an earlier
-// layout, because its predecessor and a third disk would then form a second majority with an older copy.
+// isListedDisk reports whether the served disk has the generation that l lists. A replacement disk must not count
+// towards the majority of an earlier layout, because the replaced disk and a third disk would then form a second
+// majority with an older copy.
 func (lc *layoutCopies) isListedDisk(l *layout.Snapshot, id foci.BackendID) bool {
 	b := lc.backends.find(id)
 	if birth := l.Backend(id).Birth; b.Backend == nil || !birth.IsZero() {

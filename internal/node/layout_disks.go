@@ -104,7 +104,7 @@ func (ls *layoutService) measureNewDisks(ctx context.Context, dc *groupcheck.Dis
 	return nil
 }
 
-// measureLimit sets the space that a disk has under a new limit. The disk's own report ends at the old limit.
+// measureLimit sets the space that a disk has under a new limit. The disk's own report is capped at the old limit.
 func (ls *layoutService) measureLimit(ctx context.Context, dc *groupcheck.DiskChange, id foci.BackendID, limit int64) {
 	b, d := dc.Base.Backend(id), dc.Seen.Disks[id]
 	if b == nil || d.State != healing.Serving {
@@ -117,7 +117,7 @@ func (ls *layoutService) measureLimit(ctx context.Context, dc *groupcheck.DiskCh
 			dir = node.Backends[i].Dir
 		}
 	}
-	// A node measures only unused directories, which need not exist.
+	// A node measures only unused directories, so ask for a subdirectory. The subdirectory need not exist.
 	if m := ls.measure(ctx, b.Node, filepath.Join(dir, "unused")); dir != "" && m != nil && len(m.Dirs) == 1 && m.Dirs[0].Device == d.Device {
 		space = m.Dirs[0]
 	}

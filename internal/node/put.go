@@ -36,7 +36,7 @@ func (rs *replicaService) put(in *mesh.Incoming, m *wire.Store) {
 		return
 	}
 	misplaced := rs.checkPlacement(m)
-	l := rs.layout.Load() // Load the layout second, because the creation of an export may just have ended.
+	l := rs.layout.Load() // Load the layout after checkPlacement, because the creation of an export may just have ended.
 	if err := cmp.Or(misplaced, checkExportWrite(in, l, m), checkForm(in, l, m), checkHeadroom(b, m)); err != nil {
 		in.Fail(err)
 		return

@@ -35,8 +35,8 @@ const (
 //  2. the writes that it has admitted but not stored yet, and
 //  3. the counters of the group's other backends at the last refresh.
 //
-// One goroutine refreshes the third part for the buckets that a [quota.Schedule] chooses, and for the buckets in which a write
-// would be refused. Package quota has the rules.
+// One goroutine refreshes the other backends' counters for the buckets that a [quota.Schedule] chooses, and for the
+// buckets in which a write would be refused. Package quota has the rules.
 type quotaGuard struct {
 	*env
 	backends *backendSet
@@ -190,7 +190,7 @@ func (g *quotaGuard) reserve(b *store.Backend, limit quota.Limit, w quota.Write)
 // run refreshes the counters of the other backends until ctx ends.
 func (g *quotaGuard) run(ctx context.Context) {
 	scheduled := time.After(0)
-	var changed <-chan struct{} // changed replaces scheduled while no bucket needs a refresh.
+	var changed <-chan struct{} // While no bucket needs a refresh, the loop waits on changed instead of scheduled.
 	for {
 		select {
 		case <-ctx.Done():
@@ -302,7 +302,7 @@ func (g *quotaGuard) refreshGroup(ctx context.Context, q bucketusage.Request, ow
 			}
 			if b := g.backends.find(id); !ok && b.Backend != nil && b.disk.Refusal() == nil {
 				var failed error
-				part, failed = b.Usage(bucket) // The target of a move is usually not asked.
+				part, failed = b.Usage(bucket) // The refresh usually skips the target of a move, so read its counters locally.
 				ok = failed == nil
 			}
 			if ok && err == nil {

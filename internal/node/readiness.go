@@ -14,7 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
-// A node is ready if it serves requests and can stand in for another node. These rules apply:
+// A node is ready if it serves requests and can take the place of another node in quorums. These rules apply:
 //
 //  1. A node that has lost data is unready from its start until its refill has left the layout. A refill ends only
 //     after the shards are rebuilt, or after an administrator has accepted the loss.

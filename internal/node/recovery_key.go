@@ -108,13 +108,13 @@ func (ls *layoutService) repositoryKeys(q *recoverykey.Request, keys []auth.Key)
 	return r, err
 }
 
-// followClusterKeys encrypts the recovery key's secrets for each new cluster key, until ctx ends. It remembers the keys that
-// have left the file until the layout has a copy for their successors.
+// followClusterKeys encrypts the recovery key's secrets for each new cluster key, until ctx ends. It remembers the
+// cluster keys that were removed from the key file until the layout has a copy of the secrets for the new keys.
 func (ls *layoutService) followClusterKeys(ctx context.Context) {
 	if ls.cfg.Auth.Keys() == nil {
 		return
 	}
-	var settled []auth.Key // settled holds the keys for which the entry checked needs no change.
+	var settled []auth.Key // settled holds the cluster keys that the entry in checked already covers.
 	var checked *layout.Recovery
 	for ok := true; ok; ok = wait.For(ctx, auth.ReloadInterval) {
 		l, keys := ls.layout.Load(), ls.cfg.Auth.Keys().All(time.Now())

@@ -48,7 +48,8 @@ type replicaService struct {
 
 	polled polledRecords
 
-	// raising joins the writes of one witness, which each of the node's replicas of a record needs at about the same time.
+	// raising deduplicates concurrent writes of the same witness. All of the node's replicas of a record need that
+	// write at about the same time.
 	raising singleflight.Group
 
 	joining sync.Mutex                   // joining is never held with another lock.
@@ -112,7 +113,7 @@ func (rs *replicaService) completeBackend(in *mesh.Incoming, t *wire.Target, ran
 	if b == nil {
 		return nil
 	}
-	if err := b.LogDamage(); err != nil { // A request for the digest sums would get Busy until it times out.
+	if err := b.LogDamage(); err != nil { // Otherwise a request for the digest sums would get Busy until it times out.
 		in.Fail(err)
 		return nil
 	}
@@ -186,8 +187,9 @@ func (rs *replicaService) usableBackend(in *mesh.Incoming, which foci.BackendID,
 		return nil
 	}
 	if e := max(b.Epoch(), foci.Epoch(rs.guard.diskEpoch.Load())); e > s.Epoch {
-		// The node is adopting a newer layout, or it adopted one earlier and has since lost it. The other disks count too,
-		// because a disk that has left the layout since would return outdated objects.
+		// The node is adopting a newer layout, or it adopted one earlier and has since lost it. The epochs of the
+		// node's other disks count too, because this disk may have left the lost layout, and would then return outdated
+		// objects.
 		rs.fetchLayout()
 		err := olderLayoutError(foci.Busy, s.Epoch, e)
 		err.Where, err.RetryAfter = "backend "+which.Short(), adoptionRetry

@@ -51,7 +51,7 @@ func (n *Node) start() error {
 	n.layouts.recheckRefusedLayout()
 	n.layouts.copies.isOn = n.backends.id.CopiesLayout
 	if n.guard.divergence() == nil {
-		_ = n.layouts.copies.store(nil, n.layout.Load()) // The layout is not new, and status reports the failed disks.
+		_ = n.layouts.copies.store(nil, n.layout.Load()) // The error is ignored, because the layout is already in use and status reports the failed disks.
 	}
 	n.backends.detector = rollback.New(rollback.Config{
 		FS: n.nodeDir.FS(), Dir: n.cfg.Dir, Self: n.self, Backends: n.backends.stores(), Dirs: n.backends.dirs(), Reinitialized: n.backends.id.Anew,

@@ -35,7 +35,7 @@ func (rs *replicaService) usage(in *mesh.Incoming, m *wire.Usage) {
 		in.Reply(reply.Append(nil), nil)
 		return
 	}
-	pending := rs.quotas.deletes.of(m.Backend) // The other replicas may already have acknowledged those deletes.
+	pending := rs.quotas.deletes.of(m.Backend) // Wait for pending deletes, which the other replicas may already have acknowledged.
 	if len(pending) == 0 {
 		rs.reportUsage(in, m)
 		return
@@ -74,7 +74,8 @@ func (rs *replicaService) reportUsage(in *mesh.Incoming, m *wire.Usage) {
 		in.Fail(err)
 		return
 	}
-	// Space passes from the coder's backlog to the garbage, and then to the disk. Measuring in that order misses none.
+	// Space that a conversion frees counts first as the coder's backlog, then as garbage, and finally as free disk
+	// space. Measuring in the same order misses none of it.
 	reply.Disk = b.DiskSpace()
 	reply.Disk.ID = rs.backends.find(b.ID()).spaceID(reply.Disk.ID)
 	in.Reply(reply.Append(nil), nil)

@@ -20,8 +20,8 @@ const maxWitnessWrites = 1024
 // records without a witness may have missed that write.
 var errUnwitnessed = foci.Errorf(foci.OutcomeUnknown, "the layout changed while the record was being stored")
 
-// lacksWitness reports whether a record's witness must be raised before this replica stores the record. A repair sent by a
-// node only copies a stored record, but a repair sent by a client may be part of a restore.
+// lacksWitness reports whether a record's witness must be raised to the record's version before this replica stores the
+// record. A repair sent by a node only copies a stored record, but a repair sent by a client may be part of a restore.
 func (rs *replicaService) lacksWitness(in *mesh.Incoming, m *wire.Store) bool {
 	if _, ok := witness.Of(m.Record.Name); !ok || m.Witnessed {
 		return false

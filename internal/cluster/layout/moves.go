@@ -154,7 +154,7 @@ type Predecessor struct {
 
 func (m *Move) isHealingCopy() bool { return m.Healing && m.Switched == 0 }
 
-// Refills reports whether the move covers a prefix whose old copy is lost.
+// Refills reports whether the move covers the given ID prefix with a range whose old copy is lost.
 func (m *Move) Refills(prefix uint64) bool {
 	return slices.ContainsFunc(m.TokenRanges, func(a TokenRange) bool { return a.Owner == m.To && a.onRing().Contains(prefix) })
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
-// MaxPrefixQuotas keeps the quotas far below the room that a layout reserves for the hardware.
+// MaxPrefixQuotas keeps the encoded quotas much smaller than the room that a layout reserves for hardware changes.
 const MaxPrefixQuotas = 10_000
 
 // PrefixQuota limits all buckets whose names begin with a prefix. A zero field means no limit.
@@ -24,8 +24,8 @@ type PrefixQuota struct {
 	MaxRetentionDays int64 `json:"max_retention_days,omitempty"`
 }
 
-// DefaultMaxRetentionDays is the maximum retention of a new quota. Without a maximum, a tenant could bind the operator's disks
-// and machines for a century.
+// DefaultMaxRetentionDays is the maximum retention of a new quota. Without a maximum, a tenant could tie up the
+// operator's disks and machines for a century.
 const DefaultMaxRetentionDays = record.DaysPerYear
 
 // Limit returns the limits on the usage.
@@ -65,7 +65,8 @@ func (qs PrefixQuotas) MaxRetentionDays(bucket string) (days int64) {
 	return days
 }
 
-// Overlap explains that a bucket can match both a prefix and another prefix among the keys of quotas. It returns "" if no bucket can.
+// Overlap returns a warning if a bucket name can match both the given prefix and another prefix that has an entry in
+// quotas. Otherwise it returns "".
 func Overlap[Q any](prefix string, quotas map[string]Q) string {
 	var others []string
 	for other := range quotas {

@@ -5,11 +5,11 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// Latitude says how far a change may alter the protections that the layout holds for a bucket: its versioning, its default
-// retention and its default encryption.
+// Latitude is a requester's level of permission to change a bucket's protections in the layout: its versioning, its
+// default retention and its default encryption.
 type Latitude uint8
 
-// The latitudes, from the widest to the narrowest.
+// The latitudes, from the most permissive to the least permissive.
 const (
 	MayWeaken     Latitude = iota
 	MayUndoOwn             // MayUndoOwn permits weakening if the requester is [Bucket.ProtectedBy].
@@ -38,7 +38,8 @@ func (c *BucketChange) Exceeds(b *Bucket) string {
 		return ""
 	}
 	onlyAdds, old, lock := c.By.Latitude == MayAdd, &b.ObjectLock, c.ObjectLock
-	// Nobody can suspend the versioning of a bucket with object lock. Terraform expects the error of that rule.
+	// Nobody can suspend the versioning of a bucket with object lock. Terraform expects the error from that rule, so
+	// this case is not reported here.
 	losesVersioning := b.Versioning == record.VersioningEnabled && !old.Enabled
 	switch {
 	case c.Versioning == record.VersioningSuspended && (losesVersioning || onlyAdds):

@@ -15,7 +15,7 @@ func (ed ErasureEditor) startRecoding(bucket string, to Placement, absent []foci
 	l := ed.base
 	old := l.SchemeOf(bucket)
 	minSize := old.Threshold()
-	if ed.minSize > int64(minSize) { // The check of the free space does not count the full copies that a higher size needs.
+	if ed.minSize > int64(minSize) { // The free-space check ignores the full copies that a higher minimum size would need.
 		return nil, refuse(foci.Invalid, RegroupSubject(bucket), "a change of the code cannot raise the minimum size", "raise the size after the conversion")
 	}
 	if !old.IsWide() {

@@ -5,12 +5,13 @@ import "github.com/foci-store/foci"
 // MaxRecoveryCopies limits [Recovery.Copies].
 const MaxRecoveryCopies = 4
 
-// Recovery describes the recovery key, to which the nodes seal the keys in a backup. It is a part of the layout and not a
-// record, because an administrator can write any record, and could so bring back a replaced key. The value is immutable.
+// Recovery describes the recovery key, to which the nodes seal the keys in a backup. It is a part of the layout and not
+// a record, because an administrator can write any record, and could thus bring back a replaced key. The value is
+// immutable.
 type Recovery struct {
 	// Recipient is the public half of the key. A node trusts it only after it has opened one of the copies.
 	Recipient string `json:"recipient"`
-	// Confirmed reports that the owner has proved that the key is at hand.
+	// Confirmed reports that the owner has proved possession of the key.
 	Confirmed bool `json:"confirmed,omitempty"`
 	// Copies holds the secrets of package recoverykey, encrypted once for each recent cluster key, oldest first.
 	Copies RecoveryCopies `json:"copies"`

@@ -96,8 +96,8 @@ func (l *Layout) countDisks(counts func(*Backend) bool) int {
 	return n
 }
 
-// DefaultGroupsFor returns the default groups for a wanted number of replicas, as far as the disks allow. Missing disks
-// lower the number only if an operator has accepted that.
+// DefaultGroupsFor returns the default groups for a wanted number of replicas, as far as the disks allow. A shortage of
+// disks reduces the present number of groups only if an operator has accepted the reduction.
 func (l *Layout) DefaultGroupsFor(replicas int) ([]foci.Group, error) {
 	groups := sortedGroups(l.TargetOf("").Groups)
 	if n := min(replicas, l.countDisks(l.mayGainSlots)); n > len(groups) {

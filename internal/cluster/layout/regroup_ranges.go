@@ -48,7 +48,7 @@ func (next draft) recordOutage(o outage) (gaps []regroup.Gap) {
 	return gaps
 }
 
-// gapAt returns those of the absent groups whose owner of a token is down.
+// gapAt returns the absent groups in which the owner of the given token is down.
 func (r *Regroup) gapAt(owners *ring.Ring, token uint64, absent []foci.Group) regroup.Gap {
 	return slices.DeleteFunc(slices.Clone(absent), func(g foci.Group) bool {
 		o, _ := owners.OwnerAt(g, token)
@@ -94,7 +94,8 @@ func (l *Layout) coversGroup(ids []foci.BackendID, g foci.Group) bool {
 	})
 }
 
-// neighbors implements [regroup.Neighbors]. Planned groups share all nodes, so only a shared token range counts for them.
+// neighbors implements [regroup.Neighbors]. Planned groups are spread over all nodes, so they are neighbors only if a
+// node owns the same token range in both.
 func (ms *Members) neighbors(a, b foci.Group) bool {
 	pair := Members{Backends: slices.DeleteFunc(slices.Clone(ms.Backends), func(o Backend) bool { return o.Group != a && o.Group != b })}
 	owned := pair.RangesByOwner()

@@ -12,7 +12,7 @@ import (
 // DefaultReplicas stands for the cluster's default where a bucket's number of replicas is expected.
 const DefaultReplicas = -1
 
-// CheckReplicas validates a requested number of replicas beside the request's groups and code. Zero is always valid.
+// CheckReplicas validates a requested number of replicas against the request's groups and code. Zero is always valid.
 func (l *Layout) CheckReplicas(n int, groups []foci.Group, code *record.Code) error {
 	switch {
 	case n == 0:

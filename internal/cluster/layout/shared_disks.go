@@ -14,7 +14,8 @@ type groupPair [2]foci.Group
 
 func pairOf(a, b foci.Group) groupPair { return groupPair{min(a, b), max(a, b)} }
 
-// hasDisks reports whether automatic placement has placed some backend. One failure can then leave every group incomplete.
+// hasDisks reports whether automatic placement has placed some backend. Groups then share disks, so one failure can
+// leave every group incomplete.
 func (ms *Members) hasDisks() bool {
 	return slices.ContainsFunc(ms.Backends, func(b Backend) bool { return b.IsMain() })
 }
@@ -112,9 +113,9 @@ func (l *Layout) disjointSets() [][]foci.Group {
 
 // checkSharedDisks fails if the next layout would put two replicas or shards of an object on one disk.
 //
-// The survivor of two nodes is exempt; see [MemberEditor.RemoveLostPartner].
-// After a switch back to manual placement, it checks only the choice of groups. Healing and [MemberEditor.Change] check
-// their own moves, and the removal of lost nodes must always be possible.
+// The survivor of two nodes is exempt; see [MemberEditor.RemoveLostPartner]. After a switch back to manual placement,
+// checkSharedDisks checks only the choice of groups. Healing and [MemberEditor.Change] check their own moves, and the
+// removal of lost nodes must always be possible.
 func (l *Layout) checkSharedDisks(next *Layout) error {
 	hasRanges := func(ms *Members, n Node) bool {
 		return slices.ContainsFunc(ms.Backends, func(b Backend) bool { return b.Node == n.ID && len(b.Points) > 0 })
@@ -124,7 +125,7 @@ func (l *Layout) checkSharedDisks(next *Layout) error {
 	}
 	added, fix := next.collisions(), "use --replicas or --erasure without --groups, so that Foci chooses the disks"
 	if r := l.Regroup; r != nil && len(r.Target) == 1 && next.Regroup != nil && !sameGroups(r.Target, next.Regroup.Target) {
-		// A canceled change to a single replica returns through the steps that it was allowed to take.
+		// A canceled change to a single replica retraces its steps, so the collisions of those steps stay allowed.
 		maps.DeleteFunc(added, func(pair groupPair, _ []foci.BackendID) bool {
 			return slices.Contains(pair[:], r.Target[0]) && !isSubset(pair[:], r.From)
 		})
@@ -139,8 +140,8 @@ func (l *Layout) checkSharedDisks(next *Layout) error {
 	return l.refuseCollisions(added, fix)
 }
 
-// refuseCollisions fails for the collisions of a successor. It ignores those that l already has, so that the planner can
-// repair them.
+// refuseCollisions fails if the next layout adds collisions. It ignores the collisions that l already has, so that the
+// planner can repair them.
 func (l *Layout) refuseCollisions(added map[groupPair][]foci.BackendID, fix string) error {
 	if len(added) == 0 {
 		return nil

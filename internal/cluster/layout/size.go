@@ -28,7 +28,7 @@ const (
 )
 
 // CheckRoom fails with TooLarge if the next layout adds or enlarges the entry of a bucket, and the remaining room is
-// reserved for the hardware.
+// reserved for hardware changes.
 func (s *Snapshot) CheckRoom(next *Layout, bucket string) error {
 	old, isListed := s.Buckets[bucket]
 	entry, willBeListed := next.Buckets[bucket]

@@ -96,7 +96,8 @@ func (s *Snapshot) InSync(b foci.BackendID, tokenRanges []ring.TokenRange) bool 
 	return m == nil || m.Switched == 0 || !overlap(ringRanges(m.TokenRanges), tokenRanges)
 }
 
-// Quorum returns the rule for a read of whole backends that needs the given number of groups in every token range.
+// Quorum returns the quorum rule for a read that scans whole backends, such as a listing. The read needs responses from
+// the given number of groups in every token range.
 func (s *Snapshot) Quorum(groups []foci.Group, need int) *ring.Quorum {
 	q := &ring.Quorum{Ring: s.Ring, Groups: groups, Need: need, Merging: map[foci.BackendID][]ring.TokenRange{}}
 	for id, m := range s.moves {
@@ -171,8 +172,8 @@ func (s *Snapshot) SetsWith(g foci.Group) (sets [][]foci.Group) {
 	return sets
 }
 
-// Fenced reports whether no write can reach a majority of the groups under an older layout. That is the
-// case if, in every token range, at most half of the owners have not adopted the new layout. The adopted
+// Fenced reports whether writes under older layouts are fenced off, so that none can reach a majority of the groups.
+// That is the case if, in every token range, at most half of the owners have not adopted the new layout. The adopted
 // function reports whether a node has adopted the new layout.
 func (s *Snapshot) Fenced(groups []foci.Group, adopted func(foci.NodeID) bool) bool {
 	fencedAt := func(prefix uint64) bool {

@@ -77,8 +77,9 @@ func (sw *Switches) switchesWholeRing(e foci.Epoch) bool {
 	})
 }
 
-// switchSettings is [draft.switchWholeRing] for an edit that changes no owner. Without the flag, a change feed that missed
-// the layout would wait for complete groups, and an automatic cluster has none while a machine is down.
+// switchSettings is [draft.switchWholeRing] for an edit that changes no owner. It sets OnlySettings. Without that flag,
+// a change feed that missed the layout would wait for groups in which all backends respond, and an automatic cluster
+// has no such group while a machine is down.
 func (next draft) switchSettings() {
 	movesOwners := slices.ContainsFunc(next.Recent, func(s Switch) bool { return s.Epoch == next.Epoch && !s.OnlySettings })
 	next.switchWholeRing()
@@ -87,8 +88,8 @@ func (next draft) switchSettings() {
 	}
 }
 
-// OwnersSwitched reports whether the owner of some token may have changed after epoch e, and whether the owner of one token
-// may have changed in several layouts.
+// OwnersSwitched describes the ownership changes after epoch e. The result once reports that some token may have
+// changed its owner, and twice reports that the same token may have done so more than once.
 func (sw *Switches) OwnersSwitched(e foci.Epoch) (once, twice bool) {
 	if e < sw.Since {
 		return true, true

@@ -6,8 +6,9 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// locationsOf returns the locations to send with some routes, and with the IDs of further nodes. Because
-// locations travel with routes, a process that learns of a restart also learns where to find the node.
+// locationsOf returns the locations (IP addresses) to send for the nodes of some routes, and for the further nodes
+// whose IDs are given. Because locations travel with routes, a process that learns of a restart also learns where to
+// find the node.
 func (e *env) locationsOf(routes []wire.Route, more ...foci.NodeID) []wire.Location {
 	var all []wire.Location
 	seen := map[foci.NodeID]bool{}

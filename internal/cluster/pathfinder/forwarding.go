@@ -74,8 +74,8 @@ func (p *Paths) Copy(in *mesh.Incoming, m *wire.Copy) {
 // copyHeader returns the message that a forwarder sends to a target. The message carries the requester's
 // identity, so that the target applies the requester's rights, limits and deny list entries.
 //
-// A storage node's request is sent unwrapped instead. Object lock trusts the repairs of storage nodes,
-// and a wrapped request cannot show that its requester is one.
+// A storage node's request is sent unwrapped instead. Object lock trusts the repairs of storage nodes, and a wrapped
+// request cannot prove that its requester is a storage node.
 func (p *Paths) copyHeader(requester *mesh.Identity, header []byte) (wire.Method, []byte) {
 	if requester.Role == foci.RoleData && requester.Who().Member && p.cfg.Unlisted != nil && !p.cfg.Unlisted(requester.Node) {
 		return wire.MethodStore, append([]byte(nil), header...)

@@ -13,9 +13,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Down returns the groups of a bucket whose owner of id is known to be unreachable, both directly and through relays.
-// A node that this process has not tried to reach yet is not down. An owner that is merging the ID is down, because it
-// refuses requests until its merge has finished.
+// Down returns the bucket's groups in which the owner of id is known to be unreachable, both directly and through
+// relays. A node that this process has not tried to reach yet is not down. An owner that is merging the ID is down,
+// because it refuses requests until its merge has finished.
 func (p *Peer) Down(bucket string, id foci.ID) (down []foci.Group) {
 	l := p.Layout()
 	if l == nil {

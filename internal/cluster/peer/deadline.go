@@ -26,8 +26,8 @@ func (p *Peer) Deadline(ctx context.Context, timeout time.Duration) time.Duratio
 	return p.Now() + max(timeout, 0)
 }
 
-// pairOutage limits the wait in a cluster of two nodes. Every reboot stops such a cluster, so all requests would pile up for
-// their whole timeout. The limit still bridges the restart of a process.
+// pairOutage limits the wait in a cluster of two nodes. Every reboot stops such a cluster, so all requests would pile
+// up for their whole timeout. The limit is still long enough for a process to restart.
 const pairOutage = 5 * time.Second
 
 // MaxOutage returns how long a node may have been down before a session with the given options stops waiting for that

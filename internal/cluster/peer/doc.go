@@ -13,16 +13,14 @@
 //
 // # Goroutines
 //
-// This package starts one goroutine, which renews the certificate. Package
-// membership documents its own goroutines. The mesh calls handlers, request
-// callbacks and onPeer on mesh goroutines. Operations have no goroutines; a
-// single timer wakes them all.
+// This package starts one long-lived goroutine, which renews the certificate. Package membership documents its own
+// goroutines. The mesh calls handlers, request callbacks and onPeer on mesh goroutines. Operations have no goroutines;
+// a single timer wakes them all.
 //
 // # Locks
 //
-// The only lock in this package is prober.mu, a leaf lock. Package lockorder
-// defines the order of the other locks and checks it in tests under the race
-// detector: layout adoption, watches, operations, paths, members, then leaf
-// locks. Mesh locks come last, because the mesh never calls these packages
-// while it holds a lock.
+// The locks in this package, such as prober.mu, shardReads.mu and Watch.mu, are leaf locks. Package lockorder defines
+// the order of the other locks and checks it in tests under the race detector: layout adoption, watches, operations,
+// paths, members, then leaf locks. Mesh locks come last, because the mesh never calls these packages while it holds a
+// lock.
 package peer

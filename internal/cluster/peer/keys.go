@@ -38,7 +38,7 @@ func (p *Peer) RequireKey(ctx context.Context, bucket, name string) error {
 // RotateKey wraps the data keys of a name with the newest generation of that master key, and returns the epoch
 // of a layout that contains the change. It needs administrator rights. It returns when this process has that layout.
 func (p *Peer) RotateKey(ctx context.Context, name, why string) (foci.Epoch, error) {
-	if err := keyring.CheckName(name); err != nil { // An empty name would make the request another kind of change.
+	if err := keyring.CheckName(name); err != nil { // With an empty name, the node would take the request for another kind of change.
 		return 0, err
 	}
 	return p.changeKeys(ctx, p.senderOf(&status.ChangeRequest{RotateKey: name, Why: why}, nil))
@@ -96,8 +96,8 @@ func (p *Peer) KeyReports(ctx context.Context, nodes []layout.Node) []KeyReport 
 	return reports
 }
 
-// AgreedKey returns the newest generation of a master key. It fails unless every node has responded, and
-// has the same newest generation. The error names the other nodes. A vacated node need not respond.
+// AgreedKey returns the newest generation of a master key. It fails unless every node has responded, and has the same
+// newest generation. The error names the nodes that are missing or differ. A vacated node need not respond.
 func AgreedKey(reports []KeyReport, name string) (keyring.Master, error) {
 	var silent, lacking, holders []string
 	var cause error

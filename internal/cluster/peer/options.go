@@ -34,8 +34,8 @@ type Options struct {
 	// Requester is the user for whom a gateway changes the settings of a bucket.
 	Requester layout.Requester
 
-	// HoldRefusal, if not nil, is the error of a request that would lift a legal hold. A gateway has the admin right, so the
-	// replicas would let it lift a hold for any user.
+	// HoldRefusal, if not nil, is the error of a request that would lift a legal hold. A gateway has the admin right,
+	// so the replicas would let it lift a hold on behalf of any user.
 	HoldRefusal error
 
 	// Order applies to a synchronous put or remove of one record. Only the sessions of a file system honor it.

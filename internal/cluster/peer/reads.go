@@ -13,7 +13,7 @@ import (
 const (
 	// probeTimeout is how long a probe waits for a slow disk.
 	probeTimeout = 10 * time.Second
-	// queryProbeBytes is the content that a probe reads in place of a version query.
+	// queryProbeBytes is how much content a probe reads when it stands in for a version query.
 	queryProbeBytes = 64 << 10
 )
 

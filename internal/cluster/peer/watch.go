@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/cluster/status"
 )
 
-// Watch turns the writes of an administrative change into compare-and-sets, without help from the code that makes them.
-// The caller does the following, in order:
+// Watch turns the writes of an administrative change into compare-and-set operations. The code that makes the writes
+// does not need to know about the Watch. The caller does the following, in order:
 //
 //  1. Read the resource through a client that has the Watch in its [Options].
 //     The client records the version of each record that it reads.
@@ -113,7 +113,7 @@ func (w *Watch) Conflict() error {
 	return ErrChanged
 }
 
-// MayRestart reports whether a conflict has stopped the change before the change wrote anything that is watched.
+// MayRestart reports whether a conflict has stopped the change before the change wrote any watched record or setting.
 func (w *Watch) MayRestart() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -46,8 +46,8 @@ func (p *Peer) TrustsWitnesses() bool {
 	return kept == minWitnessBackends
 }
 
-// hasStayed reports whether a backend of one layout was in every layout up to a later one. Healing takes a backend back
-// under its former ID, but leaves a vacancy or a new disk generation.
+// hasStayed reports whether backend b was in every layout from then to now. Its ID alone does not prove that, because
+// healing takes a backend back under its former ID. Such a return leaves a vacancy or a new disk generation.
 func hasStayed(then, now *layout.Layout, b *layout.Backend) bool {
 	if !slices.ContainsFunc(now.Backends, func(o layout.Backend) bool { return o.ID == b.ID && o.Birth == b.Birth }) {
 		return false
@@ -71,8 +71,9 @@ func (p *Peer) StoreWitness(ctx context.Context, r record.Record, access wire.Ac
 	}
 	err := write(quorum.NewBackdated)
 	if errors.Is(err, foci.ClockAhead) && r.Op == record.OpPut { // With one owner down, ClockAhead is only a cause of the error.
-		// The version is in the future, and the record's replicas may be the only nodes with evidence that it is valid. The record
-		// must stay writable, so the witness gets a new version instead. That version confirms no replica.
+		// The version is in the future, and the record's replicas may be the only nodes with evidence that it is valid.
+		// The record must stay writable, so the witness gets a new version instead. That version matches no replica's
+		// record, so the witness confirms none of them.
 		return write(quorum.NewWrite)
 	}
 	return err

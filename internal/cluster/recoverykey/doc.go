@@ -13,7 +13,8 @@
 //
 // These invariants keep the keys safe:
 //
-//  1. A node seals only to the public half in its [Secrets]. Only a holder of the cluster key can change those; see [Change].
+//  1. A node seals only to the public half in its [Secrets]. Only a holder of the cluster key can change the Secrets;
+//     see [Change].
 //  2. Anybody can encrypt to a public half, so a bundle is authentic only if it contains the secret of the key that opens it.
 //  3. No response contains a secret, or a cluster key or master key outside a sealed bundle.
 //

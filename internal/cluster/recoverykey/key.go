@@ -16,7 +16,7 @@ import (
 const (
 	// File is the name of a new recovery key's file, beside the file with the cluster key.
 	File = "recovery.key"
-	// EndingLength is the number of the key's last characters that prove that the key is at hand.
+	// EndingLength is how many of the key's last characters the owner must enter to prove possession of the key.
 	EndingLength = 8
 
 	keyPrefix   = "AGE-SECRET-KEY-1"

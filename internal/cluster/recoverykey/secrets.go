@@ -121,7 +121,7 @@ func Open(r *layout.Recovery, keys []auth.Key) (*Secrets, error) {
 	return s, nil
 }
 
-// Confirm returns the confirmed entry if the ending is that of the recovery key.
+// Confirm returns the entry marked as confirmed, if the given ending matches the last characters of the recovery key.
 func Confirm(r *layout.Recovery, keys []auth.Key, ending string) (*layout.Recovery, error) {
 	s, err := Open(r, keys)
 	if err != nil {
@@ -162,7 +162,8 @@ type Change struct {
 	// Replaces is the public half that the change expects in the layout, or is empty. It prevents the replay of a change.
 	Replaces  string `json:"replaces"`
 	Confirmed bool   `json:"confirmed"`
-	// Inherit makes a cluster with another confirmed key keep that key, and take only the secrets.
+	// Inherit applies if the cluster already has another confirmed key. The cluster then keeps that key, and adds only
+	// the secrets.
 	Inherit bool `json:"inherit"`
 }
 

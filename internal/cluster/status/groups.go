@@ -28,8 +28,8 @@ type GroupsRequest struct {
 	ErasureMinSize int64 `json:"erasure_min_size,omitempty"`
 	// Replicas replaces Target in an automatic cluster, and may be [layout.DefaultReplicas].
 	Replicas int `json:"replicas,omitempty"`
-	// BestTolerance accompanies Replicas for the default groups, and raises the layout's baselines. A node that ignores the
-	// field has no baselines.
+	// BestTolerance accompanies Replicas for the default groups, and raises the layout's baselines. A node that does
+	// not know the field has no baselines to raise.
 	BestTolerance bool `json:"best_tolerance,omitempty"`
 	// AcceptLower confirms a change that lowers the redundancy.
 	AcceptLower bool `json:"accept_lower,omitempty"`
@@ -97,7 +97,7 @@ type BackendInventory struct {
 	History uint64 `json:"history,omitempty"`
 	// Growth estimates the disk space that the running changes of other buckets' codes will still take. It is negative if they free space.
 	Growth int64 `json:"growth,omitempty"`
-	// Stored estimates the disk space of all buckets on the backend, by the number of their set of groups.
+	// Stored estimates the disk space of all buckets on the backend, keyed by the set number of their groups.
 	Stored map[uint32]uint64 `json:"stored,omitempty"`
 	// Content counts the users' data on the backend, with the same keys as Stored.
 	Content map[uint32]Content `json:"content"`

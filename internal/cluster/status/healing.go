@@ -25,7 +25,7 @@ const PlacementPrefix = "placement: "
 type Disks struct {
 	Place    layout.Place            `json:"place,omitzero"`
 	Backends map[foci.BackendID]Disk `json:"backends"`
-	// Trouble is a healing.Trouble. A node with a trouble reports its working disks as recovering.
+	// Trouble is a healing.Trouble. If it is set, the node reports its working disks as recovering.
 	Trouble string `json:"trouble,omitempty"`
 }
 

@@ -29,7 +29,7 @@ type HistoryLimitPlan struct {
 // Deletes reports whether the change lets retained history expire.
 func (p *HistoryLimitPlan) Deletes() bool { return p.Uneven || !p.To.Keeps(p.From) }
 
-// NodeHistoryLimits describes the history that a node keeps of buckets without their own history limit.
+// NodeHistoryLimits describes the history that a node keeps for the buckets that have no history limit of their own.
 type NodeHistoryLimits struct {
 	Epoch foci.Epoch `json:"epoch"`
 	Now   int64      `json:"now"` // Now is the node's time after it adopted Epoch.

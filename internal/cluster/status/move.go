@@ -191,6 +191,6 @@ type Change struct {
 	Recovery     *Recovery         `json:"recovery,omitempty"`
 	Groups       json.RawMessage   `json:"groups,omitempty"` // Groups is a report.GroupPlan.
 	Impact       json.RawMessage   `json:"impact,omitempty"` // Impact is a report.LayoutImpact, and is set only in a dry run.
-	// Bucket is [ChangeRequest.IfBucket] with the settings that the change has left.
+	// Bucket is [ChangeRequest.IfBucket] with the bucket's settings after the change.
 	Bucket *BucketCondition `json:"bucket,omitempty"`
 }

@@ -42,7 +42,7 @@ type doubts struct {
 // doubted is the state of an object that is in doubt.
 type doubted struct {
 	failed bool // failed reports that the last confirmation has failed.
-	logged bool // logged reports that the log names the object.
+	logged bool // logged reports that the object's name has been logged.
 }
 
 // doubtsOf returns the tracker of a backend.
@@ -234,8 +234,8 @@ func (k *confirmer) onDisk(f func() error) error {
 	return result
 }
 
-// log names some of the objects that the log does not name yet. The status has only their number, because every client
-// may read the status.
+// log logs the names of some objects that have not been logged yet. The status shows only how many there are, because
+// every client may read the status.
 func (k *confirmer) log(failures []*failure) {
 	logged := 0
 	for _, f := range failures {

@@ -85,16 +85,16 @@ func (c *Repairer) forgetFormerPairs() {
 	}
 }
 
-// resetSyncTime sets the time of a watched pair to the present. The caller holds c.mu.
+// resetSyncTime sets a watched pair's time of last synchronization to the present. The caller holds c.mu.
 func (c *Repairer) resetSyncTime(p pair) {
 	if _, watched := c.synced[p]; watched {
 		c.synced[p] = time.Now()
 	}
 }
 
-// watchPairs gives c.synced an entry for each pair that the periodic rounds should keep in sync. A move, a change of groups
-// or the opening of a backend can prevent comparisons for hours without a fault, so the time of such a pair starts afterwards.
-// The caller holds c.mu.
+// watchPairs gives c.synced an entry for each pair that the periodic rounds should keep in sync. A move, a change of
+// groups or the opening of a backend can prevent comparisons for hours without a fault, so such a pair's time without
+// synchronization is counted only from the end of that work. The caller holds c.mu.
 func (c *Repairer) watchPairs() {
 	l, before, now := c.layout, c.synced, time.Now()
 	c.synced = map[pair]time.Time{}
@@ -109,8 +109,8 @@ func (c *Repairer) watchPairs() {
 	}
 }
 
-// shareTable reports whether the nodes of a pair have a route table in common. Comparisons do not use relays, so other
-// nodes are synchronized only through a third replica.
+// shareTable reports whether the nodes of a pair have a route table in common. Comparisons do not use relays, so nodes
+// without a common table are synchronized only through a third replica.
 func shareTable(l *layout.Snapshot, p pair) bool {
 	own, other := l.Node(l.Backend(p.own.Backend).Node), l.Node(l.Backend(p.other.Backend).Node)
 	return slices.ContainsFunc(own.Addrs, func(a route.Address) bool {

@@ -15,9 +15,9 @@
 // no quorum can still read or write under an older layout, and every acknowledged write is on at
 // least one responding owner.
 //
-// [Settler.DropRemoved] takes the same steps to delete the entry of a removed bucket. Nobody waits for that work, so it
-// requires a response from every backend. So does the renewal of the default redundancy, which searches the backends for
-// all buckets without an entry.
+// [Settler.DropRemoved] takes the same steps to delete the entry of a removed bucket. No client waits for that work, so
+// it can require a response from every backend. The same is true for the renewal of the default redundancy, which
+// searches the backends for all buckets without an entry.
 //
 // Goroutines: a Settler uses the callers of Run and DropRemoved, one goroutine that records sweeps, one that renews the
 // default, and one goroutine for each backend that it queries. It holds no lock across a request.

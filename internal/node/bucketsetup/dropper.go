@@ -19,7 +19,8 @@ import (
 
 const (
 	maxExamined = 256 // maxExamined limits the removed buckets that one round examines.
-	// maxDropped limits the buckets that one round drops. The rest of the layout's limit is left to running creations.
+	// maxDropped limits the buckets that one round drops. Drops and creations share a limit, and the other half is left
+	// for creations.
 	maxDropped = layout.MaxCreating / 2
 )
 
@@ -119,7 +120,8 @@ func (s *Settler) isEmpty(ctx context.Context, l *layout.Snapshot, name string) 
 			return false, err
 		}
 	}
-	// Only the counters show chunks. Any group may have chunks or leftover objects from an earlier bucket of this name.
+	// A listing omits chunks, so check the usage counters too. Any group may have chunks or leftover objects from an
+	// earlier bucket of this name.
 	usage := func(t wire.Target) codec.Message { return &wire.Usage{Target: t, Buckets: []string{name}} }
 	if found, err := s.findAny(ctx, l, slices.Collect(l.Ring.Groups()), usage); found || err != nil {
 		return false, err

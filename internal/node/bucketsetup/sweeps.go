@@ -12,9 +12,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// A group that a new bucket gains may have left an earlier bucket of the same name. After the creation, the group's sweep
-// would keep that bucket's objects, although their tombstones are gone. [ForgetFormer] handles only a few objects, and not
-// in every case. The group's backends must therefore have swept since the last change of groups.
+// One of a new bucket's groups may once have stored an earlier bucket of the same name. If the group swept only after
+// the creation, it would keep the earlier bucket's objects, although their tombstones are gone. [ForgetFormer] handles
+// only a few objects, and not in every case. The group's backends must therefore have swept since the last change of
+// groups.
 //
 // An automatic cluster collects the confirmations in advance and records them in the layout, so that a later failure
 // does not prevent the creation of buckets.
@@ -77,7 +78,7 @@ func (s *Settler) haveSwept(ctx context.Context, l *layout.Snapshot, backends []
 	eg, ctx := errgroup.WithContext(ctx)
 	eg.SetLimit(maxConcurrent)
 	for _, b := range backends {
-		eg.Go(func() error { // A backend refuses even a comparison of no token ranges until it has swept.
+		eg.Go(func() error { // An empty comparison serves as a probe: a backend refuses it until it has swept.
 			q := wire.Objects{Target: wire.Target{Epoch: l.Epoch, Group: b.Group, Backend: b.ID}, Cells: []uint32{0}, History: true}
 			_, err := s.cfg.Host.Call(ctx, &q, requestTimeout)
 			return err

@@ -24,8 +24,8 @@ const (
 var (
 	errManyManifests = &foci.Error{Kind: foci.Busy, Msg: "too many large objects are being completed on this node", RetryAfter: 50 * time.Millisecond}
 
-	// These refusals are not Busy, which would make the sender repeat the request until its deadline. The
-	// sender may be the admission that is in flight, or may have an outdated epoch.
+	// These refusals do not have the kind Busy, which would make the sender retry until its deadline. Retrying may be
+	// useless: the sender may itself be the admission that is in flight, or may have an outdated epoch.
 	errInFlight = foci.Errorf(foci.Conflict, "an object that references the upload is being stored")
 	errMoving   = foci.Errorf(foci.Conflict, "the layout is changing, or the object is moving to another backend")
 )
@@ -120,9 +120,10 @@ func (c *Collector) claimAll(ctx context.Context, b *store.Backend, s *wire.Stor
 	return &foci.Error{Kind: foci.Busy, Msg: "cannot check that the object's chunks still exist: " + err.Error(), RetryAfter: 100 * time.Millisecond}
 }
 
-// mayBeSwept reports whether an upload is so old that [Collector.freeStrays] may have freed its chunks. That sweep leaves
-// no reference record. The bucket's entry refuses the upload, but the entry of a removed bucket can leave the layout.
-// Half of the sweep's margin allows for clocks that differ.
+// mayBeSwept reports whether an upload is so old that [Collector.freeStrays] may have freed its chunks. That sweep
+// leaves no reference record. Normally the bucket's entry in the layout causes such an upload to be refused, but the
+// entry of a removed bucket can be dropped. The check uses only half of the sweep's margin, which leaves the other half
+// for clock skew.
 func (c *Collector) mayBeSwept(m *record.Manifest) bool {
 	age := c.cfg.Host.AgeOf(m.Version.Time)
 	return age >= 0 && c.cfg.Now()-m.Version.Time > int64(age+age/margin/2)
@@ -134,7 +135,7 @@ func (c *Collector) claim(ctx context.Context, b *store.Backend, s *wire.Store, 
 	u, age := claims.Upload{Bucket: r.Name.Bucket, ID: m.Upload}, c.cfg.Host.AgeOf(m.Version.Time)
 	a := claims.Admission{Object: r.ID, Shared: s.Shared, Repair: s.Repair, Chunks: m.Version, Age: age}
 	switch {
-	case s.Repair: // A restore makes the first reference to old chunks, so only the first chunk can be its proof.
+	case s.Repair: // A restore creates the first reference to old chunks, so only the upload's first chunk can prove that they exist.
 		a.Age = -1
 	case c.isOld(r, m):
 		a.Unproven = s.Shared || c.checkReferences(b, r.ID, record.ManifestList{*m}) != nil
@@ -142,7 +143,8 @@ func (c *Collector) claim(ctx context.Context, b *store.Backend, s *wire.Store, 
 	if !s.Repair && !s.Shared && c.mayBeSwept(m) {
 		a.Unproven = true
 	}
-	// The search for a local reference may read the log, so it precedes only an admission that is likely to need a proof.
+	// The search for a local reference may read the log, so it runs only if the admission is likely to need proof that
+	// the chunks exist.
 	for isLast := a.Unproven; ; isLast = true {
 		if isLast {
 			if a.Used, err = b.Garbage().UsesUpload(r.ID, m.Upload); err != nil && foci.KindOf(err) != foci.Corrupt {

@@ -244,7 +244,8 @@ func uploadsOf(l *layout.Snapshot, own foci.Group, chunks []record.Record) (all 
 
 // collect frees the chunks of the uploads that nothing references.
 func (c *Collector) collect(ctx context.Context, b *store.Backend, all []*upload) {
-	// The origins do not reference these uploads, but copies may. A restore may have begun since the round began.
+	// The objects that created these uploads do not reference them, but copies of those objects may. A restore may have
+	// begun since the round began.
 	all = c.ask(ctx, all)
 	if len(all) > 0 && c.checkReady(ctx) == nil {
 		c.sweep(ctx, b, all, c.cfg.Now()-int64(c.cfg.Age), new(sync.Map), false)

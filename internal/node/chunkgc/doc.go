@@ -14,11 +14,11 @@
 //   - [Collector.Request] releases expired manifest records and sweeps immediately. It can abort younger uploads.
 //
 // Releases up to 0.3.0 had no reference records, and freed an unreferenced upload by its age, after they had raised the
-// watermark to the upload's expiry (ADR 0084). A manifest record with an old upload therefore needs a proof that the chunks still
-// exist; see [Collector.checkReferences].
+// watermark to the upload's expiry (ADR 0084). A manifest record with an old upload therefore needs a proof that the
+// chunks still exist; see [Collector.checkReferences].
 //
-// Safety does not depend on synchronized clocks. Only the refusal of an upload that has outlived its
-// bucket compares clocks, with a margin of half a day by default; see [Collector.mayBeSwept].
+// Safety does not depend on synchronized clocks. Clocks are compared only to refuse an upload that has outlived its
+// bucket, and that check has a margin of half a day by default; see [Collector.mayBeSwept].
 //
 // Goroutines: [Collector.Run] starts a bounded number and waits for them, and so does
 // [Collector.Admit]. No lock of this package is held while another is taken.

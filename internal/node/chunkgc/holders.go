@@ -20,7 +20,7 @@ const maxHolders = 1 << 18
 // the upload's reference record from the log.
 type holders struct {
 	mu      sync.Mutex
-	uploads map[claims.Upload]*upload // The object of each upload is the copy. The uploads have no chunks.
+	uploads map[claims.Upload]*upload // In these entries, the upload's object is the copy, and the list of chunks is empty.
 }
 
 func (h *holders) add(u *upload, holder foci.ID) {

@@ -19,8 +19,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// Deleted data leaves emptied chunks, reference records, lock records and erasures. ADR 0172 explains why they may go. Each kind
-// takes the same three steps in the bucket's lead group:
+// Deleted data leaves emptied chunks, reference records, lock records and erasures. ADR 0172 explains why they may be
+// destroyed. Each kind takes the same three steps in the bucket's lead group:
 //
 //  1. Ask every group whether the item is unneeded.
 //  2. Do what must precede the destruction: remove the reference record of a chunk's upload, or give all replicas an object's base.
@@ -81,8 +81,9 @@ func (c *Collector) sweepLeftovers(ctx context.Context, lb *layout.Backend, b *s
 	return nil
 }
 
-// paced runs a step, and then pauses if the disk has clients. A step cannot run in a turn of the disk's scheduler, because it waits for
-// other replicas. Their disks get about the same load as this disk, from the step and from the clients.
+// paced runs a step, and then pauses if the disk has clients. A step cannot use the disk's scheduler, because the step
+// waits for other replicas. Only the local disk is checked, because the step and the clients put about the same load on
+// the other replicas' disks.
 func (p *cleanup) paced(ctx context.Context, step func()) {
 	began := time.Now()
 	step()
@@ -142,7 +143,7 @@ func (p *cleanup) destroyChunks(ctx context.Context, chunks []record.Record) {
 	if reply, err := p.Removed(l, p.backend, &strays); err != nil || slices.Contains(reply.Yes, false) {
 		p.isIncomplete = true
 	}
-	p.destroy(ctx, l, all, wire.Tombstones, func(t *tombstone) error { // Only the chunks lead to the record, so it goes first.
+	p.destroy(ctx, l, all, wire.Tombstones, func(t *tombstone) error { // Remove the reference record first: only the chunks lead to it.
 		return p.cfg.Host.Uploads(foci.Recovery).Remove(ctx, claims.Upload{Bucket: t.name.Bucket, ID: t.upload}, t.Version, p.cfg.Age)
 	})
 }
@@ -168,7 +169,8 @@ func (p *cleanup) destroyErasures(ctx context.Context, objects []store.Erasures)
 	}
 }
 
-// removeLocks removes the lock records whose versions no group has. Most versions exist, and cost only one request for each batch.
+// removeLocks removes the lock records whose versions no group has. Most versions still exist, and ruling those out
+// costs only one request for each batch.
 func (p *cleanup) removeLocks(ctx context.Context, records []store.LockRecord) {
 	l := p.cfg.Host.Layout()
 	var all []*tombstone
@@ -178,8 +180,9 @@ func (p *cleanup) removeLocks(ctx context.Context, records []store.LockRecord) {
 			all = append(all, &tombstone{Tombstone: wire.Tombstone{Object: object, Version: version}, name: r.Name, base: r.Base})
 		}
 	}
-	// A failed request has the same result as a version that exists, so a failure causes another scan.
-	// An owner that refuses because of a move causes a new epoch, which changes the log.
+	// A failed request has the same result as a version that exists, so a failure causes another scan. A refusal
+	// because of a move needs no such handling: the move ends with a new epoch, which changes the backend's log and so
+	// triggers a scan.
 	failures := p.failures.Load()
 	all = p.confirmed(ctx, l, all, wire.Removed{Of: wire.LockedVersions})
 	all = p.confirmed(ctx, l, all, wire.Removed{Of: wire.LockedVersions, Destroy: true})

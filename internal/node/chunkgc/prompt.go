@@ -45,7 +45,7 @@ type watchlist struct {
 // watched is an object on a watchlist. The times are in Unix nanoseconds.
 type watched struct {
 	due      int64 // when to examine the object
-	earliest int64 // a write cannot move due to before this time
+	earliest int64 // earliest is the lowest value to which a write can reduce the field due.
 	deferred bool  // the lead group has had its head start
 }
 

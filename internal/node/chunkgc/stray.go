@@ -16,9 +16,9 @@ import (
 // such chunks began before the bucket got its groups, so no object can reference them, and no other
 // collector would free them.
 //
-// A change of groups also leaves chunks in such a group, but those chunks are in use. An empty record would
-// replace them everywhere if the group joined the bucket. The swept argument must therefore be the epoch of the
-// backend's last sweep before the chunks were listed.
+// A change of groups also leaves chunks in such a group, but those chunks are in use. An empty record would replace
+// them everywhere if the group joined the bucket. freeStrays therefore runs only after the backend's sweep has dropped
+// them. The swept argument must be the epoch of the backend's last sweep before the chunks were listed.
 func (c *Collector) freeStrays(ctx context.Context, lb *layout.Backend, b *store.Backend, swept foci.Epoch, manifests []record.Record) {
 	l := c.cfg.Host.Layout()
 	if l == nil || swept < l.Regrouped {

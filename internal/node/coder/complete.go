@@ -100,7 +100,7 @@ func (p *completion) covers(r *store.HeldRecord) bool {
 	if p.move == nil {
 		change, lb := p.layout.Regroup, p.layout.Backend(p.b.ID())
 		if change != nil && lb != nil && r.Entry.Shard == p.layout.SchemeOf(change.Bucket).ShardOf(lb.Group) {
-			return false // A group without a position has such a stub for every record.
+			return false // A group that has no shard position in the code holds such a stub for every record.
 		}
 		return r.Bucket == "" || p.layout.RegroupOf(r.Bucket) != nil
 	}

@@ -52,8 +52,8 @@ type task struct {
 	mayRecode bool          // mayRecode reports that the task belongs to a recoder, which limits the space of the full copies.
 	ended     func(outcome) // ended is called once, on any goroutine.
 
-	isOptional bool // isOptional turns the outcome waiting into optional.
-	isBlocked  bool // isBlocked reports that the attempt has lacked a disk or space.
+	isOptional bool // isOptional makes the task report the outcome optional instead of waiting.
+	isBlocked  bool // isBlocked reports that a full or unavailable disk has blocked the attempt.
 	replica    erasure.Replica
 	subject    coded.Subject
 	census     *erasure.Census

@@ -42,7 +42,7 @@ type queued struct {
 // Every record of a sweep gets one attempt. If the queue is over its capacity, a record whose attempt fails is dropped, and is left
 // to the next sweep. Stuck records therefore cannot keep other records out.
 type queue struct {
-	capacity int // capacity limits the records that are new or have failed. Missing stubs may use twice as many places.
+	capacity int // capacity limits the records that are new or have failed. The limit is doubled for missing stubs.
 
 	mu       sync.Mutex
 	records  map[key]*queued
@@ -90,7 +90,7 @@ func (q *queue) swept(stamp string, page []store.HeldRecord, isLast bool) {
 	}
 }
 
-// add lists or counts a record that has just been stored.
+// add queues a record that has just been stored. If the queue is full, add only counts the record as dropped.
 func (q *queue) add(held store.HeldRecord, due time.Time) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

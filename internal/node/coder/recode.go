@@ -23,8 +23,8 @@ import (
 // them on all replicas, one batch at a time. The replicas have stored the records in nearly the same order, so their old
 // segments become garbage one after the other, and compaction copies little.
 //
-// The sweep does not use the backend's queue, because it must stop at a batch that lacks space or a disk. The queue's
-// rebuilds and shrinks continue meanwhile.
+// The sweep does not use the backend's queue, because it must stop at a batch that is blocked by a full or unavailable
+// disk. The queue's rebuilds and shrinks continue meanwhile.
 
 const (
 	// recodeTimeout limits the three steps of one record, each of which waits for a batch on every disk.
@@ -35,7 +35,8 @@ const (
 	maxRecodeBatches = 2
 	// reclaimEvery is how often a converting backend checks its free space.
 	reclaimEvery = 2 * time.Second
-	// lowSpaceShare is the fraction of a disk, as a divisor, below which compaction accepts segments with little garbage.
+	// lowSpaceShare defines low space. When less than 1/lowSpaceShare of a disk is free, compaction also accepts
+	// segments with little garbage.
 	lowSpaceShare = 10
 )
 
@@ -87,8 +88,9 @@ func (w *worker) stopRecoder() {
 	}
 }
 
-// makeRoom lowers the threshold of compaction when a conversion runs short of space, and when the conversion has ended. If the
-// replicas' logs differ in their order, or hold other buckets too, no segment may reach the usual threshold.
+// makeRoom lowers the threshold of compaction when a conversion runs short of space, and when the conversion has ended.
+// If the replicas' logs differ in their order, or hold other buckets too, it is possible that no segment reaches the
+// usual threshold.
 func (w *worker) makeRoom(isRecoding bool) {
 	if isRecoding && time.Since(w.spaceChecked) < reclaimEvery || !isRecoding && w.spaceChecked.IsZero() {
 		return
@@ -184,8 +186,8 @@ func (r *recoder) addBacklog(all map[string]Backlog) {
 	}
 }
 
-// convertBatch converts the leading records, and returns the others. It waits for as long as a record lacks space or a disk,
-// because each further batch could leave full copies behind.
+// convertBatch converts the leading records, and returns the others. It waits for as long as a record is blocked by a
+// full or unavailable disk, because each further batch could leave full copies behind.
 func (r *recoder) convertBatch(ctx context.Context, page []store.HeldRecord) (rest []store.HeldRecord) {
 	// The node's batches take at most half of the headroom, even if one disk gets a copy of every record.
 	limit := min(memory.Size(4<<20, 32<<20), int64(erasure.Headroom(r.b.DiskSpace().Total)/2/maxRecodeBatches))

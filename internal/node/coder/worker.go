@@ -52,9 +52,10 @@ func (w *worker) signal() {
 	}
 }
 
-// stampOf summarizes the parts of a layout that decide which of a backend's records in some buckets have work. The backend's
-// token ranges are one part, because a backend regains ranges without a move when healing undoes a switch. Its disk
-// generation is another part, because a whole refill can pass between two rounds of the worker.
+// stampOf returns a fingerprint of the parts of a layout that decide which of a backend's records in the given buckets
+// need conversion. The backend's token ranges are one part, because a backend regains ranges without a move when
+// healing undoes a switch. Its disk generation is another part, because a whole refill can pass between two rounds of
+// the worker.
 func stampOf(l *layout.Snapshot, id foci.BackendID, buckets []string) string {
 	var s strings.Builder
 	fmt.Fprint(&s, l.MoveTo(id) != nil)
@@ -226,8 +227,8 @@ func (w *worker) reportExpansions(ctx context.Context, l *layout.Snapshot, stamp
 	return w.report(ctx, expanded, func(l *layout.Snapshot) bool { return stampOf(l, w.b.ID(), l.CodedBuckets()) == stamp })
 }
 
-// report records in the layout that the backend has converted its shards of some buckets. It stops at a layout for which that
-// result is not current. It returns false if a proposal has failed.
+// report records in the layout that the backend has converted its shards of some buckets. It stops if a newer layout
+// makes that result obsolete. It returns false if a proposal has failed.
 func (v *converter) report(ctx context.Context, buckets []string, isCurrent func(*layout.Snapshot) bool) bool {
 	for _, name := range buckets {
 		l, id := v.c.host.Layout(), v.b.ID()

@@ -71,7 +71,7 @@ type monitor struct {
 	mu      sync.Mutex
 	machine diskhealth.Machine // guarded by mu
 	service diskhealth.Service // guarded by mu
-	rolled  time.Duration      // rolled is when the service's period began. It is guarded by mu.
+	rolled  time.Duration      // rolled is when the current measuring period of service began. It is guarded by mu.
 	wakes   uint64             // wakes is the last seen value of [Sleep.wakes]. It is guarded by mu.
 	origin  time.Time          // origin is the zero of the monitor's clock.
 	reads   atomic.Uint64

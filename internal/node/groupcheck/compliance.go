@@ -41,7 +41,8 @@ func toleranceOf(l *layout.Snapshot, p layout.Placement, h layout.Health) layout
 	return l.CodedTolerance(p.Groups, p.Code, h)
 }
 
-// lowers ignores machines and zones, because an administrator can rename them.
+// lowers reports whether the change lowers the tolerance. It ignores machines and zones, because an administrator can
+// rename them.
 func (e effect) lowers() bool { return e.after.Below(e.before) }
 
 // harmOf describes the rule that a change breaks, or returns "". The nominal effect assumes that all backends work.

@@ -99,7 +99,7 @@ func (dc *DiskChange) project() error {
 		return err
 	}
 	base := dc.Base
-	if dc.Request.Automatic != nil { // The switch moves nothing by itself, and only planned disks have sizes.
+	if dc.Request.Automatic != nil { // Switching to automatic placement moves nothing by itself, and only planned disks have sizes.
 		base = next
 	}
 	if dc.before, err = newProjection(base, dc.Seen, base.TargetOf("").Groups); err != nil {

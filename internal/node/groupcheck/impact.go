@@ -83,7 +83,8 @@ func newOutcome(l *layout.Snapshot, planned *layout.Layout, inventory status.Inv
 	return o, nil
 }
 
-// groupSizes estimates the disk space of each group. The other groups of each bucket stand in for a group that is down.
+// groupSizes estimates the disk space of each group. The size of a group that is down is estimated from the other
+// groups of each of its buckets.
 func groupSizes(l *layout.Snapshot, inventory status.Inventory) map[foci.Group]float64 {
 	groups, sizes := slices.Collect(l.Ring.Groups()), map[foci.Group]float64{}
 	perSet := map[uint32]uint64{}

@@ -23,7 +23,7 @@ func Plan(ctx context.Context, c Cluster, l *layout.Snapshot, q *status.GroupsRe
 		return nil, p, err
 	}
 	replicas := q.Replicas
-	if replicas == 0 && q.Bucket != "" && next != nil && !p.Running { // Other groups or a code replace a fixed number.
+	if replicas == 0 && q.Bucket != "" && next != nil && !p.Running { // Choosing groups or a code ends a fixed replica count.
 		replicas = layout.DefaultReplicas
 	}
 	if replicas != 0 {
@@ -120,8 +120,8 @@ func checkRedundancy(ctx context.Context, c Cluster, l *layout.Snapshot, next *l
 	}
 	if !p.Running {
 		p.LowersRedundancy = actual.lowers() || nominal.lowers() || len(p.Target) < replicas && l.SchemeOf(p.Bucket) == nil || layout.RiskOf(want.Code) != ""
-		// Only a wide code or two codes need a confirmation for machines and zones. The manual shows the other requests without
-		// a confirmation.
+		// A lower tolerance of machine or zone failures needs confirmation only for a wide code, or for a conversion
+		// between two codes. The manual shows the other requests without a confirmation.
 		isNewRequest := want.Code.IsWide() || next.SchemeOf(p.Bucket).HasTwoCodes()
 		p.LowersRedundancy = p.LowersRedundancy || isNewRequest && isLower(actual.after, actual.before)
 	}

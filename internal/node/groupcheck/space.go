@@ -22,9 +22,9 @@ func StoredBytes(u record.Usage) uint64 {
 	return uint64(max(0, u.StoredBytes()+(u.Objects+u.Versions)*recordOverhead))
 }
 
-// CodableBytes estimates the part of [StoredBytes] that erasure coding splits into shards. The counters do not show
-// the sizes of single records, so the caller measures in a sample which share of the inline content is codable. Without
-// a sample, the estimate assumes that 256 KiB of each object's inline content stays replicated.
+// CodableBytes estimates the part of [StoredBytes] that erasure coding splits into shards. The counters do not show the
+// sizes of single records, so the caller samples the records to find the codable share of the inline content. Without a
+// sample, the estimate assumes that 256 KiB of each object's inline content stays replicated.
 func CodableBytes(u record.Usage, sampledBytes, sampledCodable uint64) uint64 {
 	inline, stored := u.InlineBytes(), u.StoredInlineBytes()
 	codable := max(0, inline-(u.Objects+u.Versions)*record.MinCoded)
@@ -97,9 +97,10 @@ func RemainingGrowth(s *erasure.Scheme, g foci.Group, content, shardBytes int64)
 	return content/int64(s.Code.Data) - shardBytes
 }
 
-// addRecoding is like [addCopies] for a conversion between two codes. A disk needs the headroom of the conversion, room for
-// the manifest records, small objects and stubs of its joining groups, and room for any growth of its shards, also by other
-// running conversions. Garbage counts as used space, and history counts as data, because the conversion keeps it.
+// addRecoding is like [addCopies] for a conversion between two codes. A disk needs room for three things: the
+// conversion's headroom; the manifest records, small objects and stubs of its joining groups; and any growth of its
+// shards, including growth from other running conversions. Garbage counts as used space, and history counts as data,
+// because the conversion keeps it.
 func addRecoding(l *layout.Snapshot, next *layout.Layout, p *report.GroupPlan, inventory status.Inventory) {
 	s, want := l.SchemeOf(p.Bucket), next.TargetOf(p.Bucket)
 	if !s.IsRecoding() && want.Code == s.Code { // No record has the other code, so groups only leave.

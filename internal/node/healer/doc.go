@@ -1,4 +1,4 @@
-// Package healer runs automatic healing on a node. It is the shell around package healplan, and makes no decisions.
+// Package healer runs automatic healing on a node. It performs the I/O for package healplan, and makes no decisions.
 //
 // On every keeper, a [Healer] repeats these steps, which form one round:
 //

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// A forecast costs CPU time for each backend and bucket, so each of them extends the time that it is cached.
+	// A forecast costs CPU time for each backend and bucket, so the result is cached longer for each of them.
 	reusePerBackend = 50 * time.Millisecond
 	reusePerBucket  = 5 * time.Millisecond
 	// forecastEvery is the age at which a keeper renews its forecast without a request.

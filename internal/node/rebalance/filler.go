@@ -42,8 +42,8 @@ type Host interface {
 	// Propose commits the given layout and returns once the node has adopted it. It fails if another
 	// layout was committed first, or if the node's layout may have diverged.
 	Propose(ctx context.Context, next *layout.Layout) error
-	// Rate returns the limit of bytes per second that a backend copies, which may change at any
-	// time. Zero means that the backend idles most of the time instead.
+	// Rate returns the maximum number of bytes per second that a backend copies, or 0 if there is no limit. The limit
+	// may change at any time.
 	Rate() int64
 	// RebuildShards replaces the stubs that a backend has pulled in a move, or in a change of groups if m is nil. It fails
 	// with Corrupt if too few shards of a record are available.
@@ -87,9 +87,9 @@ type filling struct {
 	regrouping atomic.Pointer[report.GroupWork] // regrouping is nil unless the backend works on a change of groups.
 }
 
-// paceOf returns the task for a move's current stage. The merge stage comes first and has no rate limit, because it is
-// short, and because clients have one replica fewer until it ends. The refill of a lost directory copies everything
-// during the merge stage, so the limit applies to a refill.
+// paceOf returns the task for a move's current stage. The merge stage has a higher priority and no rate limit, because
+// it is short, and because clients have one replica fewer until it ends. The refill of a lost directory copies
+// everything during the merge stage, so the limit applies to a refill.
 func (w *filling) paceOf(m *layout.Move) *pace.Task {
 	if m.Switched != 0 && m.Birth.IsZero() {
 		return w.to.Device().NewTask(pace.Restore, nil)

@@ -14,8 +14,9 @@ import (
 // An erasure can be a ghost too. Suppose that the other replicas have destroyed the erasure, and a restore or an import has then
 // inserted the version again. Repair would spread the erasure from an old copy of the range, and so delete that version.
 
-// forgetGhostErasures destroys the local erasures that are not newer than the watermark, and that no old owner has. No quorum
-// has acknowledged such an erasure since the last destruction. Anti-entropy later copies the versions that it has covered.
+// forgetGhostErasures destroys the local erasures that are not newer than the watermark, and that no old owner has. No
+// quorum has acknowledged such an erasure since the last destruction. Anti-entropy later copies the versions that the
+// erasure was hiding.
 func (p *puller) forgetGhostErasures(ctx context.Context, owners []ring.Member, s *suspect) error {
 	if !slices.ContainsFunc(s.others, func(oldest foci.Version) bool { return !oldest.IsZero() }) {
 		return nil // No owner has the object. A later insertion asks this backend for its erasures.
@@ -58,8 +59,10 @@ func (p *puller) forgetIfUnknown(ctx context.Context, owners []ring.Member, s *s
 	if isKnown || err != nil {
 		return err
 	}
-	// A header that names a deleted version as its predecessor would list that version on each replica that gets a copy. The
-	// backend therefore keeps such a version's erasure. Below a floor, it stores the Keep fact, and eraseGhostVersions erases the version again.
+	// A record's header may name the erased version as its predecessor. Every replica that gets a copy of that record
+	// would list the version again, so the backend keeps the erasure of such a version. A floor (an erasure of all
+	// versions up to an ID) is forgotten anyway: the backend stores the Keep facts that the headers imply, and
+	// eraseGhostVersions then erases those versions again.
 	implied, err := p.to.Garbage().ImpliedKeeps(s.id, e)
 	if err != nil {
 		return err

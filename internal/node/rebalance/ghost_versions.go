@@ -93,8 +93,9 @@ func (p *puller) targetOf(o ring.Member) wire.Target {
 	return wire.Target{Epoch: p.epoch, Group: o.Group, Backend: o.Backend}
 }
 
-// keeps reports whether an old owner keeps a version, which the local backend holds in the record at. The owner's version set does
-// not list its current version, so keeps looks for that record first. A successor that arrives in between adds the row.
+// keeps reports whether an old owner keeps a version. The argument at identifies the record in which the local backend
+// holds that version. The owner's version set does not list its current version, so keeps first looks for the record,
+// and then reads the set. If a newer version arrives between the two requests, it adds the version's row to the set.
 func (p *puller) keeps(ctx context.Context, o ring.Member, s *suspect, id, at foci.Version) (bool, error) {
 	f := wire.Fetch{Target: p.targetOf(o), ID: s.id, From: at, To: at, Limit: 1, Mode: wire.FetchStored, Scope: wire.ObjectScope(s.name)}
 	log, _, err := ask[wire.FetchReply](ctx, p, &f)

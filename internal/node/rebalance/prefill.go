@@ -233,7 +233,7 @@ func (p *prefiller) fetchAll(ctx context.Context, missing []rangetransfer.Missin
 	previous := make(chan struct{})
 	close(previous)
 	for len(missing) > 0 && ctx.Err() == nil {
-		select { // The requests take their places in order, so no request holds a place that an earlier request needs.
+		select { // Requests acquire their slots in order, so no request holds a slot that an earlier request needs.
 		case p.round.fetches <- struct{}{}:
 		case <-ctx.Done():
 			continue

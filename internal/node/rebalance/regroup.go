@@ -107,8 +107,8 @@ func (t *regroupTask) complete(_ context.Context, l *layout.Snapshot) (*layout.L
 
 // inherit adopts a source's promises, and marks local content as in doubt if a promise may have ruled it out.
 //
-// An inherited promise applies to all objects, and makes the backend refuse the writes that are in flight. Only
-// the promises from before the step matter, so the backend keeps to the first promise that a source reports.
+// An inherited promise applies to all objects, and makes the backend refuse the writes that are in flight. Only the
+// promises from before the step matter, so the backend uses only the first promise that each source reports.
 func (t *regroupTask) inherit(ctx context.Context, l *layout.Snapshot, p *puller) error {
 	state, err := p.handoffState(ctx)
 	if err != nil {

@@ -22,7 +22,7 @@ import (
 //  4. Leave out a chunk whose bucket is unknown because its header is damaged. A client reports an object that lacks a chunk as corrupt.
 //  5. Skip the object and fail the pull, because the source is still searching for the object's name. Each pull advances that search.
 
-// rescuer knows where to look for an intact copy of a damaged record.
+// rescuer looks for an intact copy of a damaged record on the other old owners.
 type rescuer struct {
 	fragments []ring.Fragment
 	// mayHold reports whether an old owner has to be asked about a record of the given set of groups.

@@ -91,7 +91,7 @@ func (f *Filler) newPuller(w *filling, l *layout.Snapshot, from ring.Member, ran
 	return &puller{
 		cfg: &f.cfg, to: w.to, group: l.Backend(w.to.ID()).Group, from: from, epoch: l.Epoch, ranges: ranges,
 		count: &w.moved, wait: wait,
-		pace: w.to.Device().NewTask(pace.Restore, nil), // A stage that copies much uses another task.
+		pace: w.to.Device().NewTask(pace.Restore, nil), // A stage that copies much data replaces this pacing task.
 	}
 }
 
@@ -143,8 +143,9 @@ func (f *Filler) timeoutFor(o ring.Member) time.Duration {
 	return requestTimeout
 }
 
-// An old owner that healing has given up and that has no link gets givenUpTimeout during the first hastyFor of a stage.
-// The first retries follow each other within seconds, so unlinkedTimeout would leave no time for the other owners.
+// During the first hastyFor of a stage, the short givenUpTimeout applies to an old owner that has no link and that
+// healing has given up on. The first retries follow each other within seconds, so waiting for unlinkedTimeout each time
+// would leave no time for the other owners.
 const (
 	givenUpTimeout = 100 * time.Millisecond
 	hastyFor       = 30 * time.Second

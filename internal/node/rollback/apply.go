@@ -66,8 +66,8 @@ func OriginOf(l *layout.Snapshot, id foci.BackendID) datadir.Origin {
 	return origin
 }
 
-// renew stores the verdict on a wrong copy. Otherwise the backend would join quorums at the next start, before an observer
-// could contradict it.
+// renew durably marks a wrong copy of a disk as lost. Otherwise the backend would join quorums at the next start,
+// before an observer could report the rollback.
 func (r *Detector) renew(l *layout.Snapshot, o *localBackend, d diskgen.Decision) bool {
 	origin := OriginOf(l, o.ID())
 	if err := o.Directory().Rebirth(origin, d); err != nil {
@@ -98,8 +98,8 @@ func (r *Detector) settle(o *localBackend) {
 	}
 }
 
-// retryRun records the run of a directory that was full at its open. It tries only after the log has grown, so that it
-// wakes no idle disk.
+// retryRun calls BeginRun again for a directory whose disk was full when the directory was opened. It tries only after
+// the log has grown, so that it wakes no idle disk.
 func (r *Detector) retryRun(o *localBackend) {
 	if end := o.Directory().LogEnd(); end != o.triedAt {
 		o.triedAt = end

@@ -29,8 +29,9 @@ type Host interface {
 	Report(context.Context, foci.NodeID, *wire.Generations) (*wire.GenerationsReply, error)
 	// Place returns what a layout says about a backend, apart from the fields that only an open directory needs.
 	Place(*layout.Snapshot, foci.BackendID) diskgen.Place
-	// Resolve starts to perform a backend's action Claim, Reinstate, Forfeit or Close, and must not block. The decision may change at any
-	// time, so the host must call [Detector.Decide] for each layout that it tries to change.
+	// Resolve starts the action that was decided for a backend: Claim, Reinstate, Forfeit or Close. It must not block.
+	// The decision may change at any time, so the host must call [Detector.Decide] for each layout that it tries to
+	// change.
 	Resolve(foci.BackendID)
 }
 
@@ -176,7 +177,7 @@ func (r *Detector) Remove(id foci.BackendID) {
 	delete(all, id)
 	r.local.Store(&all)
 	r.validator.Remove(id)
-	r.reportToAll() // The responses to running reports will not count.
+	r.reportToAll() // Report again, because the responses to the reports in flight will be ignored.
 }
 
 // Validate decides whether a backend may take part in quorums.

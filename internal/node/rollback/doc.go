@@ -1,5 +1,5 @@
-// Package rollback keeps the wrong copy of a disk out of quorum. It is the shell of package diskgen, which has the rule,
-// the invariants and the terms.
+// Package rollback keeps the wrong copy of a disk out of quorum. It performs the I/O for package diskgen, which defines
+// the rule, the invariants and the terms.
 //
 // Storage nodes report the sync points of their backends to each other. Each node persists those sync points in lives.json
 // in its directory, and responds to a report with the sync points of earlier openings. The file also holds the node's own
