@@ -59,9 +59,9 @@ func (h *History) Add(r Reading) {
 // PerDay returns the group's sustained growth in bytes per day, which is never negative. It reports false until a day has
 // been observed.
 //
-// The result is the higher of two rates. The rate of the whole history includes weekly jobs. The rate of the last four days
-// notices a new workload. That rate counts only growth beyond the highest earlier size, or else data that is deleted every
-// week would count.
+// The result is the higher of two rates. The rate of the whole history includes weekly jobs. The rate of the last four
+// days notices a new workload. The four-day rate counts only growth beyond the highest earlier size. Otherwise data
+// that is written and deleted again every week would look like growth.
 func (h *History) PerDay() (bytes float64, known bool) {
 	if len(h.Hours) < day {
 		return 0, false
@@ -72,14 +72,14 @@ func (h *History) PerDay() (bytes float64, known bool) {
 		peaks[i+1] = max(peaks[i], sizes[i+1])
 	}
 	period := len(h.Hours) / periods
-	if period > day { // Whole days keep the time of day out of the result.
+	if period > day { // Use whole days, so that a daily load pattern does not skew the result.
 		period -= period % day
 	}
 	return max(0, sustained(sizes, period), sustained(peaks, min(period, day))), true
 }
 
-// sustained returns the daily rate that three of the last four periods have reached. A short burst raises at most two
-// periods, and one large deletion lowers only one period, so neither changes the result.
+// sustained returns the highest daily rate that at least three of the last four periods have reached. A short burst
+// raises at most two periods, and one large deletion lowers only one period, so neither changes the result.
 func sustained(sizes []int64, period int) float64 {
 	var grown [periods]int64
 	for i := range grown {

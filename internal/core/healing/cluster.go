@@ -9,8 +9,8 @@ import (
 // Policy holds the operator's settings.
 type Policy struct {
 	Enabled   bool
-	DiskDelay time.Duration // DiskDelay is how long a disk must have been failed. Other periods are multiples of it.
-	NodeDelay time.Duration // NodeDelay is how long a node must be down.
+	DiskDelay time.Duration // DiskDelay is how long a disk must stay failed before healing acts. Other periods are multiples of it.
+	NodeDelay time.Duration // NodeDelay is how long a node must stay down before healing acts.
 	Margin    int           // Margin is the percentage of each disk that must stay free.
 }
 
@@ -77,7 +77,7 @@ const (
 type Cluster struct {
 	Policy      Policy
 	Nodes       []*Node
-	Backends    []*Backend // Backends includes the vacant backends, and of the unused groups only the main backends.
+	Backends    []*Backend // Backends includes the vacant backends. For an unused group, it has only the main backends.
 	Maintenance []Maintenance
 	IsAutomatic bool // IsAutomatic means that the cluster places its data automatically.
 	Updates     []Update
@@ -115,7 +115,7 @@ type Backend struct {
 	Move           *Move // Move is the move to this backend, or nil.
 
 	Stage        Stage
-	Cause        Cause // Cause belongs to the backend's last drain.
+	Cause        Cause // Cause is the cause of the backend's last drain.
 	Failures     int   // Failures counts the backend's recent failures.
 	IsRetired    bool  // IsRetired means that only a blank disk may take the backend's place.
 	IsPastSwitch bool  // IsPastSwitch means that the drain has already given some ranges to new owners.

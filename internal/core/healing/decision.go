@@ -12,7 +12,7 @@ import (
 type Decision struct {
 	Action      *Action       // Action is the next change of the layout, or nil.
 	Waits       []Wait        // Waits explains every problem that healing is not working on.
-	Maintenance []Maintenance // Maintenance lists the entries with the time that is left now.
+	Maintenance []Maintenance // Maintenance lists the maintenance entries, each with its remaining time.
 	IsPlaced    bool          // IsPlaced means that automatic placement has nothing left to do.
 }
 
@@ -57,7 +57,7 @@ type Action struct {
 	Batch   []Subject
 	Updates []int // Updates holds indexes into [Cluster.Updates], for Record.
 
-	isBalancing bool // isBalancing means that Hold or Release concerns no repair.
+	isBalancing bool // isBalancing means that Hold or Release applies to moves for placement, not to a repair.
 }
 
 // Failure says why a backend gives up its ranges.
@@ -149,8 +149,8 @@ type Planner interface {
 	Plan(*Action) *Obstacle
 	// CheckSwitch returns an obstacle if the switch of the move to a backend would violate invariant 1 or 6.
 	CheckSwitch(target foci.BackendID) *Obstacle
-	// NextTask returns the next step of automatic placement, which is zero if the placement is final or moves are under way.
-	// The lost backends are not expected back, and only the target disks may gain ranges.
+	// NextTask returns the next step of automatic placement, which is zero if the placement is final or moves are under
+	// way. It assumes that the given lost backends will not return, and lets only the given target disks gain ranges.
 	NextTask(lost, targets []foci.BackendID) Task
 	// HasSpareGroup reports whether all buckets of a group have a quorum without that group when the other groups work.
 	HasSpareGroup(foci.Group) bool

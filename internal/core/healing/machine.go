@@ -13,9 +13,9 @@ import (
 const (
 	// maxDoublings limits how often repeated failures double the time for which a returned disk must work.
 	maxDoublings = 8
-	// A backend's failures are forgotten after it has served for relapseFactor times [step.settleTime].
+	// A backend's failures are forgotten after it has served for a period of relapseFactor * [step.settleTime].
 	relapseFactor = 8
-	// After a move has filled a disk, the disk gets no ranges for fullPenalty times the disk delay.
+	// After a move has filled a disk, the disk gets no new ranges for a period of fullPenalty * DiskDelay.
 	fullPenalty = 6
 	// That penalty ends if the size of a planned disk changes by more than one part in notableResize, as with a new limit.
 	notableResize = 10
@@ -100,12 +100,13 @@ func (s *step) wait(b *Backend, problem string, o *Obstacle, left time.Duration)
 		w.Backend, w.Group, w.Text = foci.BackendID{}, 0, "node "+b.Node.Name+" "+b.Node.absence()+": "+o.Text
 	}
 	if b.Node.Trouble.IsStuck() && slices.Contains([]Reason{Outage, NoDisk, NoTarget}, o.Reason) {
-		w.Fix = troubles[b.Node.Trouble].fix // The usual remedies do not fit a node that is running, and cannot use a new disk.
+		w.Fix = troubles[b.Node.Trouble].fix // A stuck node is running and cannot use a new disk, so the usual remedies do not apply.
 	}
 	s.addWait(w)
 }
 
-// addWait records a wait once. After NoSources, it drops the backend's other waits, whose remedies could not help.
+// addWait records a wait once. Once a backend has a wait with the reason NoSources, addWait ignores its further waits,
+// because their remedies could not help.
 func (s *step) addWait(w Wait) {
 	if !slices.ContainsFunc(s.decision.Waits, func(old Wait) bool {
 		return (old.Reason == w.Reason || old.Reason == NoSources) && old.Backend == w.Backend && old.Node == w.Node

@@ -4,8 +4,8 @@ import "github.com/foci-store/foci/internal/core/mutant"
 
 // These constants say how many failures are too many to be independent of each other.
 const (
-	machineShare = 5 // At most one machine, or one in machineShare machines, may be down.
-	diskShare    = 3 // minDisks disks may have failed, or one in diskShare disks.
+	machineShare = 5 // One machine may be down, or 1/machineShare of the machines if that is more.
+	diskShare    = 3 // minDisks disks may have failed, or 1/diskShare of the disks if that is more.
 	minDisks     = 2
 )
 

@@ -88,8 +88,8 @@ func (s *step) record() (pause *Obstacle) {
 	return s.try(a)
 }
 
-// placementSuspension returns the reason why no data may move for the sake of placement, or nil. A disk whose delay has
-// passed is no such reason, because it may never return.
+// placementSuspension returns the reason why no data may move for the sake of placement, or nil. An absent disk stops
+// blocking placement once its delay has passed, because the disk may never return.
 func (s *step) placementSuspension() *Obstacle {
 	if mutant.On(mutant.PlacementIgnoresWaits) {
 		return nil
@@ -118,8 +118,8 @@ func (s *step) targetDisks() (ids []foci.BackendID) {
 	return ids
 }
 
-// joined extends the action for a planned backend to all planned backends for which it is due, so that the failure or the
-// return of a machine takes few changes of the layout.
+// joined extends the action for one planned backend to all planned backends that are due for the same action. The
+// failure or the return of a whole machine then takes only a few layout changes.
 func (s *step) joined(a *Action, b *Backend, isDue func(*Backend) bool) *Action {
 	if !b.IsPlanned || s.decision.Action != nil {
 		return a

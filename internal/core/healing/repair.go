@@ -40,11 +40,11 @@ func (s *step) delay(b *Backend) (Cause, time.Duration) {
 		cause, delay, failed = NodeDown, s.Policy.NodeDelay, s.nodes[b.Node.ID].failed
 	}
 	switch {
-	case b.Stage == Draining && b.Cause != DiskFailing: // The layout shows that the delay has passed.
+	case b.Stage == Draining && b.Cause != DiskFailing: // A running rebuild shows that the delay has already passed.
 		return cause, 0
 	case b.isLeaving(), b.isExtra() && b.Main.IsAbsent() && b.Main.Stage == Draining && b.Main.Cause != DiskFailing:
 		return cause, 0
-	case b.isHealingTarget(): // The node delay is too long to wait for the target of a rebuild.
+	case b.isHealingTarget(): // A rebuild must not wait a full node delay for its target.
 		delay = min(delay, s.Policy.DiskDelay)
 	}
 	return cause, max(delay-failed, 0)
@@ -78,9 +78,10 @@ func (s *step) repair(b *Backend) {
 	}
 }
 
-// mayRefill reports whether an empty disk can take over the ranges of its predecessor. A refill disowns the predecessor,
-// so the switched moves from that disk finish first (invariant 3), and the disk is then taken back with its full share.
-// The refill does not wait for moves that are stalled, because they may need the empty disk as their target.
+// mayRefill reports whether an empty disk can take over the ranges of its predecessor. A refill gives up the
+// predecessor's data, so the switched moves from the predecessor must finish first (invariant 3). The empty disk is
+// then taken back with its full share. The refill does not wait for moves that are stalled, because they may need the
+// empty disk as their target.
 func (s *step) mayRefill(b *Backend) bool {
 	if !b.IsEmpty() || b.IsBeingRemoved || b.Disk.State != Blank && b.IsRetired {
 		return false
@@ -100,7 +101,8 @@ func (s *step) refill(b *Backend, problem string) bool {
 	return s.decision.Action == a
 }
 
-// abandon takes a move away from its absent target, unless that would overrule an operator without need.
+// abandon ends or redirects a move whose target is absent, unless that would needlessly override an operator's
+// decision.
 func (s *step) abandon(b *Backend, cause Cause, problem string) {
 	m := b.Move
 	switch {

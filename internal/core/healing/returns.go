@@ -62,7 +62,7 @@ func (s *step) takeBackAll(b *Backend) bool {
 	return len(a.Backends) > 1 && s.try(a) == nil
 }
 
-// subjectOf names n backends by the first backend.
+// subjectOf describes n backends in a message, as in "FIRST and 2 more".
 func subjectOf(first *Backend, n int) string {
 	if n == 1 {
 		return first.String()
@@ -145,7 +145,7 @@ func (s *step) switchObstacle(b *Backend) *Obstacle {
 	return s.planner.CheckSwitch(b.ID)
 }
 
-// giveUp returns the step that removes a vacant backend's disk from the cluster.
+// giveUp returns the remedy step that tells the operator how to remove a vacant backend's disk from the cluster.
 func (b *Backend) giveUp() remedy.Step {
 	return remedy.Do("to do without the disk, run %v", remedy.Run("foci disk remove %s", b.DiskID().Short()))
 }

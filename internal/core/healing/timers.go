@@ -89,7 +89,7 @@ func (m *Machine) observe(now time.Duration, c *Cluster) {
 	}
 	m.nodes, m.disks = nodes, disks
 	for _, b := range c.Backends {
-		// A disk that cannot open a new extra backend would fail again with the next one.
+		// Treat a disk that cannot open a new extra backend as full, because its next extra backend would fail too.
 		isUnfit := b.isExtra() && !b.HasRanges && b.isHealingTarget() && b.Main.Disk.State == Serving && disks[b.ID].failed >= forget
 		if isUnfit || b.isFull(c.Policy.Margin) {
 			until := now + fullPenalty*c.Policy.DiskDelay

@@ -15,7 +15,8 @@ type Position struct {
 	Comparison, NextComparison Comparison
 	// Asked is the time of the latest request that was passed to [Window.Ask].
 	Asked time.Time
-	// Rechecking reports that the checks after a takeover are unfinished. The next runner needs a grace period too.
+	// Rechecking reports that the checks after a takeover are unfinished. The next runner of the job then needs a grace
+	// period too.
 	Rechecking bool
 }
 
@@ -37,7 +38,7 @@ func (w *Window[C]) addCandidate() {
 	if n := len(w.candidates); n > 0 && w.candidates[n-1].seq == m.seq {
 		w.candidates = w.candidates[:n-1]
 	}
-	if len(w.candidates) == maxCandidates { // Without this candidate, a checkpoint only falls back to an earlier candidate.
+	if len(w.candidates) == maxCandidates { // Drop every other candidate. That is safe, because a checkpoint falls back to an earlier one.
 		for i := range maxCandidates / 2 {
 			w.candidates[i] = w.candidates[2*i+1]
 		}

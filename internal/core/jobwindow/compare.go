@@ -79,7 +79,7 @@ func (w *Window[C]) Compared() {
 type recheck struct {
 	at     time.Time // at is the end of the grace period.
 	cursor string    // cursor is the position to keep until all keys are submitted.
-	since  time.Time // since is at or before the earliest change that the former runner can undo.
+	since  time.Time // since is no later than the earliest change that the former runner can undo.
 	seen   map[string]bool
 	keys   []string
 	bytes  int

@@ -27,7 +27,8 @@ func (w *Window[C]) releaseDeferred(now time.Time) {
 // leaveToComparison replaces a mirror's deferred entry by a comparison if the entry does not fit into the retry records,
 // and reports whether it did so. Such entries would otherwise fill the window and stop the feed.
 //
-// A full check stays, so that the comparison pauses instead of finding the same keys again and again.
+// An entry with a full check is never replaced. Such entries pause the running comparison, which would otherwise find
+// the same keys again and again.
 func (w *Window[C]) leaveToComparison(e *entry[C], now time.Time) bool {
 	if !w.isMirror() || e.recorded > 0 || e.changed || slices.ContainsFunc(e.items, func(it item[C]) bool { return it.full }) {
 		return false
@@ -40,7 +41,8 @@ func (w *Window[C]) leaveToComparison(e *entry[C], now time.Time) bool {
 	delete(w.entries, e.key)
 	w.failing--
 	w.Lost(since, "too many keys had to wait for the destination", now)
-	// These candidates lie after the dropped items, but lack the comparison.
+	// Discard the candidates after the dropped items. Their positions lack the new comparison, so saving one would lose
+	// those items.
 	w.candidates = slices.DeleteFunc(w.candidates, func(m candidate) bool { return m.seq >= seq })
 	w.addCandidate()
 	return true

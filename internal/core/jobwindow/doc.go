@@ -1,6 +1,8 @@
 // Package jobwindow decides what a mirror or a notification rule delivers next, and which position it may save.
 //
-// A [Window] holds the work that a job has read and not yet delivered, grouped by key. The shell must:
+// A [Window] holds the work that a job has read and not yet delivered, grouped by key. A "runner" is the process that
+// runs the job. A "comparison" walks over all keys of a mirror's source and destination, and a "full check" compares
+// one key. The caller (the shell) must:
 //
 //  1. Create the window with [New], from the saved position and the saved retry records.
 //  2. Pass each batch of the change feed to [Window.Read], and fetch the next batch only if [Window.CanRead].
@@ -16,8 +18,8 @@
 //  1. Two tasks for one key never run at the same time. Work that arrives during a task gets a later task, because
 //     the running task may have read the key too early.
 //  2. All work before a checkpoint's position has been delivered or is in the retry records.
-//  3. A refused key is retried until it is delivered, and does not block other keys. When the retry records are
-//     full, the position stops.
+//  3. A refused key is retried until it is delivered, and does not block other keys. When the retry records are full,
+//     the saved position stops advancing.
 //  4. [Window.Through] is no later than the acknowledgement of any undelivered change.
 //  5. The memory is bounded by the configuration plus one batch.
 //

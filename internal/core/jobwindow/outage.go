@@ -29,8 +29,9 @@ type outage struct {
 
 func (o *outage) down() bool { return o.keys >= downKeys }
 
-// pickInOutage returns a trial or a probe. A trial is the first attempt of a key in the present round. Only a trial of
-// every key can show that the destination is down, and does not just fail for many keys. A probe repeats a trial.
+// pickInOutage returns a trial or a probe. A trial is the first attempt of a key in the present round. Every key needs
+// a trial, because the destination may be up and merely fail for many keys. A probe is a further attempt of a key that
+// has had its trial.
 //
 // Trials alternate between the oldest and the newest key, so that a new change does not wait for a backlog of failing keys.
 func (w *Window[C]) pickInOutage(now time.Time) *entry[C] {

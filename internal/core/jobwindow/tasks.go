@@ -25,8 +25,8 @@ const (
 	// firstRefusedDelay and maxRefusedDelay bound the backoff of a refused key.
 	firstRefusedDelay = time.Second
 	maxRefusedDelay   = 10 * time.Minute
-	// unblamedDelay limits the backoff of a refused key whose last error may concern the whole destination. The limit
-	// is at least delayPerKey for each refused key, which bounds the rate of such attempts.
+	// unblamedDelay limits the backoff of a refused key whose last error may concern the whole destination. If many
+	// keys are refused, the limit grows to delayPerKey times their number, which bounds the rate of such attempts.
 	unblamedDelay = 10 * time.Second
 	delayPerKey   = 100 * time.Millisecond
 	// fewKeys is the largest number of refused keys that are all retried within unblamedDelay.
@@ -99,7 +99,8 @@ func (w *Window[C]) take(l lane, newest bool) *entry[C] {
 	return e
 }
 
-// start makes a task of the entry's lowest changes. A full check sorts last, so it stays after a partial delivery.
+// start creates a task from the entry's first changes in the order of Config.Order. A full check sorts last, so it
+// remains pending after a partial delivery.
 func (w *Window[C]) start(e *entry[C]) Task[C] {
 	slices.SortStableFunc(e.items, func(a, b item[C]) int {
 		switch {

@@ -9,12 +9,13 @@ import (
 type Config[C comparable] struct {
 	// Concurrency limits the running tasks.
 	Concurrency int
-	// MaxTask limits the changes of one task. A mirror replaces more changes of one key by a full check.
+	// MaxTask limits the changes of one task. If one key has more changes, a mirror replaces them by a full check.
 	MaxTask int
 	// MaxPending is the number of changes without a retry record at which reading stops. A mirror can hold half as
 	// many full checks in addition.
 	MaxPending int
-	// MaxRecordBytes limits the estimated size of the retry records, and that of the keys to check after a takeover.
+	// MaxRecordBytes limits the estimated size of the retry records, and separately the size of the list of keys to
+	// check after a takeover.
 	MaxRecordBytes int
 	// Order sorts the changes of a task.
 	Order func(a, b C) int
@@ -178,7 +179,8 @@ func (w *Window[C]) add(key string, it item[C], l lane) *entry[C] {
 		w.entries[key] = e
 		w.queues[l] = append(w.queues[l], e)
 	}
-	// A running task does not cover the new item, so only the items behind the task can absorb a duplicate.
+	// A running task does not cover the new item, so the new item can be a duplicate only of the items that wait behind
+	// the task.
 	for i := max(e.taken, len(e.items)-w.cfg.MaxTask); i < len(e.items); i++ {
 		if old := &e.items[i]; old.full == it.full && old.change == it.change {
 			w.backdate(old, it.since)
@@ -249,7 +251,7 @@ type Status struct {
 	Running int
 	// FailingSince is the time of the first failure of the oldest refused key.
 	FailingSince time.Time
-	// Full reports that a refused key does not fit into the retry records, so that the position has stopped.
+	// Full reports that a refused key does not fit into the retry records, so the saved position cannot advance.
 	Full bool
 	// Down reports that the window only starts trials and probes.
 	Down bool
@@ -278,7 +280,8 @@ func (w *Window[C]) Status() Status {
 // Running returns the number of running tasks.
 func (w *Window[C]) Running() int { return w.running }
 
-// Through returns a time before which every acknowledged change has been delivered. The job's lag is its age.
+// Through returns a time before which every acknowledged change has been delivered. The job's lag is the time since
+// then.
 func (w *Window[C]) Through() time.Time {
 	t := w.head.CursorTime
 	if w.recheck != nil {

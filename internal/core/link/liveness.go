@@ -53,7 +53,7 @@ func (m *Machine) Beat(out []Effect, now time.Duration, pulses []Pulse) []Effect
 		asked = asked || p.Asked
 	}
 	m.silentBeats++
-	if asked || m.unansweredBeats > 0 { // a ping lost with its channel stays unanswered
+	if asked || m.unansweredBeats > 0 { // a ping counts as unanswered even after its channel is lost
 		m.unansweredBeats++
 	}
 	if alive {

@@ -174,8 +174,8 @@ func New(cfg Config) *Machine {
 	return m
 }
 
-// Prefer replaces the route table preferences of each class. Prefer adds no slots, so a class cannot
-// use more tables together than the number of slots that [New] gave the class.
+// Prefer replaces the route table preferences of each class. Prefer adds no slots, so the slots that [New] gave a class
+// limit how many tables the class can use at once.
 func (m *Machine) Prefer(tables path.Classes) {
 	m.cfg.Tables = tables
 	m.addrs.Prefer(tables)

@@ -18,7 +18,7 @@ import (
 //     every token range has a quorum.
 //  2. If a response omits tombstones, wait for all other owners. If an owner is unavailable, the
 //     page must be fetched again with its tombstones. The package comment explains why.
-//  3. Send refills if the page is short; see [gather].
+//  3. If the page is short, request more keys (refills); see [gather].
 type Fetch struct {
 	*quorum.Driver
 	walk   *Walk
@@ -244,7 +244,7 @@ func (f *Fetch) Answered(now time.Duration, request wire.Aimed, a *quorum.Answer
 // confirmOmissions begins the second phase, or skips it if it is not needed.
 func (f *Fetch) confirmOmissions(now time.Duration) {
 	if !f.omitted || !f.isConsistent() || mutant.On(mutant.OmissionByQuorum) {
-		f.gather.q.Mode &^= wire.ListMayOmit // Nothing would confirm the omissions of a refill.
+		f.gather.q.Mode &^= wire.ListMayOmit // A refill must include its tombstones, because no later phase would confirm their omission.
 		f.beginRefills(now)
 		return
 	}

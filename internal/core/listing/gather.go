@@ -222,8 +222,8 @@ func (l *level) learn(pages []*source, count int) {
 // Hint holds the fraction of a page's entries that each backend returned. A Hint is never modified.
 type Hint map[foci.BackendID]float64
 
-// minOverlap is the threshold for keeping a [Hint]. The overlap is the average number of a group's
-// backends that return the same entry. The slack of [quota] covers a smaller overlap.
+// minOverlap is the threshold for keeping a [Hint]. The overlap is the average number of a group's backends that return
+// the same entry. Below this threshold, the slack in [quota] is enough, and no hint is needed.
 const minOverlap = 1.1
 
 // Hint returns the value of [Options.Hint] for a later listing. It returns nil unless the latest page

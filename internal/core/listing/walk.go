@@ -33,8 +33,8 @@ type Item struct {
 	Prefix       bool // Key is a common prefix; the other fields are zero
 	ReplicaState record.ReplicaState
 	Tag          wire.Tag // Tag identifies the content that ReplicaState describes, or is Untagged.
-	// Alone reports that no owner in a quorum knows of a noncurrent version, so that a scan of the version set would find none.
-	// It is set only with Options.Markers.
+	// Alone reports that a quorum of owners knows of no noncurrent version, so a scan of the version set would find
+	// none. It is set only with Options.Markers.
 	Alone bool
 
 	Described bool                 // Header is valid, and so is Meta if Options.Describe is set

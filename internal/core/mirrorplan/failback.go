@@ -10,11 +10,13 @@ import (
 
 // A failback brings the changes that were made at the destination back into the source. Its plans keep these invariants:
 //
-//  1. A plan drops only a version that has arrived. The absence of any other version proves nothing.
-//  2. A plan fetches no copy that the source has, and no copy that the mirror only keeps.
+//  1. A plan drops a version from the source only if that version has "arrived": the destination has certainly had it.
+//     Any other version may be missing at the destination merely because it was never copied.
+//  2. A plan fetches no copy that the source has, and no copy that the mirror keeps of a version that the source has
+//     deleted.
 //  3. After the plan, a read of the source returns what a read of the destination returns, unless the source has a newer
 //     write that has not arrived.
-//  4. After all of its steps, the next plan has no steps.
+//  4. Once all of its steps are done, the next plan is empty.
 
 // Local is a version or a delete marker in the source of a failback.
 type Local struct {
@@ -31,11 +33,11 @@ type Remote struct {
 	Marker bool
 	// Holds is the index of the source's version that this copy is known to hold, or -1.
 	Holds int
-	// Own reports that the copy seems to stem from the mirror, and from a version that the source has not lost.
+	// Own reports that the mirror seems to have written the copy, and that the source has not lost the copied version.
 	Own bool
 	// ID is the ID that the version should get in the source, or zero if any ID will do.
 	ID foci.Version
-	// High is [Stamp.High] of an own copy.
+	// High is the copy's [Stamp.High], if Own is set.
 	High foci.Version
 	// Written is when the content was written, in ns since 1970. An S3 store rounds it down to a second.
 	Written int64
@@ -49,7 +51,7 @@ type Failback struct {
 	// Exact reports that the destination keeps the source's IDs. Every [Remote.ID] is then set, and Holds is known for delete
 	// markers too.
 	Exact bool
-	// Revives fetches the copy of a version that the source has deleted, if that copy is current at the destination.
+	// Revives makes the plan restore a version that the source has deleted, if its copy is current at the destination.
 	Revives bool
 	// Overwrite lets the destination win a conflict.
 	Overwrite bool
@@ -77,8 +79,9 @@ type FailbackPlan struct {
 	Unsent bool
 	// Conflict reports that both sides have replaced the content, and that the source did so last.
 	Conflict bool
-	// Reverts reports that the fetch of [Failback.PlanCurrent] replaces the source's content with older content. Either a
-	// client has uncovered that content, or the destination has lost the newer copy.
+	// Reverts reports that the fetch of [Failback.PlanCurrent] replaces the source's content with older content. Either
+	// a client has made the older content current by deleting newer versions, or the destination has lost the newer
+	// copy.
 	Reverts bool
 }
 
@@ -181,12 +184,14 @@ func (r *returner) findDrops() {
 	}
 }
 
-// hidesCopy reports whether the destination must have stored a delete marker. MinIO ignores a marker that hides nothing.
+// hidesCopy reports whether the source's delete marker j would hide a copy, so that the destination must have stored
+// the marker. MinIO ignores a marker that hides nothing.
 func (r *returner) hidesCopy(j int) bool {
 	return j > 0 && (r.dropped[j-1] || r.held[j-1] && !r.Source[j-1].Marker)
 }
 
-// lastInSecond turns a time that was rounded down into the latest time that a listing shows as the same second.
+// lastInSecond is added to a time that was rounded down to a second. The sum is the latest time that a listing shows as
+// the same second.
 const lastInSecond = int64(time.Second - time.Millisecond)
 
 // latest returns the latest time at which a copy can have been written.
@@ -197,7 +202,8 @@ func (c *Remote) latest() int64 {
 	return c.Written + int64(time.Second) - 1
 }
 
-// chooseIDs gives the fresh copies IDs that keep the destination's order, and that hold their times where possible.
+// chooseIDs assigns source IDs to the copies that must be fetched. The IDs preserve the destination's order, and where
+// possible their timestamps are the times at which the copies were written.
 func (r *returner) chooseIDs() {
 	ceilings := r.ceilings()
 	var previous, arrived int64
@@ -229,7 +235,7 @@ func (r *returner) chooseIDs() {
 	}
 }
 
-// ceilings returns for each copy the time of the next ID that is given, or math.MaxInt64.
+// ceilings returns, for each copy, the ID timestamp of the next later copy whose ID is already fixed, or math.MaxInt64.
 func (r *returner) ceilings() []int64 {
 	all, next := make([]int64, len(r.Copies)), int64(math.MaxInt64)
 	for i, c := range slices.Backward(r.Copies) {

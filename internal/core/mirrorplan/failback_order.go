@@ -11,7 +11,7 @@ import (
 
 // scan is the state of a pass over the copies, oldest first.
 type scan struct {
-	top  int          // top is the highest index of the source that a copy so far holds, or -1.
+	top  int          // top is the index of the newest source version that a scanned copy holds, or -1.
 	high foci.Version // high is the highest [Remote.High] so far.
 	// diverged reports that a client has written content since the copy that holds top.
 	diverged bool
@@ -96,13 +96,14 @@ func (r *returner) matchMarker(s *scan, i int, taken []bool) {
 			unsent = unsent || !v.Arrived
 		}
 	}
-	if !s.stray { // Otherwise the mirror has added the marker to hide that content.
+	if !s.stray { // Above a stray copy, the marker is the mirror's own, added to hide that copy.
 		r.roles[i] = fresh
 	}
 }
 
-// Twins pairs the copies that this mirror did not write with the versions that no own copy holds. A pair has equal content,
-// or a copy that another mirror made of the version. The callback decides whether a pair counts.
+// Twins pairs the copies that this mirror did not write with the versions that this mirror has not copied. A copy
+// matches a version if it has the same content, or if another mirror made it from that version. The callback decides
+// whether a pair counts.
 func (k *Key) Twins(accept func(Pair) bool) (twins []Pair) {
 	owned := map[foci.Version]bool{}
 	for i := range k.Copies {

@@ -36,8 +36,9 @@ type Copy struct {
 	Marker      bool
 	Fingerprint Sum
 	Stamp       *Stamp
-	// Adopted reports that a delete marker is older than the mirror, or that the mirror did not write content that has its
-	// stamp. A plan may replace or hide such content, but never deletes it.
+	// Adopted reports that the mirror did not write the copy: it is either a delete marker that is older than the
+	// mirror, or content that has the mirror's stamp although someone else wrote it. A plan may replace or hide such
+	// content, but never deletes it.
 	Adopted bool
 
 	// A [Plan] does not depend on the remaining fields.

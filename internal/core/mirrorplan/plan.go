@@ -54,9 +54,9 @@ func (k *Key) Plan() Plan {
 	return p.Plan
 }
 
-// findEchoes finds the versions that a loop has brought back. A version that a client has restored from the destination is not an
-// echo, although it has this mirror's stamp. A mirror between Foci clusters leaves the stamp
-// unchanged too, but it also keeps the copy's ID.
+// findEchoes finds the "echoes": the versions that a loop of mirrors has brought back. A version that a client has
+// restored from the destination is not an echo, although it has this mirror's stamp. A mirror between Foci clusters
+// leaves the stamp unchanged too, but it also keeps the copy's ID.
 func (p *planner) findEchoes() {
 	p.echo = make([]bool, len(p.Source))
 	var copies map[string]*Copy
@@ -219,8 +219,8 @@ func (p *planner) addMissing() {
 	}
 }
 
-// removeDeleted removes this mirror's copies of deleted versions, and then the surplus delete markers
-// between each two remaining copies. This order never uncovers deleted content.
+// removeDeleted removes this mirror's copies of deleted versions, and then the surplus delete markers between each two
+// remaining copies. In this order, deleted content never becomes current again.
 func (p *planner) removeDeleted() {
 	var low foci.Version
 	var below *entry

@@ -70,7 +70,7 @@ func (s *Stamp) Describes(key string, size int64, etag string) bool {
 
 func seals(key string, size int64, etag string) (keySeal, etagSeal [4]byte) {
 	if i := slices.Index([]byte(etag), '-'); i >= 0 {
-		etag = etag[i:] // The rest is unknown when the upload begins.
+		etag = etag[i:] // Only the part count of a multipart ETag is known when the upload begins.
 	}
 	k, e := SumOf(key, size), SumOf(etag)
 	return [4]byte(k[:]), [4]byte(e[:])

@@ -53,7 +53,7 @@ func (c *Call) SetACL(ino Ino, name string, value []byte, dropSetgid bool) (err 
 	switch old := n.encodedACL(name); {
 	case acl.Extended() || isDefault && acl != nil:
 		c.require(c.Format2(), EOPNOTSUPP)
-		if len(value) > len(old) { // Like a chmod, a revocation must work on full disks.
+		if len(value) > len(old) { // Revoking access must work on full disks, just as a chmod does.
 			c.reserveXattr(n, name, len(value))
 		}
 		c.storeACL(n, name, acl)

@@ -61,7 +61,8 @@ func (nl *nameLease) checkSessions(t *task) {
 	if nl.now >= nl.aloneUntil {
 		nl.aloneSince = nl.now // Another session may have come and gone since the last lease.
 	}
-	// The name lease must not outlast this session's lease, because a new session does not wait for a recovered one.
+	// The name lease must not outlast this session's lease, because a new session does not wait for the name lease of a
+	// session that has been recovered as dead.
 	nl.aloneUntil = min(asked+duration, nl.session.leaseEnd())
 	nl.removalsFrom, nl.listSessionsAt = longAgo, asked+duration/4
 }

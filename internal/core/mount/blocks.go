@@ -31,8 +31,8 @@ type uploader struct {
 	uploadingBytes int
 }
 
-// block is a block that the mount has not stored yet. Unless slots carry the block, it belongs to the batch in
-// which it was started.
+// block is a block that the mount has not stored yet. Unless the block is carried in journal slots (see carry.go), it
+// belongs to the batch in which it was started.
 type block struct {
 	id      fsformat.BlockID
 	stripe  stripeID

@@ -35,8 +35,8 @@ type fetched struct {
 	key      string // key names the object that was read, which may be a saved copy. It is empty for a new page.
 	revision revision
 	state    pageState
-	// validAt says how recent the rows are. They include every change that any mount made to the page before
-	// that time.
+	// validAt is the time as of which the rows are current. They include every change that any mount made to the page
+	// before that time.
 	validAt time.Duration
 	// replayed holds the blocks that the rows refer to, and that may exist only in the holder's journal.
 	replayed map[fsformat.BlockID][]byte
@@ -79,8 +79,8 @@ type page struct {
 	pins               int
 	heldSince, usedAt  time.Duration
 	recalled, promised bool          // promised reports that the recall came from a mount that wants the lease.
-	yieldUntil         time.Duration // yieldUntil is how long that mount has to take the released lease.
-	contendedUntil     time.Duration // contendedUntil is how long the last recall counts as recent.
+	yieldUntil         time.Duration // yieldUntil is the time until which the released lease is left for that mount to take.
+	contendedUntil     time.Duration // contendedUntil is the time until which the last recall counts as recent.
 	releasedTenure     uint64        // releasedTenure is the Tenure of the mount's last lease.
 	turn               turn          // turn is used only in the first page of a directory.
 	emptying           bool          // emptying reports that the lease is part of a [bulkRemoval].
@@ -90,8 +90,8 @@ type page struct {
 	committedIn   uint64              // committedIn is the slot of the last committed change.
 	reservedIn    fsformat.Generation // reservedIn is the last generation in which space was reserved for a saved copy.
 	reservedBytes int64               // reservedBytes is the size of that copy.
-	// undoOpen and undoFlushing map the keys that the open batch and the batch being flushed have changed to
-	// their previous values.
+	// undoOpen holds the previous value of each row that the open batch has changed. undoFlushing does the same for the
+	// batch that is being flushed.
 	undoOpen, undoFlushing map[string]string
 	// carried holds the blocks whose first part was committed after the page was last written.
 	carried []*block
@@ -104,7 +104,7 @@ const (
 	shedOverhead = 20
 )
 
-// held reports whether the page's rows are the current ones because the mount has the lease.
+// held reports whether the mount has the page's lease, which means that the cached rows are current.
 func (p *page) held() bool { return p.lease == leaseHeld || p.lease == leaseClosing }
 
 // page returns the cache entry of a page, and creates the entry if necessary.

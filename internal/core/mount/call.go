@@ -28,7 +28,7 @@ type Call struct {
 	unprivileged bool
 	deleting     bool // deleting reports that the call deletes a file, which must work during a stall.
 	locking      bool // locking reports that the call changes a lock, which must work beyond the quota.
-	// beyondClose reports that the call has changed an inode for which no close is going to wait.
+	// beyondClose reports that the call has made a change to an inode that no later close will wait for.
 	beyondClose bool
 	// ignoresContent reports that the attempt neither reads nor changes inline rows of the pages that it leases.
 	ignoresContent bool
@@ -46,7 +46,7 @@ type Call struct {
 	listed        uint64 // listed is the name hash up to which ReadDir has found only empty pages.
 	lockWait      lockWait
 	freezeOptions FreezeOptions
-	unlocking     bool // unlocking reports that the call drops locks or a keeper, which would stay if it failed.
+	unlocking     bool // unlocking reports that the call drops locks or clears Inode.Keeper. A failure would leave them behind.
 	progress
 }
 
@@ -244,7 +244,7 @@ func (c *Call) runJob(body func(*task)) {
 	}
 }
 
-// read returns a page that includes all operations before since. The page may be missing.
+// read returns a page that includes all operations that completed before the time c.since. The page may be missing.
 func (c *Call) read(id fsformat.PageID, since time.Duration) *page {
 	m := c.m
 	p := m.cache.page(id)
@@ -311,9 +311,9 @@ func (c *Call) retry(ino Ino, missing fsformat.PageID) {
 
 // damaged fails the call because a page lacks something that must exist.
 //
-// If the mount's clock stood still, as on a suspended virtual machine, the mount may have lost its leases
-// without knowing it. Its own pages then disagree with the stored ones, although nothing is damaged. The call
-// therefore first waits for a heartbeat, which either succeeds or ends the session.
+// If the mount's clock stood still, as on a suspended virtual machine, the mount may have lost its leases without
+// knowing it. Its cached pages then disagree with the stored pages, although nothing is damaged. The call therefore
+// first waits for a heartbeat, which either succeeds or ends the session.
 func (c *Call) damaged(id fsformat.PageID) {
 	m := c.m
 	if !m.cfg.ReadOnly && m.stall.stuck == 0 {

@@ -7,13 +7,14 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// In format 2, slots carry the data of small writes, so that an fsync is one request. A carried block stays open
-// across slots, and each slot holds the bytes that were appended since the previous slot. The next write of the
-// block's page, by a checkpoint or by a recovery, stores the block. These invariants hold:
+// In format 2, the data of small writes is stored in the journal slots themselves, so that an fsync is one request. The
+// slots are said to "carry" the block. A carried block stays open across slots, and each slot holds the bytes that were
+// appended since the previous slot. The next write of the block's page, by a checkpoint or by a recovery, stores the
+// block. These invariants hold:
 //
 //  1. Every byte of a carried block is in the slot of its write, even if the block has been stored meanwhile.
-//  2. A carried block is sealed and stored before its page includes the block's first slot, unless the page also
-//     includes the slot that frees the block.
+//  2. A carried block is sealed and stored before its page is stored with the changes of the block's first slot. The
+//     exception is a page that also has the changes of the slot that frees the block.
 //
 // The slots after a page's Applied therefore hold all committed bytes of each block that the store may lack. A mount
 // and its recoveries can store the same block in any order, because their copies differ only in uncommitted bytes
@@ -123,7 +124,8 @@ func (u *uploader) dropCarried(g fsformat.Garbage) fsformat.Garbage {
 	return g
 }
 
-// storeCarried stores the carried blocks of some images. The task must not have waited since it took the images.
+// storeCarried stores the carried blocks of the given page images. The task must not have waited since it took the
+// images.
 func (u *uploader) storeCarried(t *task, images []image) {
 	var blocks []*block
 	for _, im := range images {

@@ -147,7 +147,8 @@ type image struct {
 	header  fsformat.Page // header holds the fields other than the rows.
 	encoded []byte
 	shed    []string // shed holds the keys of the rows that encoded lacks.
-	// mustSave reports that snapshots need the stored rows, which must first be saved under the span save.
+	// mustSave reports that snapshots need the stored rows. The rows must first be saved for the generations in the
+	// field save.
 	mustSave bool
 	save     fsformat.Span
 }
@@ -243,7 +244,8 @@ func (cp *checkpointer) trim(t *task) {
 	})
 }
 
-// removeSlot deletes a trimmed slot. The guess is newer than the slot, because a trim ends with a heartbeat.
+// removeSlot deletes a trimmed slot. The guessed version (see order.go) is newer than the slot's version, because a
+// trim ends with a heartbeat.
 func (cp *checkpointer) removeSlot(t *task, key string) {
 	t.do(Request{Kind: Remove, Key: key, Priority: Essential, Order: cp.session.guess()})
 }

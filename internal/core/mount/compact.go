@@ -12,9 +12,10 @@ import (
 // part out of it. The compactor copies the rest of such a block into a new one, and the old block becomes garbage.
 //
 //  1. A call that cuts blocks queues their stripe. The stripe waits briefly, because holes often come in series.
-//  2. The compactor asks the store for the sizes of those blocks. The extents do not show whether a block's end is unused.
+//  2. The compactor asks the store for the sizes of those blocks. The extents alone do not reveal unused bytes at the
+//     end of a block.
 //  3. The [defragmenter] rewrites the sparse blocks. That is an ordinary change of extents, so snapshots, recoveries
-//     and other mounts need no rules for it.
+//     and other mounts need no special handling for it.
 //
 // The queue is not stored. [Call.Compact] frees the space that a crashed mount has left.
 type compactor struct {

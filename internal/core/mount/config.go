@@ -48,7 +48,7 @@ type Config struct {
 	MinHold            time.Duration // MinHold is how long a mount keeps a new lease despite recalls; 20 ms.
 	IdleRelease        time.Duration // IdleRelease is how long a mount keeps a lease that it does not use; 5 s.
 	JanitorInterval    time.Duration // JanitorInterval is the time between scans of the trash; one TTL.
-	SilenceLimit       time.Duration // SilenceLimit is how long a patient session spares a silent mount; 30 TTLs.
+	SilenceLimit       time.Duration // SilenceLimit is how long a patient session waits before it recovers a silent mount; 30 TTLs.
 	MaxDirty           int64         // MaxDirty limits the bytes of file data that are not stored yet; 64 MiB.
 	CacheBytes         int64         // CacheBytes limits the memory of cached pages; 96 MiB.
 }

@@ -167,7 +167,8 @@ func (c *Call) isEmptied(dir Ino) bool {
 	return empty(c.m.cache.page(dir.Page())) && empty(c.readListing(dir.Page()))
 }
 
-// minLookups is the number of lookups in an open directory after which the mount expects one for every entry.
+// minLookups is the number of lookups in an open directory after which the mount assumes that every entry will be
+// looked up.
 const minLookups = 16
 
 // ExpectsLookups reports whether a listing of an open directory should load the entries' inodes. In a split directory,

@@ -22,6 +22,17 @@
 //
 // The package does no I/O and has no locks, clock or randomness.
 //
+// # Terms
+//
+//   - A page is a stored object that holds rows of metadata. A block is an immutable object that holds file data.
+//   - A stripe is a fixed-size range of a file. Its extents map the range to blocks.
+//   - A session is one life of a mount, which heartbeats keep alive. Only the session with a page's lease may change the page.
+//   - A recall asks a session to release a lease. A tenure is the sequence number of a page's lease.
+//   - A slot is one object of a session's journal, and holds one batch of changes.
+//   - A recovery ends a dead session. It seals the journal by filling the first empty slot, and then replays the slots.
+//   - A stall is the time in which the journal waits because the store is full.
+//   - To reap a file is to remove its rows after it has lost its last name.
+//
 // # Parts
 //
 // The Machine passes its inputs to the parts, and starts, ends and restarts sessions (lifecycle.go). Each part is a

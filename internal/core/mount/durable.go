@@ -5,8 +5,8 @@ package mount
 // journal, as on NFS:
 //
 //  1. A close waits for the changes of its file; see [Call.Flush].
-//  2. Any other change waits by itself; see [Durable]. Creating a file, writing to it and changing its attributes
-//     before its close need no wait, so that a copy of a small file costs one slot.
+//  2. Any other call that makes a change waits for that change; see [Durable]. Creating a file, writing to it and
+//     changing its attributes before its close need no wait, so that a copy of a small file costs one slot.
 //  3. A removal does not wait. A crash can only bring the file back, and removals must work during a [stall].
 //
 // All calls that arrive while a slot is in flight share the next slot.
@@ -26,7 +26,7 @@ type durableChange struct {
 	change func(*Call) error
 	// begun reports that change has been attempted. applied reports that change has succeeded, which may take several steps.
 	begun, applied bool
-	mustWait       bool   // mustWait reports that a step has changed an inode for which no close is going to wait.
+	mustWait       bool   // mustWait reports that a step has made a change to an inode that no later close will wait for.
 	slot           uint64 // slot is the journal slot that holds the change.
 	// restarts and losses are the values of session.restarts and lossReport.count at the time of the change.
 	restarts, losses uint64

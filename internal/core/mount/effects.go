@@ -67,8 +67,8 @@ type Request struct {
 	After    string
 	Limit    int
 	Wait     time.Duration
-	// Order lets a write guess its version, or makes it newer than such guesses. A store may ignore the field, if it
-	// does so for all requests of all mounts.
+	// Order lets a write use a guessed version, or makes the write newer than all guessed versions; see order.go. A
+	// store may ignore the field, if it does so for all requests of all mounts.
 	Order version.Order
 }
 
@@ -129,7 +129,7 @@ const (
 	BatchPostponed                        // Event.Slot will hold only deletions, and its other changes move to the next slot
 	UnlinkOvertook                        // the removal of Event.Link moves into Event.Slot
 	SnapshotRemoved                       // the mount has stopped, because the snapshot that it shows has been removed
-	SnapshotsExceedQuota                  // a change has failed, because the quota has no room for the page that a snapshot needs
+	SnapshotsExceedQuota                  // a change has failed, because the quota has no room to save a copy of the page for a snapshot
 )
 
 // Event is something that an operator should see in the log.

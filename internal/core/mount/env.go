@@ -10,7 +10,7 @@ type env struct {
 }
 
 // callSource lets the tasks of a part run file system operations. A [Call] can reach every part, so a part that has a
-// callSource may cause changes in parts that it does not name.
+// callSource may cause changes in parts for which it has no field.
 type callSource interface {
 	// Begin starts a call.
 	Begin() *Call

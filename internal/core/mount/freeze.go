@@ -8,10 +8,10 @@ import (
 
 // freezeView follows the freeze object. A freeze gives a snapshot, a backup or a check a stable view of the pages.
 //
-// The owner creates the freeze object. Each mount then stops changing pages and deleting garbage, checkpoints,
-// and writes the freeze's ID into its session object. The owner waits for that in every session. A mount
-// removes the freeze object if the owner's session has ended. freeze_attempts.go explains how the owner keeps the
-// pause short if a mount is dead or slow.
+// The owner creates the freeze object. Each mount then stops changing pages and deleting garbage, checkpoints, and
+// writes the freeze's ID into its session object. The owner waits until every session object has that ID. A mount
+// removes the freeze object if the owner's session has ended. freeze_attempts.go explains how the owner keeps the pause
+// short if a mount is dead or slow.
 //
 // The [freezer] writes this mount's acknowledgments, and runs the freezes that this mount owns.
 type freezeView struct {
@@ -43,7 +43,8 @@ func (v *freezeView) read(t *task) object {
 		obj := t.get(fsformat.FreezeKey)
 		freeze, err := fsformat.DecodeFreeze(obj.data)
 		if err == nil || obj.missing() {
-			// A snapshot may have been taken, and changes must not resume in the old generation.
+			// Read the catalog, because a snapshot may have been taken, and changes must not resume in the old
+			// generation.
 			if (freeze != v.current && !mutant.On(mutant.ResumeWithoutCatalog)) || !v.session.ready {
 				v.requireCatalog(t)
 			}

@@ -11,14 +11,15 @@ import (
 // three short attempts, and does all long waiting between them. An attempt has these steps:
 //
 //  1. Wait for heartbeats, without a freeze object. The first attempt waits only for the heartbeats that are overdue.
-//  2. Except in the first attempt, store a notice. Each mount then tries a checkpoint while its changes continue. A
-//     mount that finishes within firstPause acknowledges the notice. Any other mount is slow: it stops its changes,
-//     finishes the checkpoint, and acknowledges the announced freeze in advance.
+//  2. Except in the first attempt, store a "notice": a freeze object that only announces the freeze. Each mount then
+//     tries a checkpoint while its changes continue. A mount that finishes within firstPause acknowledges the notice.
+//     Any other mount is slow: it stops its changes, finishes the checkpoint, and acknowledges the announced freeze in
+//     advance.
 //  3. Store the freeze, and wait for the acknowledgments. If the attempt's time runs out, remove the freeze.
 //
-// These invariants make an acknowledgment in advance as good as any other:
+// These invariants make an advance acknowledgment as reliable as an acknowledgment of the freeze itself:
 //
-//  1. The slow mount makes no change until the freeze object is neither the notice nor the announced freeze.
+//  1. The slow mount makes no change as long as the freeze object is the notice or the announced freeze.
 //  2. An announced freeze only replaces its own notice, by compare-and-set. Each attempt has a new freeze ID.
 
 const (
@@ -69,7 +70,7 @@ const (
 
 func (f *freezer) canceled() bool { return f.wanted == notFrozen }
 
-// pauseMounts makes the attempts of a freeze. After a success, it returns the part of a snapshot that says which
+// pauseMounts makes the attempts of a freeze. After a success, it returns a partial snapshot that records only which
 // blocks exist. After a failure, the freeze object is gone.
 func (f *freezer) pauseMounts(t *task) (fsformat.Snapshot, Errno) {
 	for i, limit := range []time.Duration{firstPause, 2 * firstPause, f.options.MaxPause} {
@@ -111,7 +112,7 @@ func (f *freezer) awaitLiveMounts(t *task, retry bool) Errno {
 		case f.canceled():
 			return EAGAIN
 		case errno == ENOSPC && f.options.NoSpaceWait && !retry:
-			return 0 // The heartbeat may be older than the end of the stall.
+			return 0 // Make the first attempt anyway, because the stall may have ended since that heartbeat.
 		case errno != ENOSPC || f.options.NoSpaceWait || f.now >= deadline:
 			return errno
 		}
@@ -170,8 +171,9 @@ func (f *freezer) attempt(t *task, freeze fsformat.Freeze, limit time.Duration) 
 	return snapshot, result
 }
 
-// poll waits until every session has ended or satisfies hasAcknowledged. It returns the part of a snapshot that says
-// which blocks exist. The reads run in other tasks, so that neither a slow read nor a recovery can extend the limit.
+// poll waits until every session has ended or satisfies hasAcknowledged. It returns a partial snapshot that records
+// only which blocks exist. The reads run in other tasks, so that neither a slow read nor a recovery can extend the
+// limit.
 func (f *freezer) poll(t *task, limit time.Duration, hasAcknowledged func(*fsformat.Session) bool) (fsformat.Snapshot, pollResult) {
 	began, over, result := f.now, false, acknowledged
 	s := fsformat.Snapshot{LastSession: fsformat.MaxSession}

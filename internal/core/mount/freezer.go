@@ -31,7 +31,7 @@ type freezer struct {
 	// These fields serve the attempts of that freeze; see freeze_attempts.go.
 	options      FreezeOptions
 	attempts     uint32   // attempts is the number of attempts that the session has begun.
-	revision     revision // revision is that of the freeze object while the object belongs to this mount.
+	revision     revision // revision is the revision of the freeze object while the object belongs to this mount.
 	pausing      bool     // pausing reports that the object has paused all mounts since pausingSince.
 	pausingSince time.Duration
 	awaited      *peer // awaited is a session that the freeze is waiting for, or nil.

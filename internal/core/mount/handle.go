@@ -49,7 +49,7 @@ type openFile struct {
 	locks     []fsformat.Lock
 	origins   lockOrigins
 	changing  bool  // changing reports that a call has needed the file's lease.
-	closeDue  bool  // closeDue reports that a handle has changed the file since the last close that stores changes.
+	closeDue  bool  // closeDue reports that a handle has changed the file since the last close that stored the file's changes.
 	original  bool  // original reports that the file counts among the [originals].
 	kept      bool  // kept reports that Inode.Keeper names this session.
 	lost      Errno // lost is the error of every operation after the file has lost changes or locks.
@@ -208,7 +208,7 @@ func (c *Call) OpenCached(ino Ino, path []Link) (h *Handle, a Attr, err error) {
 	c.checkPath(path)
 	n := c.readNode(ino)
 	h = c.m.files.newHandle(ino, c.currentSince())
-	if !c.m.stall.active() && !c.m.cfg.ReadOnly && !ino.IsDir() { // No copy can be written during a stall.
+	if !c.m.stall.active() && !c.m.cfg.ReadOnly && !ino.IsDir() { // A file opened during a stall is no original, because no copy of it can be written.
 		h.file.original = true
 	}
 	return h, c.attr(n), nil
@@ -312,7 +312,7 @@ func (c *Call) awaitFile(h *Handle) Errno {
 	if c.enter(); c.syncSlot == 0 {
 		c.syncSlot = f.changedIn + 1
 		if h.closeSlot != 0 {
-			c.syncSlot = min(c.syncSlot, h.closeSlot) // The flag may be from an earlier session, with higher slots.
+			c.syncSlot = min(c.syncSlot, h.closeSlot) // closeSlot may be from an earlier session, whose slot numbers were higher.
 		}
 	}
 	switch slot := c.syncSlot - 1; {

@@ -31,10 +31,10 @@ const (
 	postponed // the page is leased or unreadable
 )
 
-// dispose deletes the blocks and pages of some trash. The items that snapshots need move to a held list of the newest
-// such snapshot, so that the janitor does not read them again before that snapshot is removed. dispose returns the
-// pages that it has to try again, and the files that it could not delete together with their pages. The catalog
-// must have reached the trash's generation.
+// dispose deletes the blocks and pages of some trash. An item that a snapshot needs is not deleted. It moves to a "held
+// list", which belongs to the newest such snapshot, so that the janitor does not read them again before that snapshot
+// is removed. dispose returns the pages that it has to try again, and the files that it could not delete together with
+// their pages. The catalog must have reached the trash's generation.
 func (j *janitor) dispose(t *task, g fsformat.Trash) (left fsformat.Garbage) {
 	h := holders(j.catalog.current.Before(g.Generation))
 	held := fsformat.Trash{Generation: g.Generation}

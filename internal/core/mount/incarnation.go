@@ -12,8 +12,8 @@ import (
 // incarnation stops the mount when its file system has been removed, even if a restore has brought it back. A restored
 // file system has the same superblock, and its page numbers and block names recur with other content.
 //
-// A removal deletes the superblock first and then all other objects. A restore needs an empty bucket. A check that
-// finds the mount's file system therefore vouches for every response that arrived before the check began.
+// A removal deletes the superblock first and then all other objects. A restore needs an empty bucket. If a check finds
+// the mount's file system, every response that arrived before the check began therefore came from that file system.
 //
 //  1. A writable mount needs no check while its leases are valid, because a removal waits until all sessions have
 //     been silent for a TTL. Otherwise the mount checks that its session object exists, which no backup contains.
@@ -44,8 +44,8 @@ type incarnation struct {
 // Origin names one incarnation of a file system. The zero value stands for an unknown origin.
 type Origin struct {
 	Name string // Name differs between any two incarnations.
-	// Random reports that Name was chosen when the incarnation began. Any other name stands for a version of the
-	// superblock, of which an incarnation can have several.
+	// Random reports that Name was chosen when the incarnation began. Otherwise Name identifies a version of the
+	// superblock, and one incarnation can have several such names.
 	Random bool
 }
 
@@ -105,8 +105,9 @@ func (in *incarnation) confirm(t *task, since time.Duration) {
 	in.checking, in.checkedAt = false, began
 }
 
-// hasSession reports whether the mount's session object exists. Only a removal of the file system deletes the object
-// of a lost session. The object must also describe this mount, because another file system may reuse the ID.
+// hasSession reports whether the mount's session object exists. The object remains even after the session is lost,
+// until the file system is removed. The object must also describe this mount, because another file system may reuse the
+// ID.
 func (in *incarnation) hasSession(t *task) bool {
 	own := in.own
 	obj := t.get(in.ownID.Key())

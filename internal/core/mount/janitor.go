@@ -75,7 +75,8 @@ func (j *janitor) emptyTrash(t *task, early, foreign bool) (deleted bool) {
 			}
 			if !foreign && id.Session != j.session.id {
 				owner := j.peers.get(id.Session)
-				// The trash of an open file stays due. Without this check, all idle mounts would read each other's sessions.
+				// Leave the inspection to the patrolling mount. The trash of an open file stays due for as long as the
+				// file is open, so all idle mounts would otherwise keep reading each other's sessions.
 				if !j.patrol.relieved && owner.checkedAt < j.now-j.cfg.JanitorInterval {
 					j.recovery.inspect(t, owner)
 				}
@@ -141,7 +142,8 @@ func (j *janitor) reapAll(t *task, g fsformat.Trash) (left []Ino, deleted bool) 
 		return g.Inodes, deleted
 	}
 	// The journal lists the files' content as garbage of the current generation. The snapshots that were taken during
-	// the grace period would then keep that content, although the files have no names in them.
+	// the grace period would then keep that content, although the files are already unlinked in those snapshots. The
+	// content is therefore disposed of here.
 	if j.catalog.current.Needs(fsformat.Span{From: g.Generation, To: j.catalog.current.Generation}) {
 		j.dispose(t, content)
 	}
@@ -225,8 +227,8 @@ func (j *janitor) deletePage(t *task, id fsformat.PageID, h holders) (result dis
 // errStillOpen means that a file without names cannot be removed yet.
 var errStillOpen = errors.New("the file is still open")
 
-// reap removes the rows of a file without names, frees its content, and adds that content to freed. It fails with
-// errStillOpen if this mount or the file's keeper has the file open.
+// reap removes the rows of a file without names, frees its content, and adds that content to the argument freed. It
+// fails with errStillOpen if this mount or the session in Inode.Keeper has the file open.
 func (c *Call) reap(ino Ino, freed *fsformat.Garbage) (reaped bool, err error) {
 	defer c.finish(&err)
 	c.deleting = true

@@ -200,8 +200,8 @@ func (j *journal) mergeBatch(b *batch) (unlinks []unlink, reaped []Ino) {
 	return unlinks, reaped
 }
 
-// shrinkBatch takes an overtaking slot's changes out of the open batch. Any number of files can therefore be deleted,
-// and other mounts can lease the pages that have no further changes.
+// shrinkBatch removes from the open batch the deletions that a slot has committed ahead of it. Any number of files can
+// therefore be deleted during a stall, and other mounts can lease the pages that have no further changes.
 func (j *journal) shrinkBatch(slot *fsformat.Slot) {
 	b := j.batch
 	for _, change := range slot.Changes {

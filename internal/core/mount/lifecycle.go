@@ -6,7 +6,7 @@ import "github.com/foci-store/foci/internal/protocol/fsformat"
 func (m *Machine) startSession(t *task, previous fsformat.SessionID) {
 	if previous != 0 {
 		m.incarnation.confirm(t, m.tick())
-		// A block that is still on its way would arrive after the sweep and leak.
+		// Wait for the old session's writes. A block that arrived after the recovery's sweep would leak.
 		t.until(func() bool { return len(m.abandonedWrites) == 0 })
 		m.recovery.recoverOwn(t, previous)
 	}

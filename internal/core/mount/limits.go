@@ -14,7 +14,7 @@ const (
 	// maxSteps limits the work per minute in loops whose cost is the product of two stored sizes. A step compares or
 	// moves one element of a list.
 	maxSteps = 1 << 32
-	// maxTasks is the number of tasks from which inParallel starts no more, so that nested calls do not multiply.
+	// Once maxTasks tasks exist, inParallel starts no more, so that nested calls do not multiply the number of tasks.
 	maxTasks = 48
 )
 
@@ -42,7 +42,7 @@ func (l *limits) requireRoom(bytes int) {
 	}
 }
 
-// retain counts some bytes for the rest of the machine's life.
+// retain charges the given bytes to the memory limit for the rest of the machine's life.
 func (l *limits) retain(bytes int) {
 	l.requireRoom(bytes)
 	l.retained += int64(bytes)
@@ -56,7 +56,7 @@ func (l *limits) retainSlot(s *fsformat.Slot, size int) {
 	}
 }
 
-// spend counts the steps of some passes over a list, before they run.
+// spend charges the given passes over a list to the step limit. Call it before the passes run.
 func (l *limits) spend(passes, length int) {
 	if l.steps += int64(passes) * int64(length); l.enabled && l.steps > maxSteps {
 		panic(errSteps)

@@ -111,8 +111,8 @@ func (l *loader) load(t *task, p *page) {
 
 // acquire tries once to take the lease of a page whose cached content is current and not leased.
 func (l *loader) acquire(t *task, p *page) {
-	// The mount's earlier slots may contain changes from a previous lease. Applied keeps recovery from
-	// repeating them over the changes that other mounts have made since.
+	// The mount's earlier slots may contain changes from a previous lease. Setting Applied keeps a recovery from
+	// replaying them over the changes that other mounts have made since.
 	leased := fsformat.Page{
 		ID: p.ID, Holder: l.session.id, Tenure: p.Tenure + 1, Applied: l.journal.written,
 		Rows: p.Rows, History: p.History,

@@ -8,9 +8,10 @@ import (
 
 // neighborhoods revalidates inode pages in bulk.
 //
-// A long listing returns to each inode page after its attribute timeout has passed, and would then send one request
-// for nearly every file. When several pages with similar numbers expire, the mount lists their versions instead.
-// A listing of the store reflects every completed write, so an unchanged version proves as much as a read does.
+// A long directory listing (ls -l) revisits each inode page after the page's attribute timeout has passed, and would
+// then send one request for nearly every file. When several pages with similar numbers expire, the mount lists their
+// versions instead. A listing of the store reflects every completed write, so an unchanged version proves as much as a
+// read does.
 type neighborhoods struct {
 	expiries      map[string]*neighborhood // expiries is indexed by [fsformat.PageID.NeighborPrefix].
 	expiriesUntil time.Duration            // expiriesUntil is when the counts start again.

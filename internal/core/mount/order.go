@@ -16,7 +16,8 @@ import (
 // guess returns the order for a write that may be applied twice.
 func (s *session) guess() version.Order { return version.Order{Guess: s.revision.version.Time} }
 
-// slotOrder returns the order for a slot. The stored session object must announce the guesses to recovering mounts.
+// slotOrder returns the order for a slot. A slot may use a guessed version only once the stored session object has the
+// flag Format2, which tells recovering mounts to order their seal after the guesses.
 func (s *session) slotOrder() version.Order {
 	if !s.stored.Format2 {
 		return version.Order{}

@@ -2,10 +2,10 @@ package mount
 
 import "time"
 
-// originals remembers the files that programs have opened recently. A program such as gzip deletes such a file
-// once it has closed a copy. If that close did not wait, the deletion must not overtake the copy during a
-// [stall], because a crash would lose both files. The mount tracks opens instead of reads, because the kernel
-// serves reads from its cache.
+// originals remembers the files that programs have opened recently. A program such as gzip reads an original, writes
+// and closes a copy, and then deletes the original. If that close did not wait for the journal, the deletion must not
+// be committed before the copy during a [stall], because a crash would lose both files. The mount tracks opens instead
+// of reads, because the kernel serves reads from its cache.
 type originals struct {
 	*env
 	journal *journal
@@ -42,9 +42,9 @@ func (o *originals) noteReleased(ino Ino) {
 	o.released[ino] = o.now
 }
 
-// mayBeReplaced reports whether a closed file that is not durable may be the replacement for the given file. A
-// call that began before the stall is not an attempt to end the stall, so mayBeReplaced treats every file as an
-// original for such a call.
+// mayBeReplaced reports whether the given file may be the original of a copy that is closed but not durable yet. If the
+// call began before the stall, mayBeReplaced treats every file as an original, because such a call cannot be a user's
+// attempt to free space.
 func (o *originals) mayBeReplaced(ino Ino, began time.Duration) bool {
 	if o.closedIn <= o.journal.committed {
 		return false

@@ -8,10 +8,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// overtaking builds a slot that commits deletions ahead of the open batch during a [stall]. It applies each
-// deletion to the committed rows, which the pages keep for undoing the batch. The slot is an ordinary one,
-// and leaves a consistent tree if the mount crashes. A file loses its last committed name only if it has no
-// name in memory either.
+// overtaking builds a slot that commits deletions ahead of the open batch during a [stall]. It applies each deletion to
+// the committed rows, which it finds in the undo maps of the pages. The slot is an ordinary one, and leaves a
+// consistent tree if the mount crashes. A file loses its last committed name only if it has no name in memory either.
 type overtaking struct {
 	cache   *pageCache
 	journal *journal

@@ -13,8 +13,8 @@ import (
 // reads the session of the next older mount twice, and skips its scan if that mount has sent a heartbeat in between.
 //
 //  1. The oldest live mount scans in every round, however many mounts have died.
-//  2. A round takes three intervals, and the two reads enclose the last interval. The oldest survivor thus scans within
-//     four intervals of a crash, and its next scan recovers all dead sessions.
+//  2. A round takes three intervals, and the two reads take place at the start and the end of the last interval. The
+//     oldest survivor thus scans within four intervals of a crash, and its next scan recovers all dead sessions.
 //  3. Any number of mounts may scan at once, so a mount needs no complete list of the older mounts.
 type patrol struct {
 	*env

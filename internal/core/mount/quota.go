@@ -10,8 +10,8 @@ import (
 // copies, because a checkpoint must always succeed. Without a limit, every snapshot could add another copy of all
 // metadata, which includes the content of small files. The mount follows these rules:
 //
-//  1. A deletion may always save a page, because users need deletions to get below the quota. So may a lock, because
-//     programs need locks to read.
+//  1. A deletion may always save a page, because users need deletions to get below the quota. A lock request may do so
+//     too, because programs take locks even to read.
 //  2. Any other change may save a page until the file system exceeds the quota by 1/changeShare.
 //  3. A page is saved at most once for each snapshot. Refusing new snapshots therefore limits the copies of rule 1.
 //     Manual snapshots are refused once the file system exceeds the quota by 1/snapshotShare. Scheduled and temporary

@@ -86,7 +86,8 @@ func (c *Call) Read(h *Handle, off int64, buf []byte) (count int, pieces []Piece
 // holeCheck is the state of a read that has found a hole in a map page.
 type holeCheck struct {
 	rounds int
-	// epoch and changes identify the content that the inode had in the last round, and since is when it arrived.
+	// epoch and changes identify the content that the inode had in the last round. The field since is when that content
+	// arrived.
 	epoch, changes uint64
 	since          time.Duration
 }

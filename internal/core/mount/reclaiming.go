@@ -6,11 +6,11 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// reclaiming follows the space that a coded store is about to free. Such a store keeps each block as full copies,
-// turns the copies into shards, and frees their space by compaction. A fast writer therefore fills the disks long
-// before the file system is full. The mount handles that with these rules:
+// reclaiming tracks the space that an erasure-coded store is about to free. Such a store keeps each block as full
+// copies, turns the copies into shards, and frees their space by compaction. A fast writer therefore fills the disks
+// long before the file system is full. The mount handles that with these rules:
 //
-//  1. Calls may use the pending space, but that space is never certain. While little space is free at once, the mount
+//  1. Calls may use the pending space, but that space is never certain. While little space is free right now, the mount
 //     therefore holds little unstored data, and a close waits for the flush.
 //  2. If the store refuses a write while room is expected, the mount repeats the write with the same priority. Calls
 //     wait, and the nodes keep their reserve for shards and for compaction.
@@ -18,7 +18,7 @@ import (
 type reclaiming struct {
 	coded        bool
 	pendingBytes int64
-	// activeUntil is the end of the time in which a report may lack space that is just being freed.
+	// activeUntil is the time until which a report may be too low, because it omits space that is just being freed.
 	activeUntil time.Duration
 	storedAt    time.Duration // storedAt is when the store last accepted a block of normal priority.
 	distrusted  bool          // distrusted reports that rule 3 applies.

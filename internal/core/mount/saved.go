@@ -110,7 +110,7 @@ func (l *loader) loadFromSnapshot(t *task, p *page) {
 		s.validAt = never
 	} else {
 		l.catalog.confirmSnapshot(t)
-		p.validAt = longAgo // The failure must not inherit the unlimited validity of a page that has shed its content.
+		p.validAt = longAgo // A page that has shed its content is cached forever, but this failure must not be.
 	}
 	l.cache.install(p, s)
 }

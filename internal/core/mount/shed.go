@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// shedding lets the cache hold the inodes of many more small files than it can hold with their content.
+// shedding drops the inline content of small files from cached pages, so that the cache can hold many more inodes.
 //
 // A listing visits inode pages in a random order, so nearly every file costs a read unless all those pages stay cached.
 // When memory is short, a cached page therefore sheds the inline content of its regular files. The mount reads the

@@ -4,7 +4,7 @@ import "time"
 
 // SpaceReport describes the store's free space, in bytes of content.
 type SpaceReport struct {
-	Free int64 // Free is how much the store can take at once.
+	Free int64 // Free is how much the store can take right now.
 	Full Errno // Full is the error for writes that do not fit. Zero keeps the previous error.
 
 	// Coded reports that the store keeps each block as full copies first, and frees most of that space later.
@@ -28,7 +28,7 @@ type space struct {
 	refusedAt time.Duration // refusedAt is when the mount last failed for lack of space.
 
 	reported   int64         // reported is the free space in the last report, which arrived at reportedAt.
-	reportedAt time.Duration // reportedAt has the value never until the first report arrives.
+	reportedAt time.Duration // reportedAt equals the constant never until the first report arrives.
 	// decline is how much space all writers together may use up within reportLife, at their recent rate.
 	decline int64
 	// doubtUntil is the deadline for a new report after the last report has become too old. It is 0 if no call has

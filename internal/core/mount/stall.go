@@ -10,7 +10,8 @@ import "time"
 //
 //  1. It drops the unstored blocks that are garbage in that batch or in the open batch.
 //  2. It merges the batch into the open batch.
-//  3. It fills the vacant slot with the deletions that do not depend on uncommitted changes; see [overtaking].
+//  3. It fills the slot that the batch would have used with the deletions that do not depend on uncommitted changes;
+//     see [overtaking].
 //
 // Checkpoints and the janitor then free the space as usual. These invariants hold:
 //

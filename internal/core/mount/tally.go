@@ -13,7 +13,8 @@ import (
 //
 //  1. Each slot holds the balance. Heartbeats and recovery copy it from the last slot into the session object.
 //  2. The object of a crashed session stays forever. A session that ends cleanly first adds its balance to the
-//     [fsformat.Tally], which names the session for as long as the object may exist.
+//     [fsformat.Tally], which then lists the session for as long as its session object may exist, so that the balance
+//     is not counted twice.
 //  3. The count is the sum of all balances and a constant. [Call.CountInodes] finds that constant for a file system
 //     that was upgraded or restored.
 type tally struct {
@@ -31,8 +32,9 @@ type tally struct {
 	reader      *task         // reader is the task that is reading otherInodes, or nil.
 }
 
-// inodesTimeout, multiplied by the number of other live sessions, is how long the mount caches other sessions' balances.
-// Monitoring agents call statfs on every idle mount, so a fixed timeout would make the cost of those mounts quadratic.
+// inodesTimeout, multiplied by the number of other live sessions, is how long the mount caches other sessions'
+// balances. Monitoring agents call statfs on every idle mount, so a fixed timeout would make the cost of those mounts
+// quadratic.
 const inodesTimeout = time.Second
 
 // add changes the balance.

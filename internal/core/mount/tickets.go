@@ -11,9 +11,10 @@ import (
 // mount with the slowest network could lose any number of times.
 //
 //  1. A mount that waits for the lease of a directory's first page adds a ticket to the holder's recall list. A ticket
-//     is a recall of the waiting mount's own last tenure, so the holder ignores it.
-//  2. Before a mount takes the released lease, it reads that list. If a ticket is older than the mount's own last
-//     tenure, the mount gives way until the page changes.
+//     is a recall that names the tenure of the waiting mount's own last lease. That is not the current tenure, so the
+//     holder ignores the ticket.
+//  2. Before a mount takes the released lease, it reads that list. If a ticket's tenure is lower than the mount's own
+//     last tenure, the ticket's owner has gone longer without the lease, so the mount gives way until the page changes.
 //  3. The owner of the ticket may have stopped waiting, so a mount gives way only once, for at most the longest turn.
 
 // longestTurn is the longest time for which a mount keeps a directory despite a recall.

@@ -12,7 +12,8 @@ import (
 // separate lookup for each name, so one revalidation can serve a whole path only if its result lasts for some time.
 //
 //  1. A mount reads the tree object. If the object lists no other session, the mount has the lease for treeLeaseTime
-//     from the start of that read. The lease covers the pages that were read since the mount first saw that content.
+//     from the start of that read. The lease covers the pages that were read since the mount first saw the tree
+//     object's present content.
 //  2. Before a session removes or renames a directory, it adds itself to the object, and waits until every earlier
 //     lease has expired. Any number of sessions can be listed, so they do not wait for each other.
 //  3. The session skips that wait if it finds no other session after adding itself. Its name lease is not enough

@@ -14,8 +14,9 @@ import (
 //     Readers take no leases, so they cause no turns.
 //  2. During the turn, recalls of the directory's pages wait. A mount that keeps changing the directory leases the
 //     remaining leaves in parallel.
-//  3. A recall ends the turn after one pause without a change, or after turnPauses pauses in all. The mount then
-//     releases all pages of the directory together.
+//  3. Turns are timed in units called pauses; see pauseSwaps. A recall ends the turn once the directory has not changed
+//     for one pause, or once the turn has lasted turnPauses pauses. The mount then releases all pages of the directory
+//     together.
 //
 // Turns decide only when leases are taken and released, so no guarantee depends on them. See tickets.go for the order of
 // the turns.
@@ -30,9 +31,10 @@ const (
 	turnPauses = 5
 	// pauseSwaps is the length of a pause, in multiples of the lease write's latency. Slow networks thus get longer turns.
 	pauseSwaps = 4
-	// maxPauseHolds is the longest pause in multiples of Config.MinHold, which is also the shortest pause.
+	// maxPauseHolds is the longest pause, in multiples of Config.MinHold. The shortest pause is Config.MinHold.
 	maxPauseHolds = 5
-	// maxTurnLeaves is the size of the largest directory that has turns. A turn would use few leaves of a larger one.
+	// maxTurnLeaves is the size of the largest directory that has turns. In a larger directory, a turn would use only a
+	// few of the leaves.
 	maxTurnLeaves = fsformat.Fanout * fsformat.Fanout
 )
 
@@ -66,7 +68,7 @@ func (lt *leaseTable) turnOf(p *page) *page {
 	return nil
 }
 
-// holdUntil returns how long the mount keeps a lease despite a recall.
+// holdUntil returns the time until which the mount keeps a lease despite a recall.
 func (lt *leaseTable) holdUntil(p *page) time.Duration {
 	if first := lt.turnOf(p); first != nil {
 		return min(first.usedAt+first.turn.pause, first.heldSince+turnPauses*first.turn.pause)
