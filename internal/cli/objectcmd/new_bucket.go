@@ -30,8 +30,9 @@ func bucketIsMissing(ctx context.Context, s *client.Session, bucket string, time
 	return err == nil && !exists
 }
 
-// prepareBucket reports whether a write creates its bucket. It creates the bucket itself if the write would not give it the
-// default redundancy, because a removed bucket has left another placement, or because the default is outdated.
+// prepareBucket reports whether a write creates its bucket. It creates the bucket itself if the write would not give
+// the bucket the default redundancy. That happens if a removed bucket of that name has left another placement, or if
+// the default is outdated.
 func prepareBucket(ctx context.Context, s *client.Session, bucket string) (isNew bool, err error) {
 	l := peer.Of(s.Client()).Layout()
 	if !l.InheritsPlacement(bucket) && !l.IsDefaultOutdated() {
@@ -43,7 +44,8 @@ func prepareBucket(ctx context.Context, s *client.Session, bucket string) (isNew
 	ctx, cancel := context.WithTimeout(client.WithTrace(ctx, 0), creationTimeout)
 	defer cancel()
 	isNew, err = provision.CreateBucket(ctx, s, bucket, command.Invocation())
-	// An earlier default is a valid redundancy. The exception are the default replicas, which a wide code raises to as many as 13.
+	// Without the right to create the bucket, let the write use an earlier default, which is still a valid redundancy.
+	// The exception is a wide default code, which raises the default replicas to as many as 13.
 	if foci.KindOf(err) == foci.Denied && !l.Buckets[bucket].Removed && !l.NewPlacement().Code.IsWide() {
 		return true, nil
 	}

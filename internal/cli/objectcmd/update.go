@@ -62,9 +62,9 @@ on the new content. If COMMAND fails, nothing is stored, and foci exits with COM
 	return c
 }
 
-// runFilter runs command with in as its standard input, and returns its output. If the output exceeds
-// foci.MaxPayload, filter kills the command and returns one byte more than the limit, so that the
-// update is rejected as too large.
+// runFilter runs the command argv with in as its standard input, and returns its output. If the output exceeds
+// foci.MaxPayload, runFilter kills the command and returns one byte more than the limit, so that the update is rejected
+// as too large.
 func runFilter(ctx context.Context, a *command.App, argv []string, in []byte) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Stdin, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(in), a.Stderr, command.CloseGrace

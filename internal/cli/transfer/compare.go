@@ -161,7 +161,8 @@ func (o *Options) updateObject(ctx context.Context, j *job) error {
 	recorded, _ := j.item.recorded()
 	effective, _ := j.item.restored()
 	changed := recorded.differsFrom(j.file)
-	// A folder's new mode affects all its files, so no warning is printed if the bucket refuses only that change of metadata.
+	// If only a folder's mode has changed and the bucket refuses the new metadata, print no warning. The warning would
+	// repeat for every file in the folder.
 	folderChanged := hasModes && recorded.hasMode && !slices.Equal(recorded.folders, j.folders)
 	switch {
 	case o.NoPreserve, j.item.Appends > 0: // New metadata would make the store copy the appends.

@@ -41,7 +41,7 @@ func awaitNextTick(file os.FileInfo) {
 	if file.ModTime().Nanosecond() == 0 {
 		tick = 2 * time.Second
 	}
-	large := isLarge(file.Size(), true) // The bucket may have erasure coding by the next sync.
+	large := isLarge(file.Size(), true) // Assume erasure coding, which the bucket may have by the next sync.
 	// A file system may round the time up by one tick. A time further in the future was not set by this clock.
 	if wait := time.Until(file.ModTime().Add(tick)); large && wait <= 2*tick {
 		time.Sleep(wait)

@@ -28,7 +28,7 @@ type pattern struct {
 // ParseFilter returns the filter for the values of --include and --exclude.
 func ParseFilter(include, exclude []string) (f Filter, err error) {
 	for _, text := range exclude {
-		// Other tools evaluate patterns in order, and their users start with --exclude '*'.
+		// Catch a habit from tools that evaluate patterns in order, where a selection starts with --exclude '*'.
 		if slices.Contains([]string{"*", "**", "/*", "/**", "**/*"}, text) {
 			return Filter{}, badArgument("--exclude %q excludes every file, because --exclude overrides --include; to select only some files, pass --include alone", text)
 		}

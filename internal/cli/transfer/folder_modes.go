@@ -10,9 +10,10 @@ import (
 	"strings"
 )
 
-// A readable file is often private only because of its folder, and a folder has no object. An upload therefore records the
-// modes of the folders in each object below a private folder. A download gives those modes to the folders that it
-// creates. If the folders around a file still do not protect it, the download restricts the file's own mode instead.
+// A readable file is often private only because of its folder, but no object stores a folder's mode. An upload
+// therefore records the modes of the folders in each object below a private folder. A download gives those modes to the
+// folders that it creates. If the folders around a file still do not protect it, the download restricts the file's own
+// mode instead.
 
 // folderModes holds the permission bits of the folders around a file, starting with the innermost folder. The last element
 // belongs to a private folder, so the list is empty for most files.
@@ -54,7 +55,7 @@ func (m folderModes) from(level int) fs.FileMode {
 	return mode
 }
 
-// blocked returns all permission bits of the classes of users that cannot pass through the folders.
+// blocked returns the permission bits of each class of users (group, others) that cannot traverse the folders.
 func (m folderModes) blocked() (bits fs.FileMode) {
 	for _, class := range []fs.FileMode{0o070, 0o007} {
 		if m.from(0)&class&0o111 == 0 {

@@ -223,8 +223,8 @@ func (a Admin) Change(ctx context.Context, name string, change func(*backupplan.
 	})
 }
 
-// Acknowledge ends the report of the losses that a schedule has found so far. It returns their description, which is empty
-// if there are no losses.
+// Acknowledge stops the status from reporting the losses that a schedule has found so far. It returns their
+// description, which is empty if there are no losses.
 func (a Admin) Acknowledge(ctx context.Context, name string) (losses string, err error) {
 	s, err := a.Status(ctx, name)
 	if err != nil {

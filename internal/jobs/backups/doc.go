@@ -1,8 +1,9 @@
 // Package backups runs the backups of a cluster, both those of schedules and the [Manual] ones. Package backupplan defines
 // their settings and their state.
 //
-// A run first opens its repository. It creates one only if the cluster expects none at that location; see [backupplan.Known].
-// The round that follows has these steps. A manual run ends step 4 after the comparison.
+// A run first opens its repository. It creates a new repository only if the cluster does not expect an existing
+// repository at that location; see [backupplan.Known]. The round that follows has these steps. In step 4, a manual run
+// only does the comparison.
 //
 //  1. Add an incremental backup to the repository.
 //  2. Verify the next share of the repository, check that all other files exist, and mark the missing and damaged files.

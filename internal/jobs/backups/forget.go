@@ -9,8 +9,9 @@ import (
 	"github.com/foci-store/foci/internal/remote/job"
 )
 
-// Forget ends the reports about the manual backups at a location, and lets the next run create a new repository there. It
-// changes nothing at the location. A directory's path must be absolute. Forget returns the names of the location's schedules.
+// Forget stops the status reports about the manual backups at a location, and lets the next run create a new repository
+// there. It changes nothing at the location. A directory's path must be absolute. Forget returns the names of the
+// location's schedules.
 func (a Admin) Forget(ctx context.Context, location string) (schedules []string, err error) {
 	jobs, err := a.List(ctx)
 	if err != nil {
@@ -40,7 +41,7 @@ func (a Admin) Forget(ctx context.Context, location string) (schedules []string,
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range schedules { // A run ends the report of a vanished repository.
+	for _, name := range schedules { // Request a run, which clears the report that the repository has vanished.
 		if err := a.Compare(ctx, name); err != nil {
 			return nil, err
 		}

@@ -20,8 +20,8 @@ type Origin struct {
 	Kind cryptrepo.Kind
 }
 
-// Inherit makes a restored cluster know the repositories of its schedules, and its origin, which may be nil. A run would otherwise
-// create a new repository in the place of a vanished one.
+// Inherit adds the repositories of a restored cluster's schedules to the cluster's known repositories. It also adds the
+// origin, which may be nil. A run would otherwise create a new repository in the place of a vanished one.
 func (a Admin) Inherit(ctx context.Context, origin *Origin) error {
 	jobs, err := a.List(ctx)
 	if err != nil {

@@ -91,7 +91,7 @@ func (m *manualRun) resolve(ctx context.Context) (err error) {
 func (m *manualRun) beginWithoutStore(ctx context.Context) {
 	known, err := backupplan.ReadKnown(ctx, m.session)
 	if err != nil {
-		return // A record without the earlier state would make the cluster forget the repository.
+		return // Recording this run without the earlier state would make the cluster forget the repository.
 	}
 	m.target = &target{item: backupplan.Repository{Location: m.Location.String()}}
 	item := &m.target.item
@@ -127,7 +127,8 @@ func (m *manualRun) run(ctx context.Context) (backup.Report, error) {
 		return backup.Report{}, err
 	}
 	m.target.expect(before)
-	// Without the list, the location may be the mount point of a missing disk.
+	// If the list of known repositories is unreadable, create no repository, because the location may be the mount
+	// point of a missing disk.
 	p, isNew, err := m.target.open(ctx, isExpected || readErr != nil)
 	if errors.Is(err, place.ErrVanished) && readErr != nil {
 		return backup.Report{}, fmt.Errorf("cannot check whether %s has had a repository: %w", item.Location, readErr)

@@ -122,7 +122,7 @@ func (r *round) verify(ctx context.Context) error {
 	r.countDamage(all)
 	if !r.hasSoundBackup(all) {
 		r.memo.DamageFound = time.Now().UTC()
-		r.plan.Full = false // The markers keep the replacement away from the damaged files.
+		r.plan.Full = false // The damage markers keep the new backup from reusing the damaged files.
 		if err := r.backUp(ctx); err != nil {
 			return fmt.Errorf("the newest backup is damaged, and its replacement has failed: %w", err)
 		}
@@ -173,7 +173,8 @@ func (r *round) pruneAfterFailure(ctx context.Context) {
 	_ = r.prune(ctx, err == nil && !r.memo.Unverified)
 }
 
-// prune takes the inventory, removes the expired backups and frees their space. Only drafts expire unless verified is set.
+// prune takes the inventory, removes the expired backups and frees their space. If verified is false, only drafts
+// expire.
 func (r *round) prune(ctx context.Context, verified bool) error {
 	r.store.begin("removing expired backups", nil)
 	all, err := repo.List(ctx, r.store)

@@ -46,7 +46,7 @@ func (s *watchedStore) count(err error) error {
 }
 
 func (s *watchedStore) Put(ctx context.Context, name string, data []byte) error {
-	if repo.IsDraft(name) { // A backup stores its draft even while it makes no progress.
+	if repo.IsDraft(name) { // Do not count drafts, which a backup stores even while it makes no progress.
 		return s.Store.Put(ctx, name, data)
 	}
 	return s.count(s.Store.Put(ctx, name, data))

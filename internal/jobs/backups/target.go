@@ -44,15 +44,17 @@ func realPath(path string) string {
 	return cmp.Or(resolved, path)
 }
 
-// expect makes the target refuse a repository of another kind than the known one, which may be nil. Otherwise anybody who can
-// write to the store could replace an encrypted repository with a plain one, and read the next backup.
+// expect makes the target refuse a repository whose kind differs from that of the known repository. The argument may be
+// nil. Otherwise anybody who can write to the store could replace an encrypted repository with a plain one, and read
+// the next backup.
 func (t *target) expect(known *backupplan.Repository) {
 	if known != nil && known.Exists() && t.access.Want == "" {
 		t.access.Want = cryptrepo.Kind(known.Kind)
 	}
 }
 
-// open opens the repository. If the location has none, open creates one, unless the cluster expects one there.
+// open opens the repository. If the location has no repository, open creates it, unless the cluster expects an existing
+// repository there.
 func (t *target) open(ctx context.Context, isExpected bool) (p *place.Place, isNew bool, err error) {
 	p, err = place.OpenForBackup(ctx, t.at, t.access)
 	if errors.Is(err, place.ErrNoRepository) {

@@ -43,8 +43,8 @@ var checkedAs = map[string]string{
 	"s3:GetBucketLogging": getPolicy, "s3:GetBucketWebsite": getPolicy,
 }
 
-// onlyInFoci lists the actions whose requests MinIO does not implement. A Deny of the map's value must also deny the
-// map's key. Only s3:* allows these actions.
+// onlyInFoci maps each action that MinIO does not implement to a related action of MinIO. A Deny of the related action
+// must also deny the action of Foci. Only s3:* allows these actions.
 var onlyInFoci = map[string]string{
 	"s3:GetBucketOwnershipControls": getPolicy, "s3:GetBucketPublicAccessBlock": getPolicy,
 	"s3:PutBucketOwnershipControls": putPolicy, "s3:PutBucketPublicAccessBlock": putPolicy,
@@ -82,7 +82,7 @@ func (s *statement) coversEverything() bool {
 	return slices.Contains(s.Action, "s3:*") || slices.Contains(s.Action, "*")
 }
 
-// mayAllow reports whether an Allow takes part in MinIO's decision to allow the requests of an action of Foci.
+// mayAllow reports whether the Allow statement s can help MinIO allow the requests that need the given action in Foci.
 func (s *statement) mayAllow(action string) bool {
 	switch {
 	case onlyInFoci[action] != "":
@@ -108,7 +108,7 @@ func (s *statement) denies(action string) (denies, exact bool) {
 		return s.covers(action) || s.covers(getVersion), true
 	case action == listVersions:
 		return s.covers(listVersions) || s.covers(listBucket), s.covers(listVersions) && s.covers(listBucket)
-	case action == iam.ListAllBuckets: // MinIO falls back to the buckets on which one of the two other actions is allowed.
+	case action == iam.ListAllBuckets: // Despite the Deny, MinIO lists the buckets on which listBucket or getLocation is allowed.
 		return s.covers(action), s.covers(listBucket) && s.covers(getLocation) && len(s.NotResource) == 0
 	case s.covers(minioAction(action)):
 		return true, true

@@ -18,7 +18,7 @@ type difference struct {
 	through string
 }
 
-// passingOn lists the actions that pass on access. Foci refuses them unless the client itself has that access.
+// passingOn lists the actions that delegate access. Foci refuses them unless the client itself has that access.
 var passingOn = []string{putPolicy, "s3:DeleteBucketPolicy", "s3:PutLifecycleConfiguration", "s3:PutBucketAcl", "s3:PutObjectAcl", "s3:PutObjectVersionAcl"}
 
 // restrictedKey is the difference for a service account with an inline policy or an expiry.

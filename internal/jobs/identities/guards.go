@@ -14,9 +14,9 @@ import (
 type guards struct {
 	// noListing denies ListBuckets, which Foci otherwise answers for every user. It is stored on its first use.
 	noListing *policy
-	// fence denies all access to the buckets that Foci had before the first run, and that the source lacks. A wildcard in
-	// an imported policy would otherwise cover them. The fence does not grow, because the imported users may have created
-	// the newer buckets.
+	// fence is a policy that denies all access to the buckets that Foci had before the first run and that the source
+	// lacks. A wildcard in an imported policy would otherwise cover them. The fence does not grow, because the imported
+	// users may have created the newer buckets.
 	fence *policy
 	// foreign lists the buckets of Foci that the source lacks.
 	foreign []string
@@ -67,7 +67,7 @@ func (r *run) guard(ctx context.Context, user string, own *grant, all []*transla
 				return err
 			}
 		}
-		if r.guards.noListing.name != "" { // An administrator who has removed the policy accepts the listing.
+		if r.guards.noListing.name != "" { // By removing the policy, an administrator has accepted that users list all buckets.
 			own.add(r.guards.noListing)
 		}
 	}

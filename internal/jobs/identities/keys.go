@@ -9,7 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/s3/account"
 )
 
-// importKeys imports the service accounts as named keys, so that the access of their owners limits them as in MinIO.
+// importKeys imports the service accounts as named keys, so that each key is limited by its owner's access, as in
+// MinIO.
 func (r *run) importKeys(ctx context.Context) error {
 	for _, access := range sortedNames(r.export.keys) {
 		identity, k := "service account "+access, r.export.keys[access]

@@ -102,7 +102,7 @@ func (t *translation) encode() (err error) {
 func compile(text []byte) (*iam.Policy, error) {
 	p, _, err := iam.ParseIdentityPolicy(text)
 	if problem, ok := errors.AsType[iam.Problem](err); ok {
-		return nil, errors.New(problem.Msg) // The position refers to a text that the administrator does not see.
+		return nil, errors.New(problem.Msg) // The error's position refers to a text that the administrator does not see.
 	}
 	return p, err
 }

@@ -107,7 +107,7 @@ func (r *run) accessOf(ctx context.Context, name string, own grant, groups []*gr
 	}
 	if len(a.Groups) > account.MaxUserGroups {
 		problem = fmt.Sprintf("a user of Foci is in at most %d user groups, and not %d", account.MaxUserGroups, len(a.Groups))
-		a.Groups = nil // Some of the user groups could allow what the others deny.
+		a.Groups = nil // A subset of the user groups could allow requests that the remaining user groups deny.
 	}
 	for _, p := range all {
 		o.policies = append(o.policies, p.translation)

@@ -145,7 +145,7 @@ func (k *keySync) stream(ctx context.Context, e *entry, keepAge, exactParts bool
 		return a.Encode()
 	}
 	if err = put(c); err != nil {
-		return false, cmp.Or(d.err, rejected, err) // The client would report the first two as invalid arguments.
+		return false, cmp.Or(d.err, rejected, err) // The put would report d.err and rejected as invalid arguments.
 	}
 	return verified, nil
 }

@@ -15,9 +15,9 @@ import (
 	"github.com/foci-store/foci/internal/remote/s3store"
 )
 
-// MinIO stores an object as a directory, and its listings never look inside such a directory. While it has the object a,
-// it therefore serves a/b but does not list that key. No S3 request finds such a key without its name, so an import takes
-// these steps:
+// MinIO stores an object as a directory, and its listings never look inside such a directory. If the objects "a" and
+// "a/b" both exist, MinIO therefore serves "a/b" but does not list it. No S3 request finds such a key without its name,
+// so an import takes these steps:
 //
 //  1. It accepts the hidden keys in [Options.HiddenKeys].
 //  2. Without that list, it asks MinIO to search its drives (search.go), which needs an administrator's right and a small bucket.
@@ -66,7 +66,7 @@ func revealsNothing(err error) bool {
 // mayMissKeys reports whether the source hides keys from its listings, and the operator has not supplied those keys.
 func (b *bucket) mayMissKeys() bool { return b.source.isMinIO.Load() && b.HiddenKeys == nil }
 
-// checkForHiding records a sign if a synced key suggests that the source's listing omits other keys.
+// checkForHiding records a sign of hidden keys if a synced key suggests that the source's listing omits other keys.
 func (k *keySync) checkForHiding(ctx context.Context) {
 	if !k.mayMissKeys() || k.incomplete {
 		return
@@ -97,7 +97,8 @@ func (k *keySync) isFolderMarker(ctx context.Context) (bool, error) {
 	return strings.Contains(info.ContentType, "-directory"), err
 }
 
-// checkPrefix records a sign if an object hides the selected prefix. Call it after a request to the source has succeeded.
+// checkPrefix records a sign of hidden keys if an object hides the selected prefix. Call it after a request to the
+// source has succeeded.
 func (b *bucket) checkPrefix(ctx context.Context) error {
 	if !b.mayMissKeys() {
 		return nil

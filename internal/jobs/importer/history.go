@@ -125,7 +125,7 @@ func settingHash(value string) string {
 	return hex.EncodeToString(sum[:12])
 }
 
-// follows reports whether a setting in Foci must change to the source's value. It reports a finding instead if
+// follows reports whether a setting in Foci must be changed to the source's value. It reports a finding instead if
 // someone has changed the setting in Foci. An empty value means an absent setting.
 func (b *bucket) follows(name, have, want string) bool {
 	switch imported := b.history.Settings[name]; {

@@ -18,8 +18,8 @@ import (
 //  2. The lower half is a checksum that includes the origin. It identifies a copy whose original is gone, and
 //     distinguishes that copy from the writes of other clients.
 //
-// The stamp of a version is the nonce of its ID, because a delete marker has no metadata. An unversioned object has
-// its stamp in the attribute Upload, which S3 copies drop and tagging keeps.
+// The stamp of a version is the nonce of its ID, because a delete marker has no metadata. An unversioned object has its
+// stamp in the attribute Upload, which an S3 copy drops and a tagging request keeps.
 
 // nullID is the S3 version ID of unversioned content.
 const nullID = string(client.NullVersion)
@@ -61,8 +61,9 @@ func parseLabel(text string) (stamp uint64, tagsHash uint32, ok bool) {
 	return stamp, tagsHash, err == nil
 }
 
-// updatedTags ends the tags that a later run has updated. Object lock allows no other change of the metadata, so
-// that run cannot update the label. Readers of tags ignore the empty field, and the next tagging request drops it.
+// updatedTags is an empty field at the end of the tags, which marks them as updated by a later run. Object lock allows
+// no other change of the metadata, so that run cannot update the label. Readers of tags ignore the empty field, and the
+// next tagging request drops it.
 const updatedTags = "&"
 
 // canonicalTags returns tags in the order and the encoding that the gateway uses.
@@ -92,7 +93,7 @@ type held struct {
 	marker    bool
 	tombstone bool // tombstone reports that the key was removed from an unversioned bucket.
 	extended  bool // extended reports that the content lacks the attributes of an S3 upload, as it does after an append.
-	appended  bool // appended reports that an unversioned object has appends, and so matches no condition.
+	appended  bool // appended reports that an unversioned object has appends, so no conditional write can match it.
 
 	fingerprint uint32 // fingerprint is meaningless unless an import wrote the version.
 	ours        bool   // ours reports that this import wrote the version, and that the content is unchanged.
@@ -130,7 +131,7 @@ func (o origin) describe(h *held, info *client.Info) {
 	switch stamp, _, labeled := parseLabel(a.Upload); {
 	case a.Size == nil:
 		h.ours, h.extended = false, true
-	case labeled && a.Written != 0: // A copy of the object would lack Written.
+	case labeled && a.Written != 0: // A client's S3 copy of the object would lack Written.
 		h.fingerprint = uint32(stamp >> 32)
 		h.ours = o.stamp(info.Name.Key, a.Written, h.fingerprint) == stamp
 	}

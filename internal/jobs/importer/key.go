@@ -99,7 +99,8 @@ func (k *keySync) attempt(ctx context.Context) (err error) {
 		}
 		k.confirmed = true
 	}
-	// The ID of a recent version must not lie above a write that came after the listing of Foci.
+	// If a version is newer than the listing of Foci, read Foci again. The version's ID could otherwise lie above a
+	// write that came after that listing.
 	recent := k.versioned && slices.ContainsFunc(k.listed, func(e entry) bool { return e.time > k.readAt.Add(-time.Millisecond).UnixNano() })
 	if k.stale || recent {
 		k.readAt = time.Now()

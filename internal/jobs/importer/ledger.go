@@ -20,7 +20,8 @@ import (
 )
 
 // Foci forgets a deletion when its tombstone expires. The key then looks as if it had never been imported, and the
-// source's time cannot tell the two cases apart, because a new object may have an old time. The ledger decides:
+// source's modification time cannot tell a deleted copy from a new object, because a new object may have an old time.
+// The ledger decides:
 //
 //  1. A run adds a fact for each version that it has copied, has found in Foci, or has left out for a newer write.
 //  2. If Foci lacks a version that the ledger has, a client has deleted or replaced the copy.
@@ -36,7 +37,7 @@ const (
 	ledgerPrefix = "import-ledger/"
 	// removedPrefix is followed by the name of a removed bucket. The empty record replaces that bucket's ledgers.
 	removedPrefix = "import-removed/"
-	// A page is stored when it has pageFacts facts, or when it gets a fact after pageAge.
+	// A page is stored when it has pageFacts facts, or when a fact is added and the page is older than pageAge.
 	pageFacts = 1 << 15
 	pageAge   = time.Minute
 )
@@ -72,7 +73,8 @@ type ledgerPage struct {
 	facts       []fact // facts is nil unless the page is in memory.
 }
 
-// ledger is the ledger of one origin. Only one goroutine may call about, and any goroutine may call add.
+// ledger is the ledger of one origin. Only one goroutine may call the method about. Any goroutine may call the method
+// add.
 type ledger struct {
 	session *client.Session
 	prefix  string

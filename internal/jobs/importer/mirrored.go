@@ -77,7 +77,7 @@ func (k *keySync) skipMirrored(ctx context.Context, source []entry) ([]entry, er
 	return neededOf(pl.steps, &f), nil
 }
 
-// mayHaveCopies reports whether Foci has content that no version of the source is the original of.
+// mayHaveCopies reports whether Foci has content that was not imported from any of the source's versions.
 func mayHaveCopies(steps []step, have []held) bool {
 	imported := make(map[*held]bool, len(steps))
 	for _, s := range steps {
@@ -99,8 +99,8 @@ func heldBy(stamp *mirrorplan.Stamp, index map[foci.Version]int) (int, bool) {
 	return j, ok
 }
 
-// neededOf returns the entries that a failback would fetch, those that an import has copied, and the first copy of each
-// other version in Foci.
+// neededOf returns three kinds of entries: the entries that a failback would fetch, the entries that an import has
+// copied, and the mirror's first copy of each other version in Foci.
 func neededOf(steps []step, f *mirrorplan.Failback) (needed []entry) {
 	plan := f.Plan()
 	keep := make([]bool, len(steps))

@@ -13,7 +13,7 @@ type planner struct {
 	origin    origin
 	overwrite bool
 	now       int64 // now is a time before Foci's state was read. A write that the planner has not seen is later.
-	margin    int64 // margin is by how much the source's time must exceed the time of a write in Foci to count as newer.
+	margin    int64 // margin is the amount by which the source's time must exceed the time of a write in Foci to count as newer.
 	cleared   int64 // cleared is the time before which deletions in Foci do not count, because the bucket was empty.
 }
 

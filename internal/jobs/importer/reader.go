@@ -80,7 +80,7 @@ func (r *Reader) Copy(ctx context.Context, key string, v *minio.ObjectInfo, keep
 		attributes := func() (*objmeta.Attributes, error) {
 			meta, err := c.meta()
 			a := objmeta.Decode(meta)
-			a.Upload = "" // The label would claim the copy for an import.
+			a.Upload = "" // With the label, the copy would look like an import's copy.
 			return a, err
 		}
 		return put(&Content{Reader: c.Reader, Attributes: attributes, Lock: c.lock, Encryption: c.encryption})

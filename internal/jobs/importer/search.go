@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// maxSearchedVersions is the most versions that a listing may have if MinIO is to search its drives. MinIO collects all
-	// matching paths in memory, and then sends the metadata file of each object from each drive.
+	// maxSearchedVersions limits the search of MinIO's drives to listings with at most this many versions. MinIO
+	// collects all matching paths in memory, and then sends the metadata file of each object from each drive.
 	maxSearchedVersions = 10_000
 	// maxSearches limits how often MinIO is asked to search for one bucket.
 	maxSearches = 3

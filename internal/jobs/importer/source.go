@@ -24,7 +24,7 @@ import (
 type source struct {
 	store *s3store.Store
 	name  string
-	lead  atomic.Int64 // lead is the most by which the source's clock was seen ahead of this machine's clock.
+	lead  atomic.Int64 // lead is the largest observed offset by which the source's clock is ahead of this machine's clock.
 	// isMinIO reports that a response has named MinIO as the server.
 	isMinIO atomic.Bool
 }
@@ -104,7 +104,7 @@ func (s *source) send(ctx context.Context, method, bucket, key string, query url
 	}
 	if date, err := http.ParseTime(res.Header.Get("Date")); err == nil {
 		if lead := int64(time.Until(date)); lead > s.lead.Load() {
-			s.lead.Store(lead) // A concurrent request stores nearly the same value.
+			s.lead.Store(lead) // The race is harmless, because a concurrent request stores nearly the same value.
 		}
 	}
 	return res, nil

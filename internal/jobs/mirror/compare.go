@@ -20,8 +20,8 @@ type pair struct {
 	newest int64
 }
 
-// merge yields the keys of two sorted listings, each key once. It ends with an error if either listing
-// fails. A listing that is not quite sorted only makes merge yield a key twice.
+// merge yields the keys of two sorted listings, each key once. It ends with an error if either listing fails. If a
+// listing is not strictly sorted, the only effect is that merge may yield a key twice.
 func merge(a, b iter.Seq2[Listed, error]) iter.Seq2[pair, error] {
 	return func(yield func(pair, error) bool) {
 		nextA, stopA := iter.Pull2(a)

@@ -11,7 +11,8 @@
 //     destination gets the source's new content in place of the mirror's own copy.
 //  3. Content that the mirror did not write is never deleted or overwritten, unless the mirror has inherited it
 //     (inherit.go).
-//  4. Syncing a key whose destination matches writes nothing, so repeats are harmless and loops come to rest.
+//  4. Syncing a key whose destination matches writes nothing, so repeating a sync is harmless, and mirrors that form a
+//     loop stop copying.
 //  5. Encrypted content is stored unencrypted only with [Spec.AllowPlaintext].
 //  6. No key outside [Spec.Prefix] is changed, on either side.
 //
@@ -21,6 +22,6 @@
 // on both sides, package mirrorplan plans, and failbackkey.go performs the plan. [Admin.Resume] uses a dry run to keep
 // a restored source from replacing newer copies.
 //
-// The package starts goroutines only within a call, to work on several keys or parts at once. Its
-// mutexes are leaves.
+// The package starts goroutines only within a call, to work on several keys or parts at once. No other lock is taken
+// while one of its mutexes is held.
 package mirror

@@ -19,7 +19,7 @@ import (
 //  2. The administrator confirms the IDs of the changes that clients have made.
 //  3. A later run applies those changes.
 //
-// An ID covers the source's state, so a confirmation never discards something that the administrator has not seen.
+// An ID depends on the source's state, so a confirmation never discards something that the administrator has not seen.
 
 // discard is a change that would destroy or expose something in the source.
 type discard struct {
@@ -55,11 +55,12 @@ func (r *returning) allows(d discard) bool {
 // FindingIDLength is the number of hex digits in [Finding.ID].
 const FindingIDLength = 20
 
-// allowsMeta reports whether a version may get the metadata of its copy. Additional tags need no confirmation. If either
-// bucket is unversioned, neither does a client's later change in another Foci cluster.
+// allowsMeta reports whether a version may get the metadata of its copy. Additional tags need no confirmation. If
+// either bucket is unversioned and the destination is a Foci cluster, a client's later change there needs no
+// confirmation either.
 func (r *returning) allowsMeta(ctx context.Context, p mirrorplan.Pair, change func([]byte) ([]byte, error)) (bool, error) {
 	v, c := &r.Source[p.Source], &r.Copies[p.Copy]
-	if r.Exact && !r.versioned && !c.Own && c.Written > v.Written { // The change has a time, which shows that it is the later one.
+	if r.Exact && !r.versioned && !c.Own && c.Written > v.Written { // The write time shows that the destination's change is newer.
 		return true, nil
 	}
 	stored, err := statVersion(ctx, r.src.Session, r.name, v.ID)

@@ -20,7 +20,8 @@ type remoteKey struct {
 	// ids and identities have one element for each copy: its ID at the destination, and a hash that no other copy has.
 	ids        []string
 	identities []mirrorplan.Sum
-	// extended lists the paired copies to which a client has appended. diverged lists those whose version has other appends.
+	// extended lists the paired copies to which a client has appended. diverged lists the paired copies whose version
+	// in the source has different appends.
 	extended, diverged []int
 	// confirmed has the IDs of the source's versions whose copies the ledger has seen at the destination.
 	confirmed map[foci.Version]bool
@@ -94,8 +95,9 @@ func (r *returning) tell(kind FindingKind, version, detail string) {
 // sync plans and performs the steps for a key that was read after the given time.
 func (r *returning) sync(ctx context.Context, now time.Time) error {
 	r.Overwrite, r.Arrived, r.Now = r.options.Overwrite, r.arrived, now.UnixNano()
-	// A client of a versioned destination can uncover a copy that the source has deleted. If the mirror keeps no such copies,
-	// the deletion is only on its way, unless an earlier run has deleted the source's only version.
+	// A client of a versioned destination can uncover a copy that the source has deleted. If the mirror keeps no copies
+	// of deleted versions, such a copy only means that the deletion has not arrived yet, unless an earlier run has
+	// deleted the source's only version.
 	r.Revives = r.keeps && (!r.spec.Delete || !r.versioned)
 	plan, err := r.plan(ctx)
 	if err != nil {
@@ -183,7 +185,7 @@ func (r *returning) unchanged(ctx context.Context) (client.Condition, error) {
 	switch info, err := r.src.Session.Stat(ctx, r.name); {
 	case isKind(foci.NotFound, err), err == nil && info.Written.Time != r.Source[last].Written:
 		return client.Condition{}, errMoved
-	case err != nil || info.Appends > 0: // An object with appends matches no condition.
+	case err != nil || info.Appends > 0: // No conditional write can match an object with appends.
 		return client.Condition{}, err
 	default:
 		return client.Condition{IfVersion: info.Version}, nil
@@ -228,8 +230,8 @@ func (r *returning) syncVersions(ctx context.Context, plan *mirrorplan.FailbackP
 	return r.dropVersions(ctx, plan.Drops)
 }
 
-// revive handles a copy whose planned ID the source has deleted. If readers of the destination get that copy, it is fetched
-// under a new ID.
+// revive handles a copy whose planned ID the source has deleted. If that copy is the destination's current version, it
+// is fetched under a new ID.
 func (r *returning) revive(ctx context.Context, i int) error {
 	r.Revives, r.Copies[i].Own, r.Copies[i].Holds = true, true, -1
 	if i == len(r.Copies)-1 {
@@ -314,7 +316,7 @@ func (r *returning) dropVersions(ctx context.Context, drops []int) error {
 	return nil
 }
 
-// drop deletes a version if it may, and reports the outcome.
+// drop deletes a version if the deletion is allowed, and reports the outcome.
 func (r *returning) drop(ctx context.Context, v *mirrorplan.Local, contentStays bool) (dropped bool, err error) {
 	switch {
 	case v.Marker && contentStays:

@@ -43,7 +43,8 @@ type failback struct {
 	arrived int64
 	failing map[string]bool
 	backlog *job.Backlog
-	// unrelated reports that the destination has no key of the source. It may then be another bucket, so its gaps prove nothing.
+	// unrelated reports that the destination has no key of the source. It may then be a different bucket, so a missing
+	// copy proves nothing.
 	unrelated bool
 	// identified reports that the destination is a Foci cluster whose identity the mirror has saved.
 	identified bool
@@ -52,7 +53,7 @@ type failback struct {
 }
 
 func (a Admin) openFailback(ctx context.Context, j job.Job, o *FailbackOptions) (*failback, error) {
-	j.DestinationCreated = time.Time{} // Like a resumed mirror, a failback uses the destination that has the name at present.
+	j.DestinationCreated = time.Time{} // Like a resumed mirror, a failback uses whichever destination currently has that name.
 	c, err := connect(ctx, a.Client, a.Destinations, &j, nil)
 	if err != nil {
 		return nil, err
@@ -164,8 +165,9 @@ func (f *failback) hasArrived(key string, written int64) bool {
 	return written < f.arrived && !f.failing[key]
 }
 
-// isLost reports whether the source may have lost a write of the given time, of which the destination has the mirror's copy.
-// Otherwise the source has deleted that write. A mirror with [Spec.Delete] keeps no copies of deleted writes.
+// isLost is called for a write that the source lacks although the destination has the mirror's copy. Given the write's
+// time, it reports whether the source may have lost the write, as opposed to having deleted it. A mirror with
+// [Spec.Delete] keeps no copies of deleted writes.
 func (f *failback) isLost(written int64) bool {
 	return f.restarted && (f.spec.Delete || written >= f.arrived)
 }

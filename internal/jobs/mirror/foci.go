@@ -15,8 +15,8 @@ import (
 
 // fociTarget is a bucket in another Foci cluster.
 //
-// A versioned destination gets each version under its own ID, so a copy is idempotent and cannot replace a later
-// copy. Every other write is conditional on a state that was read before the source was read. A former runner
+// A versioned destination gets each version under its own ID, so a copy is idempotent and cannot replace a later copy.
+// Every other write is conditional on a state that was read before the source was read. A node that has lost the job
 // therefore cannot put back older content or metadata.
 type fociTarget struct {
 	*fociKeys

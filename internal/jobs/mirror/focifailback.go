@@ -102,7 +102,7 @@ func (k *fociReturn) list(ctx context.Context, s *client.Session, n foci.Name) (
 	return all, nil
 }
 
-// isFetched reports whether the present failback has written an entry, and so has seen the copy.
+// isFetched reports whether the current failback has written the ledger entry e, and so has seen the copy.
 func (k *fociReturn) isFetched(e *entry) bool {
 	return e != nil && k.spec.failback.Active && e.Fetched.Equal(k.spec.failback.Began)
 }
@@ -119,7 +119,7 @@ func (k *fociReturn) describe(ctx context.Context, v *client.ObjectVersion) erro
 	case e == nil:
 	case appended && e.Written.IsZero() && (e.Substitute || !k.site.run.versioned): // The mirror never appends to such a copy.
 		e = nil
-	case k.isFetched(e) && !e.Substitute && e.Written.IsZero(): // The entry precedes a fetch, which may have failed.
+	case k.isFetched(e) && !e.Substitute && e.Written.IsZero(): // The entry was written before a fetch, which may have failed.
 	default:
 		c.Written = cmp.Or(e.Source.Time, c.Written)
 		c.Own = !k.site.run.isLost(c.Written)
@@ -149,7 +149,8 @@ func (k *fociReturn) matchVersions(ctx context.Context) error {
 		if e == nil || e.Source.IsZero() {
 			continue
 		}
-		// A substitute stands for its version only while it is current, and only next to the version's own copy.
+		// A substitute is paired with its version only if the substitute is current, and the destination also has the
+		// version's own copy.
 		j, ok := byWritten[e.Source]
 		if ok && k.versions[j].Size == v.Size && (!e.Substitute || k.isFetched(e) || i == len(k.copies)-1 && entries[j] != nil) {
 			c.Holds = j
@@ -215,7 +216,7 @@ func (k *fociReturn) matchCurrent(ctx context.Context) error {
 		return err
 	}
 	src, local, run := &k.versions[0], &k.view.Source[0], k.site.run
-	// An entry has its Written once the destination has acknowledged the put.
+	// An entry's field Written is set once the destination has acknowledged the put.
 	acknowledged := slices.ContainsFunc(record.entries, func(e entry) bool {
 		return e.Source == src.Written && !e.Written.IsZero() && (run.arrived != 0 || k.isFetched(&e))
 	})
@@ -269,7 +270,7 @@ func (k *fociReturn) fetch(ctx context.Context, i int, id foci.Version, put func
 	if id != v.Cursor {
 		return k.transfer(ctx, v, id, put)
 	}
-	// The entry comes first, because a later run skips a key whose versions are equal.
+	// Write the ledger entry first, because a later run skips a key whose versions are equal.
 	record, err := k.enter(ctx, v.Cursor, entry{})
 	if err == nil {
 		err = k.transfer(ctx, v, id, put)

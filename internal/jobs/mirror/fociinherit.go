@@ -17,7 +17,8 @@ func (k *fociKey) owner(ctx context.Context, v *client.ObjectVersion) (*entry, *
 	return own, record, err
 }
 
-// mayDestroy reports whether the mirror may delete a copy or weaken its lock. The entry is nil for other data.
+// mayDestroy reports whether the mirror may delete a copy or weaken its lock. The entry is nil for data that the mirror
+// does not own.
 func (k *fociKey) mayDestroy(own *entry) bool {
 	return own != nil && (!own.Adopted || !k.spec.sparesAdopted())
 }
@@ -34,8 +35,9 @@ func (k *fociKey) inheritVersion(ctx context.Context, p versionPair) error {
 	return k.ledger.write(ctx, record, client.Encryption{}, entry{Adopted: true})
 }
 
-// objectOwner is [fociKey.owner] for the object in an unversioned destination. It inherits the object if it may. If the
-// object is about to change, objectOwner makes sure that a condition can match p.dst.Cursor.
+// objectOwner is [fociKey.owner] for the object in an unversioned destination. It inherits the object if the mirror's
+// settings allow that. If the object is about to change, objectOwner makes sure that a condition can match
+// p.dst.Cursor.
 func (k *fociKey) objectOwner(ctx context.Context, p versionPair) (*entry, *page, error) {
 	own, record, err := k.owner(ctx, p.dst)
 	if err != nil || !k.spec.mayHaveInherited() {
@@ -94,8 +96,8 @@ func (k *fociKey) commonSum(ctx context.Context, p versionPair) ([]byte, error) 
 	return got, nil
 }
 
-// joinAppends stores an unversioned object of the destination again if a client has appended to it, and updates v. An object
-// with appends matches no condition.
+// joinAppends stores an unversioned object of the destination again if a client has appended to it, and updates v. No
+// conditional write can match an object with appends.
 func (k *fociKey) joinAppends(ctx context.Context, v *client.ObjectVersion) error {
 	info, err := k.session.Stat(ctx, k.to)
 	if err == nil && info.Appends > 0 {

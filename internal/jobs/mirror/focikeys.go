@@ -17,7 +17,7 @@ type fociKeys struct {
 	options Spec
 
 	mu     sync.Mutex
-	absent map[string]time.Time // absent holds when the cluster was found to lack each master key.
+	absent map[string]time.Time // absent holds, for each missing master key, the time when the cluster was found to lack it.
 }
 
 func newFociKeys(dst *client.Client, spec Spec) *fociKeys {

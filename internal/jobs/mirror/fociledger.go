@@ -71,7 +71,7 @@ func pageKey(key string, id foci.Version) string {
 	return fmt.Sprintf("%x/%s", sum[:20], id.String())
 }
 
-// maxEntries limits the entries of a record. A record has several only after unfinished puts.
+// maxEntries limits the entries of a record. A record has several entries only after unfinished puts.
 const maxEntries = 16
 
 func (l ledger) table() table.Table[[]entry] {

@@ -53,8 +53,9 @@ func (p versionPair) id() foci.Version {
 	return p.dst.Cursor
 }
 
-// copiedWritten returns the Written of a version's copy. A copy cannot be older than its ID, but a version from
-// release 0.3.0 can be, because a gateway's clock chose its ID.
+// copiedWritten returns the value that a version's copy has in its field Written. A copy's write time is never before
+// the time in its ID. The write time of a version from release 0.3.0 can be earlier, because a gateway's clock chose
+// that version's ID.
 func copiedWritten(id, written foci.Version) foci.Version {
 	if !written.IsZero() && written.Time < id.Time {
 		return id

@@ -58,7 +58,7 @@ func (k *fociKey) findAlias(ctx context.Context) error {
 	if err != nil || !isLive(dst) || dst.Written != dst.Cursor || !dst.Cursor.Less(src.Cursor) {
 		return err
 	}
-	// A version that the mirror may only overwrite has a client's content.
+	// Use k.recorded and not k.owner, because a version that the mirror may merely overwrite has a client's content.
 	own, record, err := k.recorded(ctx, dst)
 	if err != nil || own == nil || own.Substitute || !own.Source.IsZero() { // Other copies have an ID that the source never had.
 		return err

@@ -35,7 +35,7 @@ func (t *fociTarget) Verify(ctx context.Context, key string, content bool) (foun
 }
 
 func (v *fociVerifier) add(kind DifferenceKind, version *client.ObjectVersion, detail string) {
-	// The limit must not hide that the mirror is incomplete.
+	// Missing and Differs get a higher limit, so that the limit cannot hide that the mirror is incomplete.
 	if len(v.found) < maxDifferences || (kind == Missing || kind == Differs) && len(v.found) < 2*maxDifferences {
 		v.found = append(v.found, Difference{Key: v.to.Key, Kind: kind, Version: string(version.ID), Detail: detail})
 	}

@@ -81,8 +81,8 @@ func (k *fociKey) tolerate(err error) error {
 	return err
 }
 
-// syncBatch syncs versions that are ordered newest first. It deletes last, so that the destination always has
-// content. Only a null version goes first, because its successor needs the name.
+// syncBatch syncs versions that are ordered newest first. It deletes last, so that the destination always has content.
+// Only a null version is deleted first, because the next null version needs the ID null.
 func (k *fociKey) syncBatch(ctx context.Context, batch []versionPair) error {
 	var gone []foci.Version
 	for _, p := range slices.Backward(batch) {

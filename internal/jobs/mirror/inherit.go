@@ -11,9 +11,10 @@ import (
 //     store, it is also enough that an import has brought the data into the source.
 //  3. An administrator has chosen to overwrite the data; see [Spec.Overwrite].
 //
-// In the first two cases the source has the same content, and the ledger records that fact. In the second case the data is
-// only adopted: it may be the original, and the source's data may be the copy. The mirror replaces or hides adopted data,
-// but neither deletes it nor weakens its lock. A failback ends this protection, because it declares the source the original.
+// In the first two cases the source has the same content, and the ledger records that fact. In the second case the data
+// is only *adopted*: the destination may have the original, and the source may have the copy. The mirror replaces or
+// hides adopted data, but neither deletes it nor weakens its lock. A failback ends this protection, because it declares
+// the source the original.
 
 // fixNotOwn is the remedy for a key whose destination has other data.
 const fixNotOwn = "fetch the destination's changes with foci mirror failback, or replace them with foci mirror resync --overwrite"

@@ -51,8 +51,9 @@ func (a Admin) allowOverwrite(ctx context.Context, name string) error {
 // errNewerData ends the comparison of [Admin.refuseNewerData].
 var errNewerData = errors.New("the destination has newer data")
 
-// mayBeNewer reports whether a finding of a dry run without [FailbackOptions.Delete] concerns something that a resumed mirror
-// could destroy. Tags have no time, so replaced tags may be the newer ones although such a run keeps the source's tags.
+// mayBeNewer reports whether a finding of a dry run without [FailbackOptions.Delete] concerns something that a resumed
+// mirror could destroy. Tags have no timestamp, so the destination's tags may be newer even if such a run keeps the
+// source's tags.
 func mayBeNewer(f *Finding) bool {
 	if f.Kind == Retained {
 		return f.keepsMeta
@@ -117,7 +118,7 @@ func (a Admin) Resync(ctx context.Context, name string, overwrite bool) (notes [
 	if notes, err = c.Prepare(ctx); err != nil {
 		return notes, err
 	}
-	if overwrite { // A change of the settings includes a comparison.
+	if overwrite { // Changing the settings also starts a comparison.
 		return notes, a.allowOverwrite(ctx, name)
 	}
 	return notes, a.jobs().Compare(ctx, name)

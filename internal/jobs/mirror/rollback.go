@@ -13,10 +13,10 @@ import (
 	"github.com/foci-store/foci/internal/remote/job"
 )
 
-// If all disks of the source return to an earlier state, the destination has the only copy of the later writes. The ledger
-// is rolled back too, so the mirror treats those copies in another Foci cluster as other data. In an S3 store the copies keep
-// their stamps, and look like copies of deleted versions. The mirror recognizes such copies because they were written
-// while, according to the job's state, no node ran the mirror.
+// If all disks of the source return to an earlier state, the destination has the only copy of the later writes. The
+// ledger is rolled back too, so the mirror treats those copies in another Foci cluster as data that it did not write.
+// In an S3 store the copies keep their stamps, and look like copies of deleted versions. The mirror recognizes such
+// copies because they were written while, according to the job's state, no node ran the mirror.
 
 // isOrphan reports whether a copy holds a write that the source has lost in a rollback.
 func (k *s3Key) isOrphan(ctx context.Context, c *mirrorplan.Copy) (bool, error) {
@@ -36,7 +36,8 @@ func (k *s3Key) isOrphan(ctx context.Context, c *mirrorplan.Copy) (bool, error) 
 	if !inDowntime(id.Time) {
 		return false, nil
 	}
-	// A node also writes copies between its last save and a crash. The source then has a record of the write, or of a later one.
+	// A node also writes copies between its last save and a crash. In that case the source still has a record of the
+	// write, or of a later write.
 	change := client.Change{Key: k.work.Key, Kind: client.ChangePut, Version: id}
 	if k.src.Settings().Versioning != client.VersioningOff {
 		change.VersionID = exactID(id)
@@ -82,9 +83,9 @@ func (k *s3Return) findLost(ctx context.Context) ([]bool, error) {
 	return lost, nil
 }
 
-// refuseWeakening returns nil if a copy may get the source's weaker lock. A lock has no modification time, so a weakened lock
-// looks like a lock that was rolled back. After a downtime, only a change in the feed shows that the lock was weakened.
-// The argument relocked is [Work.Relocked].
+// refuseWeakening returns nil if a copy may get the source's weaker lock. A lock has no modification time, so a
+// deliberately weakened lock looks like a lock that was rolled back. After a downtime, only a change in the feed shows
+// that the lock was weakened. The argument relocked is [Work.Relocked].
 func (s *Source) refuseWeakening(spec *Spec, relocked []foci.Version, id foci.Version) error {
 	if len(s.downtimes) == 0 || slices.Contains(relocked, id) || spec.replaces(id.Time) {
 		return nil

@@ -175,10 +175,11 @@ func (k *s3Return) describeCopies() {
 	}
 }
 
-// originalTime returns when the content of an own copy was written in the source.
+// originalTime returns when the content of one of this mirror's copies was written in the source.
 func originalTime(c *mirrorplan.Copy) int64 { return cmp.Or(c.Stamp.Version.Time, c.Modified) }
 
-// matchVersions pairs the copies that no own stamp pairs, and finds the copies of versions that the source has lost.
+// matchVersions pairs the copies that were not paired through this mirror's stamps, and finds the copies of versions
+// that the source has lost.
 func (k *s3Return) matchVersions() {
 	byID, byNonce, held := map[foci.Version]int{}, map[uint64]int{}, map[int]bool{}
 	recorded := k.inherited.versions()
@@ -196,11 +197,11 @@ func (k *s3Return) matchVersions() {
 	for _, identity := range k.view.identities {
 		reserved[nonceOf(identity)] = true
 	}
-	var highest foci.Version // highest is the highest ID that a copy is to get back.
+	var highest foci.Version // highest is the highest original ID under which a copy will be fetched.
 	for i := range k.Copies {
 		c, r := &k.Copies[i], &k.view.Copies[i]
 		if j, ok := byNonce[nonceOf(k.view.identities[i])]; ok {
-			r.Holds, r.Own = j, false // The copy is no repeat of the version that its stamp names.
+			r.Holds, r.Own = j, false // The copy is not a duplicate of the version that its stamp names.
 		}
 		if r.Holds >= 0 || c.Stamp == nil || r.Own && !k.lost[i] {
 			continue
@@ -298,7 +299,7 @@ func (k *s3Return) newMeta(ctx context.Context, p mirrorplan.Pair) (func([]byte)
 		return nil, err
 	}
 	tags, known, err := k.site.reader.Tags(ctx, k.work.Key, &minio.ObjectInfo{VersionID: k.Copies[p.Copy].ID})
-	var sum mirrorplan.Sum // Tags that the mirror cannot send have no sum either.
+	var sum mirrorplan.Sum // No tags give a zero sum, as do tags that the mirror cannot send.
 	if tags != "" {
 		sum = mirrorplan.SumOf(tags)
 	}

@@ -138,7 +138,7 @@ func (k *s3Key) isForeign(c mirrorplan.Copy) bool { return !c.Marker && !k.Owns(
 // load reads both sides, and gives the inherited versions their stamps.
 func (k *s3Key) load(ctx context.Context) error {
 	k.inherited = inheritance{}
-	if k.spec.mayHaveInherited() { // A record can also replace the stamp of an own copy, which a client has restored.
+	if k.spec.mayHaveInherited() { // A ledger record can also replace the stamp of this mirror's own copy, if a client has restored that copy.
 		if err := k.readInheritance(ctx); err != nil {
 			return err
 		}
@@ -197,7 +197,8 @@ func (k *s3Key) inherit(versions map[int]mirrorplan.Version) {
 	}
 }
 
-// claim makes the data that the mirror may overwrite look like its copy of a deleted version.
+// claim stamps the data that the mirror may overwrite, so that the data looks like the mirror's copy of a deleted
+// version.
 func (k *s3Key) claim() {
 	if k.spec.Overwrite.IsZero() {
 		return

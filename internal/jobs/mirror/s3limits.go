@@ -72,8 +72,8 @@ func (t *s3Target) omitHeaders(ctx context.Context, o *minio.PutObjectOptions) e
 	return omit(o.ServerSideEncryption != nil, s3store.EncryptionHeader, func() { o.ServerSideEncryption = nil })
 }
 
-// omitsFolder reports whether a key ends in a slash although the store has no such keys. Any request for the key would then
-// reach another object. It fails if the key has content, which a mirror must not omit silently.
+// omitsFolder reports whether a key ends in a slash although the store does not support such keys. Any request for the
+// key would then reach another object. It fails if the key has content, which a mirror must not omit silently.
 func (t *s3Target) omitsFolder(ctx context.Context, key string) (bool, error) {
 	if !strings.HasSuffix(key, "/") {
 		return false, nil
@@ -107,8 +107,8 @@ func (k *s3Key) omitTags(ctx context.Context) (skipped []Difference, err error) 
 	return skipped, nil
 }
 
-// refuseHidden explains why a key that exists is missing from its listing, if its folder is an object too. MinIO hides such
-// keys. A plan would copy their versions again and again.
+// refuseHidden fails for a key that is missing from its listing because the key's folder is an object too. MinIO hides
+// such keys. A plan would copy their versions again and again.
 func (k *s3Key) refuseHidden(ctx context.Context) error {
 	end := strings.LastIndexByte(k.work.Key, '/')
 	if end <= 0 {

@@ -67,7 +67,7 @@ func (t *s3Target) newKey(w Work) *s3Key {
 	return &s3Key{s3Target: t, to: to, work: w, Key: mirrorplan.Key{Mirror: t.id, Delete: t.spec.Delete, Versioned: to.versioned}}
 }
 
-// floor returns the lowest ID that the work concerns.
+// floor returns the lowest version ID that k.work concerns.
 func (k *s3Key) floor() foci.Version {
 	w := &k.work
 	// Without versioning, the source deletes its null version implicitly.
@@ -276,7 +276,7 @@ func (k *s3Key) readSource(ctx context.Context, low foci.Version) (current foci.
 // versionOf describes a version of the source. The result is the same for a listed and for an opened version.
 func (k *s3Key) versionOf(from *client.Info, id foci.Version) (mirrorplan.Version, s3Details, *objmeta.Attributes) {
 	info := *from
-	info.Appends = 0 // A listed version has no such count. The changed size shows an append.
+	info.Appends = 0 // A listed version has no count of appends. An append is detected by the changed size.
 	a := objmeta.Of(&info)
 	etag := a.ETag(&info)
 	v := mirrorplan.Version{

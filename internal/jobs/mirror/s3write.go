@@ -219,7 +219,7 @@ const (
 	maxPart = 64 << 20
 )
 
-// partSize returns a part size that gives the copy the ETag of its source, if memory allows.
+// partSize returns a part size with which the copy gets the same ETag as its source, if memory allows.
 func partSize(size int64, a *objmeta.Attributes) int64 {
 	part := int64(s3store.DefaultPartSize)
 	if sizes, err := objmeta.ParseSizes(a.Parts); err == nil && a.Joined != "" {

@@ -46,7 +46,8 @@ func (w *worker) Watch(ctx context.Context, d runner.Deliveries) error {
 	return err
 }
 
-// leadsElsewhere reports whether the destination's address now belongs to another cluster. A client never leaves its cluster.
+// leadsElsewhere reports whether the destination's address now belongs to another cluster. An open client never
+// switches to another cluster.
 func (c *connection) leadsElsewhere(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
@@ -136,8 +137,9 @@ const (
 	lossInterval = 5 * time.Minute
 )
 
-// watchCopies starts a comparison if the destination lacks the oldest of some keys, and at least half of the others. A client
-// of the destination may have deleted a few keys, and the mirror may have written a few to a new bucket.
+// watchCopies looks up a sample of keys at the destination. It starts a comparison if the oldest key and at least half
+// of the other keys are missing. The threshold is half because a client of the destination may have deleted a few keys,
+// and the mirror may already have written a few keys to a new, empty bucket.
 func (w *worker) watchCopies(ctx context.Context, d runner.Deliveries) error {
 	if intact, err := w.hasCanary(ctx); err != nil || intact {
 		return err
@@ -213,7 +215,8 @@ func (w *worker) searchCanaries(ctx context.Context, d runner.Deliveries) ([]cli
 	return items[:min(len(items), maxCanaries)], err
 }
 
-// lookUp reports whether the destination has a key, or has lost it. It has done neither if the mirror leaves out the key.
+// lookUp reports whether the destination has a key, or has lost it. Both results are false if the mirror leaves out the
+// key.
 func (w *worker) lookUp(ctx context.Context, item *client.Item) (has, lost bool, err error) {
 	if has, err = w.target.Has(ctx, item.Key); err != nil || has {
 		return err == nil, false, err

@@ -46,7 +46,7 @@ func (w *worker) Admit(c *client.Change) bool { return w.spec.covers(c.Key) }
 
 // Apply implements [runner.Mirror].
 func (w *worker) Apply(ctx context.Context, work *runner.Work) error {
-	if !w.spec.covers(work.Key) { // The key has failed under an earlier prefix.
+	if !w.spec.covers(work.Key) { // The key comes from a retry record of an earlier prefix.
 		return runner.ErrSkipped
 	}
 	if err := w.check(ctx); err != nil {

@@ -43,8 +43,8 @@ type event struct {
 	gapFrom time.Time
 }
 
-// eventOf returns the event for a change, or false if the change causes no event. The caller must set the place and the time
-// of a version's deletion.
+// eventOf returns the event for a change, or false if the change causes no event. For the deletion of a version, the
+// caller must set the event's time and its place among the key's changes.
 func eventOf(b *client.Bucket, c *client.Change, o *client.ChangeOutcome) (event, bool) {
 	e := event{key: c.Key, write: c.Version}
 	if o.Versioned {
@@ -55,7 +55,7 @@ func eventOf(b *client.Bucket, c *client.Change, o *client.ChangeOutcome) (event
 		return e, false
 	case c.Kind == client.ChangeVersionDelete:
 		e.name = notification.Delete
-		e.write, _ = foci.ParseVersion(string(c.VersionID)) // The outcome was read with this ID.
+		e.write, _ = foci.ParseVersion(string(c.VersionID)) // The ID is valid, because the outcome was read with it.
 	case o.Exists && !o.Version.DeleteMarker:
 		e.describe(b.Name, o)
 	case o.Exists:
@@ -124,7 +124,7 @@ func (i id) String() string { return hex.EncodeToString(i[:]) }
 
 func (e *event) id(job string) id {
 	name := e.name
-	if name == notification.Multipart || name == notification.MarkerCreated { // A version that is gone can be reported as a put.
+	if name == notification.Multipart || name == notification.MarkerCreated { // These events share the ID of a put, because a version that is gone can be reported as a put.
 		name = notification.Put
 	}
 	return idOf(job, e.key, name, e.write.String())

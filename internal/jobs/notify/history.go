@@ -12,7 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/remote/job"
 )
 
-// generation is the number of newest entries that a [recent] always keeps. A recent holds at most twice as many.
+// generation is the number of newest entries that a [recent] always keeps. The map holds at most twice that number.
 const generation = 16 << 10
 
 // recent is a map that forgets its oldest entries. The zero value is empty.
@@ -124,7 +124,7 @@ func (h *history) observe(c *client.Change, now time.Time) {
 	c.Version = newer(c.Version, d.after.Next())
 }
 
-// noteVersion notes that the version which a change has stored needs no other report.
+// noteVersion records that the feed has reported the version that a change has stored.
 func (h *history) noteVersion(c *client.Change) {
 	if c.VersionID == "" || c.Kind == client.ChangeVersionDelete {
 		return

@@ -3,7 +3,7 @@ package notify
 import "encoding/json"
 
 // MarshalJSON gives every object with a size the field eTag, even if the ETag is unknown. AWS's Powertools parser for
-// Python refuses any event other than a removal that lacks one of the two fields.
+// Python requires both size and eTag in every event except a removal.
 func (o objectEntity) MarshalJSON() ([]byte, error) {
 	type fields objectEntity // This type lacks the method.
 	if o.Size == nil {

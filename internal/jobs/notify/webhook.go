@@ -128,7 +128,7 @@ func Reach(ctx context.Context, d *destination.Opened) error {
 		return err
 	}
 	h.transport.MaxConnsPerHost = 0 // With a limit, net/http panics when a connection of NewClientConn closes.
-	// NewClientConn would choose the proxy without the port, which NO_PROXY may name.
+	// NewClientConn would choose the proxy from a URL without the port, but an entry in NO_PROXY may include the port.
 	h.transport.Proxy = func(*http.Request) (*url.URL, error) { return http.ProxyFromEnvironment(req) }
 	conn, err := h.transport.NewClientConn(ctx, req.URL.Scheme, net.JoinHostPort(req.URL.Hostname(), req.URL.Port()))
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/remote/job"
 )
 
-// follower drives a [Mirror] or a [Notifier]. It is the shell around a window.
+// follower drives a [Mirror] or a [Notifier]. It does the I/O for a window of package jobwindow.
 type follower struct {
 	*run
 	cursor client.ChangeCursor // cursor is where the run's feed begins.
@@ -131,7 +131,7 @@ func (f *follower) perform(deliver func(*Work, *jobwindow.Task[job.Change]) erro
 		result.Outcome = jobwindow.Refused
 	}
 	f.change(func(now time.Time) {
-		if abandoned := f.finished(err, now); !abandoned { // An abandoned task stays in the window, and holds the cursor.
+		if abandoned := f.finished(err, now); !abandoned { // An abandoned task stays in the window, and keeps the cursor from advancing.
 			f.window.Finish(t.Key, result, now)
 		}
 	})
@@ -207,7 +207,7 @@ func (c *comparison) Check(ctx context.Context, key string) error {
 func (c *comparison) Reached(position string) {
 	c.change(func(now time.Time) {
 		c.state.Progressed, c.activeAt, c.problems.texts[compareStep] = now, now, ""
-		if utf8.ValidString(position) && c.ctx.Err() == nil { // JSON would alter invalid text. A stopped worker may have lost keys.
+		if utf8.ValidString(position) && c.ctx.Err() == nil { // JSON would alter invalid UTF-8. A stopped worker may have skipped keys.
 			c.position = position
 			c.window.Reached(position)
 		}

@@ -119,7 +119,7 @@ func (d *rounds) round(worker Periodic) error {
 	if d.finished(err, time.Now()); err != nil && !errors.Is(err, ErrSkipped) {
 		return err
 	}
-	if d.job.Kind == job.Lifecycle { // The call may have continued a run, whose interval counts from the run's beginning.
+	if d.job.Kind == job.Lifecycle { // The call may have resumed a lifecycle run. The interval counts from the start of that run.
 		began = through
 	}
 	d.state.CursorTime, d.state.CompareSeen = began, asked

@@ -40,7 +40,7 @@ func (r *run) saveRegularly(ctx context.Context) {
 	for wait.For(ctx, tick) {
 		r.mu.Lock()
 		interval := idleSaveInterval
-		if savedAt.Before(r.activeAt.Add(saveInterval)) { // Through passes a delivery only with the next batch.
+		if savedAt.Before(r.activeAt.Add(saveInterval)) { // Allow one more interval, because Through advances past a delivery only with the next batch.
 			interval = saveInterval
 		}
 		r.mu.Unlock()
@@ -70,7 +70,7 @@ func (r *run) save(ctx context.Context) error {
 	r.problems.summarize(r, now)
 	state := r.state
 	state.InMemory = !state.Stopped && r.Disks != nil && r.Disks.MaySleep()
-	if state.Through.After(r.confirmedAt) { // Later deliveries may have gone to a former address.
+	if state.Through.After(r.confirmedAt) { // Deliveries after confirmedAt may have gone to the destination's former address.
 		state.Through = r.confirmedAt
 	}
 	r.mu.Unlock()

@@ -26,13 +26,13 @@ const (
 // yieldBackoff says how long a node keeps a job that prefers another node.
 var yieldBackoff = backoff.Policy{First: time.Minute, Max: time.Hour}
 
-// order is the poller's latest view of a job.
+// order is the latest state of a job that the poller has passed to a slot.
 type order struct {
 	job  job.Job
 	rank int // rank is the number of nodes that the job prefers to this node.
 }
 
-// slot is a node's interest in one job.
+// slot is a node's candidacy for running one job.
 type slot struct {
 	*host
 	order   atomic.Pointer[order]

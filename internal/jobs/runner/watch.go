@@ -84,8 +84,8 @@ func (f *follower) watchOnce(ctx context.Context, w Watcher) error {
 	return nil
 }
 
-// through returns the value for State.Through. The value does not pass a delivery that Watch has yet to confirm, because
-// that delivery may have gone to a new, empty bucket. The caller holds f.mu.
+// through returns the value for State.Through. The value does not advance past a delivery that Watch has yet to
+// confirm, because that delivery may have gone to a new, empty bucket. The caller holds f.mu.
 func (f *follower) through() time.Time {
 	through := f.window.Through()
 	if f.watch == nil || f.watch.covers(f.state.Delivered) {
