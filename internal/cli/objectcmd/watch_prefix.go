@@ -58,7 +58,9 @@ func (w *prefixWatch) run(ctx context.Context, s *client.Session) error {
 			return err
 		}
 		lines := w.linesOf(&batch)
-		if w.limit > 0 && w.cursorFile == "" { // Never cut a batch if the cursor is saved. The cursor points past the batch, so the next run would skip the cut lines.
+		// Never cut a batch if the cursor is saved. The cursor points past the batch, so the next run would skip the
+		// cut lines.
+		if w.limit > 0 && w.cursorFile == "" {
 			lines = lines[:min(len(lines), w.limit-shown)]
 		}
 		if err := w.print(lines); err != nil {

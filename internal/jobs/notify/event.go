@@ -124,7 +124,8 @@ func (i id) String() string { return hex.EncodeToString(i[:]) }
 
 func (e *event) id(job string) id {
 	name := e.name
-	if name == notification.Multipart || name == notification.MarkerCreated { // These events share the ID of a put, because a version that is gone can be reported as a put.
+	// These events share the ID of a put, because a version that is gone can be reported as a put.
+	if name == notification.Multipart || name == notification.MarkerCreated {
 		name = notification.Put
 	}
 	return idOf(job, e.key, name, e.write.String())
