@@ -204,8 +204,9 @@ func (f *filler) readHeaders(e segment.Entry, from uint32) (staged []*index.Stag
 	return staged, next, err
 }
 
-// isDamage reports whether a segment has failed because of its own bytes, while the disk serves other reads. Further
-// attempts would keep the disk busy with its bad sectors, and the later segments would never get their rows.
+// isDamage reports whether a read has failed because the segment is damaged, while the disk still serves other reads.
+// Retrying such a segment would keep the disk busy with its bad sectors, and the later segments would never get their
+// rows.
 func (f *filler) isDamage(err error) bool {
 	if !reader.ShowsDamage(err) && !errors.Is(err, syscall.EIO) {
 		return false
@@ -213,5 +214,6 @@ func (f *filler) isDamage(err error) bool {
 	return f.probe() == nil
 }
 
-// probe fails if the disk is unavailable. Such a disk may return with all its records, so none of them may be skipped.
+// probe fails if the disk is unavailable. Such a disk may come back with all its records intact, so the backfill must
+// not skip them.
 func (f *filler) probe() error { return f.Reader.Files().Probe(f.Reader.Visible().Segment()) }

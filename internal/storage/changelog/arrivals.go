@@ -63,9 +63,8 @@ func (o *locatedObject) Presence(v foci.Version) (wire.Presence, error) {
 	return wire.Present, nil
 }
 
-// ArrivalOf returns the position at which a record arrived. In two cases it returns the record's current position
-// instead, which may be later: if that position is less than the parameter enough, and if the record's header is
-// unreadable.
+// ArrivalOf returns the position at which a record arrived. It returns the record's current position instead, which may
+// be later, if the current position is before the argument enough or if the record's header is unreadable.
 func ArrivalOf(rd *reader.Reader, id *foci.ID, v foci.Version, enough segment.Pos) (p segment.Pos, found bool, err error) {
 	err = reader.RetryIfMoved(func() (err error) {
 		var at index.Placed

@@ -16,7 +16,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// maxPageTime limits the time for one page of changes, in which most records may belong to other buckets.
+// maxPageTime limits the time spent on one page of changes, because most of the scanned records may belong to other
+// buckets.
 const maxPageTime = 100 * time.Millisecond
 
 func positionOf(p segment.Pos) wire.LogPosition {
@@ -125,8 +126,8 @@ func (s *changeScan) visit(h *segment.RecordHeader, loc segment.Loc) {
 	}
 }
 
-// keptBy returns the header of the record that a Keep fact names. It returns nil if h is no Keep fact, or if that record is
-// missing or unreadable.
+// keptBy returns the header of the record that a Keep fact names. It returns nil if h is not a Keep fact, or if that
+// record is missing or unreadable.
 func (s *changeScan) keptBy(h *segment.RecordHeader) *record.Record {
 	if h.Op != record.OpKeep {
 		return nil
@@ -136,6 +137,6 @@ func (s *changeScan) keptBy(h *segment.RecordHeader) *record.Record {
 	if err != nil || !found || !at.Entry.Op.HoldsVersion() {
 		return nil
 	}
-	kept, _ := s.reader.IndexedHeader(&h.ID, at.Loc) // Without the record, the page reports the fact.
+	kept, _ := s.reader.IndexedHeader(&h.ID, at.Loc) // If the record is unreadable, the page reports the fact instead.
 	return kept
 }

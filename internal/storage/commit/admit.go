@@ -87,7 +87,7 @@ func (c *committer) admitWrite(batch *commitBatch, it *Item) {
 		return
 	}
 	if !isNeeded {
-		last := o.LastPending() // The erasure may not be durable yet.
+		last := o.LastPending() // The version is erased, but the erasure may not be durable yet.
 		c.reportDuplicate(it, batchOf(&last))
 		return
 	}

@@ -27,8 +27,9 @@ func (c *committer) admitVersions(s *wire.Store, state *record.ReplicaState) (ex
 
 var errFloorBlocked = foci.Errorf(foci.PreconditionFailed, "the floor would erase an inserted version")
 
-// limitFloor makes a write erase only its own ID, if a version blocks the floor that the write proposes; see [versionset.Blocks].
-// A step towards that floor fails with errFloorBlocked instead.
+// limitFloor checks whether a version blocks the floor that a write proposes; see [versionset.Blocks]. If so, the write
+// erases only the version ID of the proposed floor, and no older versions. An intermediate erasure on the way to that
+// floor fails with errFloorBlocked instead.
 func (c *committer) limitFloor(o *plan.Object, it *Item) error {
 	if it.proposedFloor.IsZero() || it.limited != nil {
 		return nil
@@ -46,7 +47,7 @@ func (c *committer) limitFloor(o *plan.Object, it *Item) error {
 	return nil
 }
 
-// dropFloor makes a write that proposes a floor erase only the floor's own ID.
+// dropFloor changes a write that proposes a floor, so that the write erases that one version ID and no older versions.
 func (i *Item) dropFloor() {
 	limited := record.Erasure{ID: i.proposedFloor}.Record(i.Store.Record.ID, i.Store.Record.Name)
 	i.limited = &limited

@@ -28,7 +28,7 @@ type commitBatch struct {
 	live       []index.SegmentLive // new live counts of the segments that the batch changes
 	changes    []digest.Change     // changes to the digest sums
 	erases     bool                // the batch has a Noop record; see [committer.advanceLog]
-	erasesData bool                // the batch erases at least one object that is more than a tombstone covered by the watermark
+	erasesData bool                // the batch erases at least one object other than a tombstone that the watermark covers
 	watermarks index.Watermarks    // the watermarks after this batch
 	epoch      foci.Epoch
 

@@ -14,12 +14,13 @@ import (
 //  1. The backends of a disk write chunks and manifest records in [rounds]. Concurrent batches would make a hard disk seek
 //     between them, and a backend that waits collects a larger batch. During uploads, lock records and Keep facts join the
 //     rounds too.
-//  2. Other writes overtake the chunks that do not fit into a batch. The network could have reordered them in the same way.
+//  2. Other writes overtake the chunks that do not fit into a batch. That is safe, because the network could have
+//     reordered the writes in the same way.
 //  3. While the disk has small writes, a batch joins no round. If the node's uploads keep a deep queue of chunks
 //     on the disk, the batch also takes fewer chunks.
 
 const (
-	// minBulk is the size from which a chunk can be overtaken.
+	// minBulk is the size of the smallest chunk that other writes may overtake.
 	minBulk = 64 << 10
 	// sharedBulk limits the bytes of chunks in a batch while the disk also has small writes.
 	sharedBulk = foci.MaxPayload + minBulk
@@ -34,18 +35,18 @@ type Bulk struct {
 
 	rounds     rounds
 	smallUntil atomic.Int64 // smallUntil is when rule 3 ends, as the time since created.
-	// uploadsUntil is how long the records of object lock join rounds, as the time since created.
+	// uploadsUntil is when lock records and Keep facts stop joining rounds, as the time since created.
 	uploadsUntil atomic.Int64
 	created      time.Time
 }
 
-// NewBulk returns the value for an idle disk.
+// NewBulk returns a Bulk for an idle disk.
 func NewBulk() *Bulk { return &Bulk{created: time.Now()} }
 
 func (b *Bulk) hasSmallWrites() bool { return int64(time.Since(b.created)) < b.smallUntil.Load() }
 
-// note examines a new item. Manifest records and the records in reserved buckets do not count, because large uploads write
-// them too.
+// note starts or extends rule 3 if a new item is a small write. Manifest records and the records in reserved buckets do
+// not count as small writes, because large uploads write them too.
 func (b *Bulk) note(it *Item) {
 	if it.Store == nil || it.Store.Repair {
 		return

@@ -20,7 +20,7 @@ import (
 
 const (
 	PipelineDepth   = 3 // one being written, one waiting for the index, one being applied
-	retainedBatches = 5 // applied batches that stay in the plan, because a queued item may carry an index row that was read before they were applied
+	retainedBatches = 5 // applied batches that stay in the plan, because a queued item may carry an index row that predates them
 )
 
 // committer writes the log. The fields above turn never change. The worker that holds turn has
@@ -97,7 +97,7 @@ func (c *committer) take() (*commitBatch, bool) {
 // syncNoteIfIdle syncs the length note if no batch arrives in time to share the sync. The note keeps the error of a
 // failed sync, and returns that error from its next write.
 func (c *committer) syncNoteIfIdle() {
-	_ = c.end.Wait() // A batch that writes nothing to the log does not complete the sync that it starts.
+	_ = c.end.Wait() // A batch that wrote nothing to the log may have left a sync of the note running.
 	if due, ok := c.end.Due(); ok && !c.queue.await(due) {
 		_ = c.end.Flush()
 	}
@@ -165,7 +165,7 @@ func (c *committer) prepare(batch *commitBatch) error {
 	}
 	need := spaceOf(batch.taken)
 	if err := c.disk.Admit(need); err != nil {
-		if !wantsNewSegment(batch.taken) { // The compactor is running, and would repeat its request without a pause.
+		if !wantsNewSegment(batch.taken) { // Waking the compactor would make it repeat its request for a new segment at once.
 			c.opts.WakeCompactor()
 		}
 		if c.refuseRegular(batch, err); len(batch.taken) == 0 {
@@ -213,8 +213,8 @@ func spaceOf(items []Item) (bytes int64) {
 	return bytes + mark
 }
 
-// beginSegment creates the next segment and adds it to the manifest. If an earlier call failed to
-// write the manifest, begin reuses the segment from that call.
+// beginSegment creates the next segment and adds it to the manifest. If an earlier call failed to write the manifest,
+// beginSegment reuses the segment from that call.
 func (c *committer) beginSegment() error {
 	if c.created == nil {
 		h := segment.NewHeader(c.dir.ID(), c.prev, c.sealed)

@@ -1,7 +1,7 @@
 // Package commit is the only writer of a backend's log after recovery. The other parts put an [Item] into the [Queue],
 // and client writes enter through the [Intake]. The committer, which [Start] creates, owns the open segment, the length
-// note and the plan. A seal makes the committer reject writes that use an older layout. If a seal cannot be written
-// to the log, the [Sealer] keeps it in memory.
+// note and the plan. A seal is the cutoff at a layout change: it makes the committer reject writes that use an older
+// layout. If a seal cannot be written to the log, the [Sealer] keeps it in memory.
 //
 // A record becomes visible to readers only after its fsync. Writes use group commit: while one batch is being fsynced,
 // the next batch collects in the queue and the previous batch is applied to the index.

@@ -44,7 +44,7 @@ func (c *committer) erase(batch *commitBatch, it *Item) {
 	batch.items, batch.ids = append(batch.items, *it), append(batch.ids, r.ID)
 }
 
-// lists reports whether it.Listed names every given record. It returns true if the erase needs no list.
+// lists reports whether the item's field Listed names every given record. It returns true if the erase needs no list.
 func (it *Item) lists(records []index.Placed) bool {
 	return len(it.Listed) == 0 || !slices.ContainsFunc(records, func(p index.Placed) bool {
 		return !destroyed.Contains(it.Listed, destroyed.EntryOf(&it.Rec.ID, p.Entry.Version, p.Loc))
@@ -60,8 +60,8 @@ func (c *committer) advanceLog(batch *commitBatch) {
 	batch.erases = true
 }
 
-// recordErased records in the batch that the erased records have no index rows on purpose.
-// Otherwise a scrub would report the missing rows as damage.
+// recordErased notes in the batch that the index rows of the erased records were deleted on purpose. Otherwise a scrub
+// would report the missing rows as damage.
 func (c *committer) recordErased(batch *commitBatch) error {
 	end := c.log.End()
 	return batch.rows.SetForgotten(c.reader.Visible().ChangeForgotten(func(f *index.Forgotten) index.Forgotten {

@@ -5,7 +5,7 @@ import "github.com/foci-store/foci/internal/storage/index"
 // FillStep is a step of the backfill. It changes only the index, and may be repeated after an error.
 type FillStep struct {
 	Stage    []*index.Staged // Stage lists the staged rows to add.
-	Describe []*index.Staged // Describe lists the records that get their detail rows if the index still has them.
+	Describe []*index.Staged // Describe lists the records whose detail rows to write. Records that have left the index are skipped.
 	Unstage  []*index.Staged // Unstage lists the staged rows to delete.
 	Progress *index.Fill     // Progress replaces the stored progress, unless it is nil.
 }
@@ -19,7 +19,7 @@ func (c *committer) fill(batch *commitBatch, it *Item) {
 	step := it.fill
 	for _, s := range step.Describe {
 		if err := c.plan.Describe(batch.rows, s); err != nil {
-			c.refuse(it, err) // The rows so far are correct whether or not the batch is committed.
+			c.refuse(it, err) // The rows already added need no undo: they are correct whether or not the batch is committed.
 			return
 		}
 	}

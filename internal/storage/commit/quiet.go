@@ -17,13 +17,14 @@ import (
 //
 // The committer validates every later write against the promise, and every later seal follows the promise.
 
-// activity follows the items of a queue that can affect a promise. Queue.mu guards it.
+// activity tracks the queued items that can affect a promise. Queue.mu guards it.
 type activity struct {
-	// slots count the writes by a part of the object's ID. A collision only makes a prepare request wait.
+	// slots count the queued and finished writes, hashed by the object's ID. A collision only makes a prepare request
+	// wait.
 	slots [4096]activitySlot
 	// barriers counts the items that affect every object, and the failures after which a record may still become visible.
 	barriers uint64
-	// seal is the committer's seal. It is nil unless a prepare request has passed the committer since the last barrier.
+	// seal is the committer's seal. It is nil unless the committer has served a prepare request since the last barrier.
 	seal *seal
 }
 
@@ -62,7 +63,7 @@ func (q *Queue) Quiet(m *wire.Prepare) (since Quiet, ok bool) {
 	since, s := Quiet{*a.slot(&m.ID), a.barriers}, a.seal
 	ok = s != nil && !q.closed && (since.slot.queued == since.slot.finished || mutant.On(mutant.AlwaysQuiet))
 	q.mu.Unlock()
-	// A failed batch stops the backend before its items finish, so the health must be read second.
+	// A failed batch stops the backend before its items finish, so check the health after reading the counters.
 	return since, ok && q.health.WriteRefusal() == nil && s.check(storeOf(m)) == nil
 }
 
@@ -73,7 +74,7 @@ func (q *Queue) StayedQuiet(m *wire.Prepare, since Quiet) bool {
 	return since == Quiet{*q.activity.slot(&m.ID), q.activity.barriers}
 }
 
-// addBarrier makes prepare requests wait for the committer, until one of them has passed it.
+// addBarrier makes all prepare requests go through the committer, until the committer has served one of them.
 func (q *Queue) addBarrier() {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -13,8 +13,8 @@ import (
 // written as a compaction copy, and the record's row moves to it. These invariants make that crash-safe:
 //
 //  1. The row always points to the last form in the log, during a replay too.
-//  2. Compaction copies a record only if the row points to it in log order, so an older form never
-//     overtakes a newer form.
+//  2. The committer admits a compaction copy only if the row still points to the source record at that point in the
+//     log. An older form therefore never follows a newer form.
 //  3. Compaction treats the old form as garbage only after the row has moved, and thus after the new
 //     form was synced.
 func (c *committer) replaceForm(batch *commitBatch, o *plan.Object, it *Item, old *index.Placed) {

@@ -63,7 +63,7 @@ func (t *turn) awaitSync() {
 	}
 }
 
-// leave ends the backend's part. Call it once, also if the backend has written nothing.
+// leave ends the backend's part in the round. Call it once, even if the backend has written nothing.
 func (t *turn) leave() {
 	r := t.rounds
 	if r == nil {
@@ -77,7 +77,8 @@ func (t *turn) leave() {
 	r.notify()
 }
 
-// await reports whether the condition holds in time. The caller holds r.mu.
+// await waits for a condition, and reports whether the condition became true before the wait ended. The caller holds
+// r.mu.
 func (r *rounds) await(cancel <-chan struct{}, holds func() bool) bool {
 	if holds() {
 		return true

@@ -99,7 +99,7 @@ func (c *committer) refuseIfStuck(previousOldest uint64) {
 		why = c.health.IndexTrouble(trouble)
 	}
 	claimed := c.pending.claim(why, c.applier.manifests)
-	c.queue.addBarrier() // The records finish now, but may become visible later.
+	c.queue.addBarrier() // The records leave the queue now, but may become visible later.
 	for _, it := range claimed {
 		c.queue.finish(it)
 		it.Done(false, why)

@@ -107,7 +107,7 @@ func (j *classifier) loadHistory(id *foci.ID, bucket string, s *index.Summary) e
 	cut := compaction.Newest(cuts)
 	j.reach = cut.Reach()
 	add := func(p index.Placed) bool {
-		if !index.InVersionSet(p.Entry.Op) { // appends never belong to such a record
+		if !index.InVersionSet(p.Entry.Op) { // appends never extend a versioned record or a fact
 			j.reach.Add(&p.Entry, p.Loc.Segment == j.segment && p.Loc.Offset >= j.from && !j.policy.Manifests().Holds(id, &p.Entry))
 		}
 		return p.Entry.Version.Less(cut.Version())

@@ -65,7 +65,7 @@ type compactor struct {
 	lastLogged string // the interruption that was logged last; empty if none
 
 	hasMoved  atomic.Bool // hasMoved reports that [Controls.ReclaimMoved] has requested a pass.
-	reclaimMu sync.Mutex  // reclaimMu is held while the file of that request is created or removed.
+	reclaimMu sync.Mutex  // reclaimMu is held while the file that records that request is created or removed.
 
 	awaitsRepair []uint64 // awaitsRepair holds the excluded segments whose damaged records are being repaired.
 

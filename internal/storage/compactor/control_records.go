@@ -49,10 +49,9 @@ func (w *sweep) firstOfHint(h *segment.RecordHeader) bool {
 	return true
 }
 
-// rewriteCost returns the bytes needed to rewrite a control record. If these bytes were not
-// counted, a segment of control records would look like pure garbage. So would the segment that
-// receives the copies, and compaction would rewrite them endlessly. The epoch and the watermarks
-// are counted once per segment.
+// rewriteCost returns the bytes needed to rewrite a control record. If these bytes were not counted, a segment of
+// control records would look like pure garbage. The segment that receives the copies would look the same, so compaction
+// would rewrite the records endlessly. The epoch and the watermarks are counted once per segment.
 func (w *sweep) rewriteCost(h *segment.RecordHeader, loc segment.Loc) (bytes uint64, err error) {
 	switch h.Kind {
 	case segment.Epoch:

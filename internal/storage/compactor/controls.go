@@ -44,8 +44,8 @@ type Config struct {
 	Rate      func() int64    // Rate returns the limit in bytes per second; see [pace.Device.NewTask].
 	Closing   <-chan struct{} // Closing is closed to stop the compactor.
 
-	// Turn has capacity 1, and is full while a backend of the disk compacts a segment. Two compactions would both count
-	// on the same free space.
+	// Turn has capacity 1, and is full while a backend of the disk compacts a segment. Two concurrent compactions would
+	// both rely on the same free space.
 	Turn chan struct{}
 }
 

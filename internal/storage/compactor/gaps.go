@@ -157,7 +157,7 @@ func (k *compactor) includeRepaired() {
 	listed, _ := k.opts.Damage.All()
 	k.awaitsRepair = slices.DeleteFunc(k.awaitsRepair, func(number uint64) bool {
 		isWaiting := func(r damage.Record) bool { return r.Segment == number && r.ID != foci.ID{} }
-		if len(listed) == damage.MaxListed || slices.ContainsFunc(listed, isWaiting) { // A full list may lack the segment's records.
+		if len(listed) == damage.MaxListed || slices.ContainsFunc(listed, isWaiting) { // If the list is full, it may omit the segment's damaged records.
 			return false
 		}
 		k.chooser.Include(number)
@@ -175,9 +175,9 @@ func (k *compactor) markDamaged() {
 	k.damaged = nil
 }
 
-// open opens a segment for a sweep. It returns no file and no error if the file is missing or too short for a header, so that the
-// sweep treats the whole segment as a gap. Any other file that cannot be opened stays, because it may hold another backend's data.
-// The caller must call release.
+// open opens a segment for a sweep. It returns no file and no error if the file is missing or too short for a header,
+// so that the sweep treats the whole segment as a gap. If the file cannot be opened for any other reason, compaction
+// keeps the file, because it may hold another backend's data. The caller must call release.
 func (k *compactor) open(number uint64) (file *segment.Reading, release func(), err error) {
 	file, err = k.reader.Files().Acquire(number)
 	if err == nil {

@@ -40,6 +40,6 @@ func (k *compactor) endReclaim() {
 	defer k.reclaimMu.Unlock()
 	if k.chooser.MovedThrough != 0 && !k.hasMoved.Load() {
 		k.chooser.MovedThrough = 0
-		_ = k.opts.FS.Remove(k.reclaimPath()) // A leftover file only repeats the pass.
+		_ = k.opts.FS.Remove(k.reclaimPath()) // If the file remains, the next start merely repeats the pass.
 	}
 }

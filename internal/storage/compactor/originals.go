@@ -88,7 +88,7 @@ func (o *Originals) during(number uint64, step func() error) error {
 		return nil
 	}
 	same := func(n uint64) bool { return n == number }
-	// Forget the segment first. After a failed write, the next step must note the segment again.
+	// Update the lists before the file. If the write fails, the next step then writes the segment to the file again.
 	o.sources, o.remaining = slices.DeleteFunc(o.sources, same), slices.DeleteFunc(o.remaining, same)
 	return o.write(o.sources)
 }

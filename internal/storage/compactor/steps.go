@@ -13,10 +13,10 @@ import (
 //  1. Notes in [Originals] that the segment holds records without index rows.
 //  2. Copies the needed records of the segment's last part to the end of the log.
 //  3. Records the horizon, deletes the rows of that part's other records, and flushes the index.
-//  4. Shortens the segment, which returns the space that the copies took.
+//  4. Shortens the segment, which makes up for the space that the copies took.
 //
-// A crash before step 4 leaves records without rows, as an abandoned compaction does. An index rebuild
-// restores them as expired history, and step 1 keeps the tombstones above them.
+// A crash before step 4 leaves records without rows, as an abandoned compaction does. An index rebuild restores those
+// records as expired history. Because of step 1, the tombstones that supersede them are not destroyed meanwhile.
 
 const (
 	maxStepBytes = 16 << 20
@@ -32,8 +32,8 @@ const (
 func (w *sweep) shrinkToFit() (*sweep, error) {
 	k := w.k
 	space := k.space()
-	// Steps may keep more records than one sweep would. To ensure that a round ends, the round does not shorten the
-	// segments that it has written itself.
+	// Compacting in steps may keep more records than a single sweep would. A round of compaction therefore never
+	// shortens a segment that the same round has written, or the round might never end.
 	switch mayStep := space.Steps && w.number <= k.newestAtStart; {
 	case w.keepBytes <= space.Free/2, !mayStep && w.keepBytes <= space.Free:
 		return w, nil

@@ -62,7 +62,7 @@ func (k *compactor) compact(s compaction.Segment) error {
 	if errors.Is(err, errTooLittleGarbage) {
 		return nil
 	}
-	if err == nil { // A replay cannot repeat the erasure of an object, or a hint deletion that was not rewritten.
+	if err == nil { // Flush first: a replay cannot redo the erasure of an object, or a hint deletion that was not rewritten.
 		err = k.health.FlushIndex()
 	}
 	if err == nil {
@@ -205,7 +205,7 @@ func (k *compactor) remove(number, bytes uint64) error {
 	if err := k.health.FlushIndex(); err != nil {
 		return err
 	}
-	k.turns.Release() // Remove waits for the segment's readers, which may need a turn.
+	k.turns.Release() // Remove waits for the segment's readers, which may be waiting for the device's turn.
 	k.reader.Visible().NoteRemoval(segment.Pos{Segment: number, Offset: uint32(bytes)})
 	if err := k.reader.Files().Remove(number, k.closing); err != nil {
 		return err

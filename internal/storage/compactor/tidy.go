@@ -2,8 +2,8 @@ package compactor
 
 import "github.com/foci-store/foci/internal/core/compaction"
 
-// Tidy makes the compactor rewrite the segments for which the most index rows wait; see [compaction.Chooser.Tidy]. The
-// compactor takes over the map.
+// Tidy makes the compactor rewrite the segments whose compaction would free the most index rows; see
+// [compaction.Chooser.Tidy]. The compactor takes over the map.
 func (cp *Controls) Tidy(waiting map[uint64]compaction.Waiting) {
 	if k := cp.running.Load(); k != nil && len(waiting) > 0 {
 		k.mu.Lock()

@@ -53,7 +53,8 @@ func (l *List) Add(r Record) (added bool) {
 	return l.add(r)
 }
 
-// Report is like [List.Add] for a record that a read has met. Reads repeat, so Report does not count each record that does not fit.
+// Report is like [List.Add] for damage that a read has found. Reads may find the same record many times, so Report
+// stops counting once the list has overflowed.
 func (l *List) Report(r Record) (added bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -96,9 +97,9 @@ func (l *List) merge(old *Record, r Record) {
 
 func isDismissed(r Record) bool { return r.dismissed }
 
-// Dismiss stops reporting the record at a location, because the record belongs to deleted data and cannot be repaired. The list
-// still knows the record, so that the scrub neither reports it again nor takes it for a fault of the index. The encoding of the list
-// omits the dismissal.
+// Dismiss stops reporting the record at a location, because the record belongs to deleted data and cannot be repaired.
+// The list still knows the record, so that the scrub neither reports it again nor mistakes it for index damage. The
+// encoding of the list omits the dismissal.
 func (l *List) Dismiss(segment uint64, offset uint32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

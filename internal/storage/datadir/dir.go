@@ -102,8 +102,9 @@ func (d *Dir) ClearNew() error {
 	})
 }
 
-// Rebirth durably assigns a new disk generation, marks the directory as new, and stores the rest of the decision. Use it when
-// the directory may have served under its present generation, but has lost data since then.
+// Rebirth durably assigns a new disk generation, marks the directory as new, and stores the decision's fields
+// HasAcknowledged and Accused. Use it when the directory may have served under its present generation, but has lost
+// data since then.
 func (d *Dir) Rebirth(o Origin, decision diskgen.Decision) error {
 	return d.updateIdentity(func(id *identity) error {
 		id.Acknowledged, id.Accused = decision.HasAcknowledged, decision.Accused

@@ -51,7 +51,8 @@ func (l Label) Generation() diskgen.Label {
 	return diskgen.Label{Birth: l.Birth, Former: l.Former, Created: l.Created, IsNew: l.IsNew, IsDiverged: l.IsDiverged}
 }
 
-// Renew is like [Dir.Rebirth] for a closed backend. The directory then succeeds the generation that the layout names.
+// Renew is like [Dir.Rebirth] for a closed backend. The directory then counts as the successor of the generation that
+// the layout names.
 func Renew(fs vfs.FS, dir string, backend foci.BackendID, o Origin) error {
 	lock, err := fs.Lock(fs.PathJoin(dir, lockFile))
 	if err != nil {
@@ -62,7 +63,8 @@ func Renew(fs vfs.FS, dir string, backend foci.BackendID, o Origin) error {
 		err = foci.Errorf(foci.Denied, "%s does not hold the data of backend %v", dir, backend)
 	}
 	if err == nil {
-		// If the layout names no generation, only Former keeps the directory from passing for the backend's first directory.
+		// If the layout names no generation, set Former. Otherwise the directory would be mistaken for the backend's
+		// first directory.
 		var former foci.Birth
 		if o.Named.IsZero() {
 			former = id.Birth

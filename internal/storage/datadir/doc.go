@@ -5,7 +5,7 @@
 //
 //   - backend.json holds the backend's ID, the disk generation and the directory's format.
 //   - left.json lists the token ranges and buckets whose records a replay must ignore.
-//   - runs lists the openings that have written the log.
+//   - runs lists the runs that have written the log. A run lasts from an open of the directory to its close.
 //   - takeover.json holds the progress of a range transfer.
 //
 // A Dir also tracks the log positions by which a node detects a rolled-back directory.

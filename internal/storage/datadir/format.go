@@ -5,7 +5,7 @@ import "github.com/foci-store/foci/internal/storage/vfs"
 // The formats of a directory, in the order of their introduction. A release refuses a format that it does not know, and
 // changes nothing. To change anything that a directory stores, append a format.
 //
-// Formats 3 to 10 only announce what the directory may hold, so they need no migration.
+// Formats 3 to 10 only declare new kinds of data that the directory may hold, so they need no migration.
 const (
 	formatUnlisted  = iota + 1 // The log has no manifest or length note. [Dir.Migrate] completes its migration.
 	_                          // 2 adds the manifest and the length note.

@@ -130,8 +130,8 @@ func quote(s string) string {
 	return string(b)
 }
 
-// createBackend creates a new backend. It writes backend.json last, so every directory with that file
-// has had a first segment, and a missing segment is always detected.
+// createBackend creates a new backend. It writes backend.json last, so a directory with that file must have had a
+// segment. A missing segment is therefore always detected.
 func createBackend(o *Config, path string) (identity, error) {
 	segments := o.FS.PathJoin(o.Dir, SegmentsDir)
 	if err := segment.RemoveUnused(o.FS, segments); err != nil {

@@ -25,8 +25,9 @@ type runs struct {
 	isStored bool
 }
 
-// BeginRun durably records that this open continues the log, so that an observer can tell the log from that of a copy. It does
-// nothing if an earlier call has succeeded, or if the log is damaged. After a failure, the directory stays usable.
+// BeginRun durably records that a new run continues the log. The list of runs lets an observer distinguish this
+// directory from a copy of it. It does nothing if an earlier call has succeeded, or if the log is damaged. After a
+// failure, the directory stays usable.
 func (d *Dir) BeginRun() error {
 	d.fileMu.Lock()
 	defer d.fileMu.Unlock()
@@ -35,7 +36,8 @@ func (d *Dir) BeginRun() error {
 		return nil
 	}
 	if r == nil {
-		// A missing or damaged list only weakens the detection of copies. A wrong list would exclude a healthy disk.
+		// Treat a missing or damaged list as empty, which only weakens the detection of copies. Using a wrong list
+		// would exclude a healthy disk.
 		text, _ := vfs.ReadFile(d.opts.FS, path, maxRunsBytes)
 		h := diskgen.History{Runs: parseRuns(text), End: d.LogEndAtOpen()}
 		r = &runs{list: h.Begin(rand.Uint64() | 1)}

@@ -6,9 +6,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// An insertion reuses version IDs that a destroyed erasure may cover, so it must know that no such erasure can
-// return. An erasure returns if a crash undoes the deletion of its row, or if an index rebuild finds it in the log
-// and the List omits it. The list omits the records that releases before 0.5.0 destroyed, until the
+// Inserting a version can reuse a version ID that a destroyed erasure has covered, so the insertion must be sure that
+// no such erasure can return. An erasure returns if a crash undoes the deletion of its row, or if an index rebuild
+// finds it in the log and the List omits it. The list omits the records that releases before 0.5.0 destroyed, until the
 // compactor has searched the log for them.
 
 // completeFile is an empty file. It exists once the List names every destroyed record.
@@ -18,7 +18,7 @@ const completeFile = "destroyed.complete"
 type destructions struct {
 	running  atomic.Int32  // running counts the destructions between Begin and End.
 	failures atomic.Uint64 // failures counts the failed flushes.
-	covered  atomic.Uint64 // covered counts the failures that precede a successful flush.
+	covered  atomic.Uint64 // covered counts the failed flushes that a later successful flush has made up for.
 }
 
 // Begin notes that a destruction is running. The caller must call [List.End] afterwards.

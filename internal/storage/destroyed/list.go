@@ -90,7 +90,7 @@ func (l *List) Add(entries []Entry, m *segment.Manifest) error {
 	if errors.Is(err, fs.ErrNotExist) || size > 2*l.pruned+minPrunedList {
 		before := size
 		if size, err = l.prune(m); err != nil {
-			l.pruned = before // The next call appends without a copy, which a nearly full disk may have no room for.
+			l.pruned = before // Let the next call skip pruning, because a nearly full disk may have no room for the new file.
 		}
 	}
 	if err != nil {

@@ -19,7 +19,7 @@ const keyLabel = "foci record key 1"
 
 const keySize = 32
 
-// hashSaltPart is the part number of the salt of the record's hash. No block has that number.
+// hashSaltPart is the part number under which the salt for the record's hash is encrypted. No block has that number.
 const hashSaltPart = 1<<31 - 1
 
 // Cipher encrypts or decrypts the parts of one record. Part 0 is the metadata, and part n+1 is block n

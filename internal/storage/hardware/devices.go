@@ -34,7 +34,7 @@ func (v *Volume) describe(sys fs.FS) {
 		pool, _, _ := strings.Cut(m.Source, "/")
 		names, v.IsPool = []string{"ZFS pool " + pool}, true
 		v.Space = vfs.HardwareID(names[0])
-	case "btrfs": // The mount table has one device number for all subvolumes, unlike stat.
+	case "btrfs": // Unlike stat, the mount table reports the same device number for all subvolumes.
 		for _, member := range btrfsMembers(sys, path.Base(m.Source)) {
 			names = append(names, disksBelow(sys, member, maxStack)...)
 		}

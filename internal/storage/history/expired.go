@@ -26,9 +26,9 @@ type Expired struct {
 	Due       int64          // Due is the earliest time at which another manifest record expires without a write, or 0.
 }
 
-// retain counts a manifest record that the history limit keeps. The manifest record was replaced at the given time, and is due when
-// it reaches the given age. A manifest record that is already older is kept as one of the newest versions, and
-// expires only after a further write.
+// retain counts a manifest record that the history limit keeps. The manifest record was replaced at the given time, and
+// expires when the given age has passed since then. A manifest record that is already older is kept as one of the
+// newest versions, and expires only after a further write.
 func (x *Expired) retain(replaced int64, age time.Duration, now int64) {
 	x.Retained++
 	if replaced < math.MaxInt64-int64(age) && replaced+int64(age) >= now {
@@ -56,7 +56,7 @@ func (hp *Policy) findExpired(id *foci.ID, x *Expired) error {
 	if err != nil || !ok || s.Total == 1 {
 		return err
 	}
-	now := hp.opts.Now() // before the cutoff, so that a manifest record that expires in between is due
+	now := hp.opts.Now() // read before the cutoff, so that x.Due covers a manifest record that expires in between
 	// The cutoff may need a read of the log, and most objects have no manifest record that depends on the cutoff.
 	cutoffOf := sync.OnceValues(func() (foci.Version, error) { return hp.ExpiredBelow(id) })
 	waiting := 0 // unversioned manifest records whose next base the scan has not reached
@@ -124,8 +124,8 @@ func (hp *Policy) classifyManifest(r *record.Record, s *index.Summary, now int64
 	return nil
 }
 
-// HistoryEnd returns the time at which the history of all removals so far has expired, in buckets whose
-// history limit is at most the given age. It counts the backend's start as a removal.
+// HistoryEnd returns the time by which the history of every object removed so far will have expired. It ignores the
+// buckets whose history limit is longer than the given age. It counts the backend's start as a removal.
 func (hp *Policy) HistoryEnd(longest time.Duration) int64 {
 	var age time.Duration
 	consider := func(r compaction.HistoryLimit) {

@@ -101,7 +101,7 @@ func (k cutoffKind) cut(r compaction.HistoryLimit, now int64) compaction.Cut {
 // cutsOf returns the rules for an object. It reads the bucket name from the log only if some bucket has its own
 // history limit.
 func (hp *Policy) cutsOf(id *foci.ID, s *index.Summary, kind cutoffKind) (cuts []compaction.Cut, err error) {
-	now := hp.opts.Now() // before the layout is read, so that no history limit applies after its end
+	now := hp.opts.Now() // read before the layout, so that a history limit is never applied after its end time
 	if all := hp.opts.Buckets(); len(all.HistoryLimits()) > 0 {
 		h, err := hp.reader.AnyHeader(id, s)
 		if err != nil {
@@ -150,8 +150,8 @@ func (hp *Policy) expiredUntil(bucket string, now int64) int64 {
 	return until
 }
 
-// DefaultHistoryLimits returns the history limit of the buckets without their own, followed by limits that cover
-// the history that compaction dropped under earlier, shorter settings.
+// DefaultHistoryLimits returns the default history limit first. The remaining limits cover the history that compaction
+// dropped under earlier, shorter settings.
 func (hp *Policy) DefaultHistoryLimits() []compaction.HistoryLimit {
 	all := []compaction.HistoryLimit{hp.HistoryLimit()}
 	if dropped := hp.dropped.Load(); dropped != nil {

@@ -73,7 +73,7 @@ func (l *logView) Next(v foci.Version) (next *record.Record, err error) {
 		if !at.Entry.Op.IsVersioned() {
 			return true
 		}
-		if at.Entry.IsHeaderless() { // Its empty lineage would wrongly prove that the record with version v has lost.
+		if at.Entry.IsHeaderless() { // Its empty lineage would wrongly imply that version v has lost to another ballot.
 			return false
 		}
 		var r *record.Record

@@ -112,6 +112,6 @@ func parseStaged(key, row []byte) (*Staged, error) {
 	if s.Op == record.OpChunk && codec.Unmarshal(s.Meta, &m) == nil {
 		s.ID = foci.ChunkID(s.Name.Bucket, m.Upload, m.Index)
 	}
-	copy(s.ID[:], key[1:1+keyLen]) // Take the ID prefix from the key, so that the row is found even if the ID does not follow from the name.
+	copy(s.ID[:], key[1:1+keyLen]) // Take the ID prefix from the key, so that the row is found even if the ID is not derived from the name.
 	return s, nil
 }

@@ -22,7 +22,7 @@ type idFilter struct {
 	maxBytes int64 // size limit in bytes, above which the filter is disabled; 0: disabled
 	state    atomic.Pointer[filterState]
 
-	shared *atomic.Int64 // shared is the size of all filters of the disk, to which maxBytes applies.
+	shared *atomic.Int64 // shared is the total size of the disk's filters. maxBytes limits this total.
 	held   atomic.Int64  // held is this filter's part of shared.
 }
 

@@ -9,8 +9,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// These rows serve the periodic sweep of garbage collection. A chunk row and an upload row both begin with the ID of the
-// large object. The sweep therefore reads the chunk rows of one backend and the upload rows of the others in the same order.
+// These rows serve the periodic sweep of garbage collection. A chunk row and an upload row both begin with the ID of
+// the large object. The sweep therefore reads the chunk rows of one backend and the upload rows of the other backends
+// in the same order.
 
 const uploadLen = len(foci.UploadID{})
 
@@ -123,8 +124,8 @@ func (x *Index) Uploads(objects []foci.ID, yield func(object *foci.ID, upload fo
 }
 
 // HasTombstoneRow reports whether an object has a tombstone row, given its name and the operation of its base. The
-// row exists if garbage collection may destroy the tombstone and the name is too long for the object row. It holds
-// the bucket.
+// tombstone row stores the bucket's name. It exists if garbage collection may destroy the tombstone and the object's
+// name is too long for the object row.
 func HasTombstoneRow(n foci.Name, op record.Op) bool {
 	return (op == record.OpEmpty || op.IsTombstone() && !op.IsFenced()) && !fitsObjectRow(n)
 }

@@ -15,7 +15,7 @@ import (
 // encrypted. Header rows lie in name order, and serve listings:
 //
 //   - Each version, delete marker and fact has its own row. An object's rows are ordered newest first.
-//   - An unversioned base with content has the object's base row, which the next base replaces.
+//   - An unversioned base with content is stored in the object's single base row, which the next base overwrites.
 
 // HasOwnHeaderRow reports whether each record with this operation has its own header row.
 func HasOwnHeaderRow(op record.Op) bool { return hasAbout(op) }
@@ -59,7 +59,7 @@ func appendHeader(b []byte, rec *segment.Record, withEntry bool) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(rec.Meta))), rec.Meta...)
 }
 
-// readHeader reads what appendHeader wrote. The record shares no memory with the row.
+// readHeader decodes the output of appendHeader. The record shares no memory with the row.
 func readHeader(r *codec.Reader, rec *segment.Record) {
 	flags := r.U8()
 	if flags&headerEntry != 0 {

@@ -192,8 +192,8 @@ const (
 
 // appendPlaced encodes a version row: an entry without its version, and the entry's location.
 //
-// The fields that neighbouring rows tend to share come first, and the random ones last: Snappy
-// shortens only runs of four repeated bytes or more.
+// The fields that neighboring rows tend to share come first, and the random ones last: Snappy shortens only runs of
+// four repeated bytes or more.
 func appendPlaced(b []byte, p *Placed) []byte {
 	e, l := &p.Entry, &p.Loc
 	b = binary.AppendUvarint(binary.AppendUvarint(appendShape(b, e), uint64(l.HeaderLen)), l.Segment)

@@ -10,8 +10,8 @@ import (
 // tombstone with fencing tokens is never destroyed. The log may still hold other records of the
 // object; compaction and replaced forms leave originals behind.
 //
-// An object without versions may also have the erasures that still apply. Any other fact must be
-// dropped first, because an index rebuild could bring that fact back without its erasure.
+// If all versions of the object have been erased, the index may also hold the erasures that still apply. Any other fact
+// must be dropped first, because an index rebuild could bring that fact back without its erasure.
 func OnlyTombstone(s *Summary) bool {
 	if set := &s.Versions; s.ReplicaState.BaseOp == record.OpEmpty {
 		erasures := set.Erased
@@ -60,7 +60,7 @@ func IsDead(at *Placed, floor foci.Version, row versionset.Row) bool {
 	return false
 }
 
-// RowFact returns the version of the fact that a row comes from.
+// RowFact returns the version of the fact from which a set row was derived.
 func RowFact(v foci.Version, row versionset.Row) foci.Version {
 	if row.Erased {
 		return record.Erasure{ID: v}.Record(foci.ID{}, foci.Name{}).Version

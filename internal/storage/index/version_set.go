@@ -65,9 +65,9 @@ func (s *VersionSet) read(r *codec.Reader, base foci.Version) {
 	}
 }
 
-// keepsOnly reports whether the set certainly names no record except the base. Noncurrent alone cannot show that, because it
-// omits the versions whose records this replica has missed. The digest alone cannot either, because a client can add erasures
-// until the digest has any value, and would then hide a locked version from listings.
+// keepsOnly reports whether the set certainly names no record except the base. Noncurrent alone cannot show that,
+// because it omits the versions whose records this replica has missed. The digest alone is not enough either. A client
+// could add erasures until the digest has a chosen value, and so hide a locked version from listings.
 func (s *VersionSet) keepsOnly(base foci.Version) bool {
 	row := versionset.Row{At: base}
 	return s.Kept == 0 || s.Kept == 1 && s.Erased == 0 && s.Noncurrent == 0 && s.Sum == row.Sum(base, true)

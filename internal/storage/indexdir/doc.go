@@ -5,8 +5,8 @@
 // The file index.json in the backend's directory names the external directory, and holds a random stamp. The
 // external directory holds the same stamp. These invariants keep a wrong index from being used:
 //
-//  1. An external index is used only if the two stamps match. Each Open replaces the stamp, so a copy of either
-//     device from an earlier run does not match, and neither does a refilled backend.
+//  1. An external index is used only if the two stamps match. Each Open replaces the stamp. The stamps therefore differ
+//     if either device was restored from a copy of an earlier run, or if the backend was refilled.
 //  2. A move copies the index, and then commits by replacing index.json. After a crash, either the old or the new
 //     place is complete and current.
 //  3. While index.json names an external directory, the backend's directory holds no index when Open returns.

@@ -176,8 +176,8 @@ func (m *mover) useRoot() error {
 	return m.restamp()
 }
 
-// restamp replaces the stamp in three steps, after each of which the two devices match. If the backend's disk is full, the
-// old stamp stays. An error therefore means that the external device has failed.
+// restamp replaces the stamp in three steps. The stamps on the two devices match after every step. If the backend's
+// disk is full, the old stamp stays. An error therefore means that the external device has failed.
 func (m *mover) restamp() error {
 	next := m.saved
 	next.Stamp, next.Previous = rand.Text(), m.saved.Stamp

@@ -82,14 +82,14 @@ func (p *Plan) Renumber(rows *index.Rows, o *Object, r *record.Record, bucket st
 	}
 	p.noteChange(&r.ID, &o.sum, &updated)
 	o.sum = updated
-	o.entries = append(o.entries, Record{Batch: batch, dropped: true}) // The entry keeps the object in the plan.
+	o.entries = append(o.entries, Record{Batch: batch, dropped: true}) // A dummy entry keeps the object in the plan.
 	return true, nil
 }
 
-// NoteReplaced records in the index that a replaced form of r remains in the log. If compaction drops r
-// but not the replaced form, an index rebuild restores that form. The object's tombstone must therefore
-// outlast the form's segment. Listing the segment among the compactor's originals would hold back the tombstones of all
-// objects, and a coded bucket replaces forms all the time.
+// NoteReplaced records in the index that a replaced form of r remains in the log. If compaction drops r but not the
+// replaced form, an index rebuild restores that form. The object's tombstone must therefore outlast the form's segment.
+// The compactor's list of originals is not used for this purpose. Any segment in that list delays the destruction of
+// all tombstones, and a coded bucket replaces forms all the time.
 //
 // A chunk needs no such row, because a restored chunk is only garbage, which the sweep frees again.
 func NoteReplaced(rows *index.Rows, r *record.Record, at segment.Loc) error {

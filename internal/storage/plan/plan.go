@@ -36,9 +36,8 @@ type Object struct {
 	sum     index.Summary
 	entries []Record // pending transactions, oldest first
 
-	// first is set when an object gets its second transaction, and holds the earlier one. An object
-	// with one transaction has no version row, so the version row of the earlier transaction is
-	// pending too. Otherwise first is zero.
+	// first holds the object's first transaction if its second transaction is pending, and is zero otherwise. An object
+	// with one transaction has no version row, so the first transaction's version row is then pending too.
 	first Record
 }
 
@@ -181,8 +180,8 @@ func (p *Plan) Find(o *Object, id *foci.ID, v foci.Version) (at Record, ok bool,
 	return at, ok, err
 }
 
-// Next returns the object's summary after applying r, without a location for r. It collects the
-// records that r supersedes in p.stale.
+// Next returns the object's summary after applying r, without a location for r. It sets p.stale to the records that r
+// supersedes.
 func (p *Plan) Next(o *Object, r *record.Record) (index.Summary, error) {
 	var err error
 	id, e := &r.ID, &r.Entry

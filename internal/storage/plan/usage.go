@@ -23,9 +23,9 @@ func countErased(rows *index.Rows, bucket string, s *index.Summary) {
 	rows.AddUsage(bucket, record.Usage{}.Minus(s.Usage()))
 }
 
-// countSavings updates the change by the bytes that compression saves in a record. A sign of 1 adds the bytes, and -1
-// subtracts them. Callers count the base and the noncurrent versions, as [index.Summary.Usage] does. Counting the live records
-// would be wrong, because a version that becomes current again has two live records.
+// countSavings adjusts c.savings by the bytes that compression saves in a record. A sign of 1 adds the bytes, and -1
+// subtracts them. Callers count the base and the noncurrent versions, as [index.Summary.Usage] does. Counting the live
+// records would be wrong, because a version that becomes current again has two live records.
 func (c *setChange) countSavings(e *record.Entry, sign int64) {
 	saved := sign * int64(e.Size-e.StoredSize())
 	if e.Op == record.OpChunk {

@@ -304,9 +304,9 @@ func (p *Plan) applySetChange(rows *index.Rows, r *record.Record, v foci.Version
 	return rows.PutSetRow(id, v, c.row)
 }
 
-// dropReferenced updates the summary and the live counts for the removal of a record that the set
-// refers to. Removing a fact also deletes its row. The digest changes, so that anti-entropy restores
-// the record. There are three causes:
+// dropReferenced updates the summary and the live counts for the removal of a record that the set refers to. Removing a
+// fact also deletes its row. The digest changes, so that anti-entropy restores the record. Such a record is removed in
+// three cases:
 //
 //   - [store.Garbage.DestroyErasures] or [store.Garbage.ForgetErasure] destroys an erasure.
 //   - A Keep fact arrived after compaction had classified the record as superseded.

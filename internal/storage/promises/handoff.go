@@ -36,9 +36,8 @@ func (p *Store) Inherit(q *wire.HandoffState) error {
 	return err
 }
 
-// TakeOver notes which of the transferred records a previous owner may have promised to reject.
-// Call TakeOver before the backend joins quorums for the transferred ranges. It returns when the
-// change is durable.
+// TakeOver marks the transferred records that may conflict with a promise of a previous owner. Call TakeOver before the
+// backend joins quorums for the transferred ranges. It returns when the change is durable.
 //
 // Kinds of errors: ReadOnly.
 func (p *Store) TakeOver(h *promise.TransferTracker) error {

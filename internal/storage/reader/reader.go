@@ -214,7 +214,7 @@ func (rd *Reader) logHeader(id *foci.ID, at segment.Loc) (*segment.Record, error
 // Closed returns the error for a backend that is closed.
 func Closed() error { return foci.Errorf(foci.Closed, "the backend is closed") }
 
-// notDamage lists the causes of Corrupt errors that say nothing about the record that was read.
+// notDamage lists the causes of Corrupt errors that do not imply that the record is damaged.
 var notDamage = []error{segment.ErrRemoved, index.ErrDamaged, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM}
 
 // ShowsDamage reports whether the error of reading a record means that the record itself is unreadable. A record that has moved, a

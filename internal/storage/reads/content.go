@@ -53,8 +53,8 @@ type payloadPart struct {
 	off, n  uint32
 }
 
-// isPrefetched reports whether the part's blocks are requested from the disk at once. Reading two blocks of a longer
-// payload one by one would start the kernel's own read-ahead, which loads more than the part needs.
+// isPrefetched reports whether all blocks of the part are requested from the disk in advance. Reading two blocks of a
+// longer payload one by one would start the kernel's own read-ahead, which loads more than the part needs.
 func (p *payloadPart) isPrefetched() bool {
 	return p.n > readAheadThreshold || p.n < p.loc.Length && p.off%segment.Block+p.n > segment.Block
 }

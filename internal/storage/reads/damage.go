@@ -42,7 +42,7 @@ func (d *damageReporter) add(id foci.ID, v foci.Version, at segment.Loc, cause e
 // Need says how much a record still matters to readers.
 type Need uint8
 
-// The needs of a record, in ascending order.
+// These are the values of Need, from the least to the most important.
 const (
 	Absent     Need = iota // Absent means that the index has no such record.
 	Expired                // Expired means that compaction may drop the record, or that the record is a freed chunk.
@@ -51,7 +51,7 @@ const (
 	Live                   // Live means that the record is current content, a noncurrent version or a fact that applies.
 )
 
-// NeedOf returns the need of a record, and its location.
+// NeedOf returns the Need of a record and the record's location.
 //
 // Kinds of errors: NotReady, Corrupt (damaged index), Closed.
 func (a *API) NeedOf(id foci.ID, v foci.Version) (need Need, loc segment.Loc, err error) {

@@ -171,8 +171,8 @@ func (s *formScan) isOffered(id *foci.ID, row *index.Summary, at *index.Placed) 
 	return isConvertible(&at.Entry) && (mayBeHistory || s.isLive(id, row, at) || s.mayBeKept(id, row, at))
 }
 
-// mayBeKept reports whether a replaced record becomes a noncurrent version if a Keep fact arrives. The arrival of that
-// fact does not notify the watcher about the record.
+// mayBeKept reports whether a replaced record becomes a noncurrent version if a Keep fact arrives. A sweep must include
+// such a record, because the function passed to Watch is not called for the record when the fact arrives.
 func (s *formScan) mayBeKept(id *foci.ID, row *index.Summary, at *index.Placed) bool {
 	if at.About.IsZero() || !row.Versions.Floor.Less(at.About) {
 		return false
@@ -184,7 +184,7 @@ func (s *formScan) mayBeKept(id *foci.ID, row *index.Summary, at *index.Placed) 
 
 // eachRecord calls yield once for each record of an object, until yield returns false.
 func (s *formScan) eachRecord(id *foci.ID, row *index.Summary, yield func(*index.Placed) bool) {
-	if row.Sole && !yield(&row.Placed) { // This record loses its version row if compaction drops the history meanwhile.
+	if row.Sole && !yield(&row.Placed) { // Use the object row, because a concurrent compaction may delete this record's version row.
 		return
 	}
 	if row.Total == 1 {

@@ -16,7 +16,8 @@ import (
 const (
 	// ScanStep is the number of index rows after which a step of a [Sweep] ends. A step includes all records of its last object.
 	ScanStep = 4096
-	// minWalked is the smallest number of records for which a walk over a segment's headers is cheaper than a seek per header.
+	// minWalked is the number of records from which reading all headers of a segment is cheaper than one seek per
+	// record.
 	minWalked = 8
 	// maxScans limits the index scans of one sweep.
 	maxScans = 8
@@ -24,9 +25,9 @@ const (
 
 // SweepOptions configures a [Sweep].
 type SweepOptions struct {
-	// Want selects records. The candidates are the codable records that are live or [Undecided], and the shards and stubs
-	// in an object's history. The index does not store the bucket of a chunk or of a long name. For such a record, Want
-	// first gets an empty Bucket, and is called again when the bucket is known.
+	// Want selects records. The candidates are the codable records that are live or [Undecided], and the shards and
+	// stubs in an object's history. The index does not store the bucket of a chunk, or of an object with a long name.
+	// For such a record, Want first gets an empty Bucket, and is called again when the bucket is known.
 	Want func(*HeldRecord) bool
 	// Count, unless it is nil, is called for each selected record before the first record is returned.
 	Count func(*HeldRecord)

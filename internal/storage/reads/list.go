@@ -130,8 +130,8 @@ func (p *page) add(k *index.Listing) index.Step {
 // spareDeleted is a threshold: a page omits its deleted keys once they outnumber its other keys by more than this.
 const spareDeleted = 32
 
-// omitsDeleted counts a deleted key, and reports whether the page omits its deleted keys. An omission makes the
-// requester ask every replica instead of a quorum, which pays only if most keys are deleted.
+// omitsDeleted counts a deleted key, and reports whether the page omits its deleted keys. If a page omits keys, the
+// requester must ask every replica instead of a quorum. Omitting is therefore worthwhile only if most keys are deleted.
 func (p *page) omitsDeleted() bool {
 	if p.Omitted || p.mode&wire.ListMayOmit == 0 {
 		return p.Omitted

@@ -61,7 +61,8 @@ func (a *API) neededLogSum(id foci.ID, s *index.Summary) (record.Sum, error) {
 }
 
 // LogSum returns a hash of the versions of an object's records, except for erased versions and obsolete facts. If the
-// sums of two backends are equal, neither lacks a record of the other. The field Hi is never zero. LogSum reads only the index.
+// sums of two backends are equal, both backends have the same records. The field Hi is never zero. LogSum reads only
+// the index.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
 func (a *API) LogSum(id foci.ID) (record.Sum, error) {

@@ -51,8 +51,9 @@ func (a *API) VersionFacts(id foci.ID, version foci.Version) (wire.VersionSetRep
 	return a.setRows(&wire.VersionSet{ID: id, Only: version, Limit: 1})
 }
 
-// TryClearing runs the trial of a tombstone that erases a version, and returns the digest of the version set. The trial fails
-// after any error, and if the set changes meanwhile.
+// TryClearing performs the dry run, called a trial, of a tombstone that erases a version; see objectlock.Clearing. It
+// also returns the digest of the version set. The trial fails if any error occurs, or if the set changes during the
+// trial.
 func (a *API) TryClearing(id foci.ID, version foci.Version) (sum record.Hash, passed bool) {
 	if a.reader.Enter() != nil {
 		return sum, false

@@ -88,7 +88,7 @@ func (s *salvage) add(row *index.Summary, at *index.Placed, cutoff foci.Version)
 	if err != nil || r == nil {
 		return err
 	}
-	if len(s.body)+len(r.Payload) > int(s.f.MaxBytes) { // A loss marker is longer than the shortest payloads.
+	if len(s.body)+len(r.Payload) > int(s.f.MaxBytes) { // Check again: a loss marker can be longer than the payload that it replaces.
 		s.rep.More = true
 		return nil
 	}
@@ -156,8 +156,8 @@ func (s *salvage) rebuildFact(at *index.Placed) (*record.Record, error) {
 	return nil, nil
 }
 
-// checkDisk fails if the disk does not serve other reads either. A disconnected disk may come back with all its records, so
-// loss markers must not take their place.
+// checkDisk is called after a failed read, and fails if the disk serves no reads at all. A disconnected disk may come
+// back with all its records, so loss markers must not take their place.
 func (s *salvage) checkDisk(at *index.Placed) error {
 	files := s.reader.Files()
 	err := files.Probe(at.Loc.Segment)

@@ -52,8 +52,8 @@ func (v *versionHeaders) close() {
 	}
 }
 
-// setRows is like [API.setRows]. It derives the set from the header rows, and succeeds only if that set has the digest
-// that the listing row states. A missing or outdated header row therefore cannot change the response.
+// setRows is like [API.setRows]. It derives the set from the header rows, and succeeds only if the digest of that set
+// matches the digest in the listing row. A missing or outdated header row therefore cannot change the response.
 func (v *versionHeaders) setRows() (rep wire.VersionSetReply, ok bool) {
 	if v == nil {
 		return rep, false

@@ -90,9 +90,10 @@ func replay(o *Config, x *index.Index, chain *segment.Chain, acceptsGaps bool, a
 	return r, tail, err
 }
 
-// cursorIfUnchanged returns the log position at which the replay began, or zero if the replay added
-// transactions. Digest sums that were saved at the returned position are still valid. The sums of an incomplete
-// directory may include records that an earlier replay has lost, which would hide those records from the merge.
+// cursorIfUnchanged returns the log position at which the replay began, or zero if the replay added transactions.
+// Digest sums that were saved at the returned position are still valid. The saved sums of an incomplete directory are
+// not used. They may include records that an earlier replay has lost, and the merge with the other groups would then
+// not notice that those records are missing.
 func (r *replayer) cursorIfUnchanged() segment.Pos {
 	if r.addedTransactions || r.opts.Directory.IsIncomplete() {
 		return segment.Pos{}
@@ -173,9 +174,9 @@ func (r *replayer) watermark(rec *segment.Record) {
 	r.meta.Watermarks = r.meta.Watermarks.Set(from, to, record.Watermark{Version: v, Drops: rec.Entry.Size})
 }
 
-// object indexes a record. If the version is already indexed, the earlier record was the
-// acknowledged one and stays, with three exceptions that update the location: the new record is a
-// copy, it has another form, or the earlier record was dropped with a segment that is being removed.
+// object indexes a record. If the version is already indexed, the row normally keeps pointing to the earlier record,
+// which is the record that was acknowledged. The row moves to the new record in three cases: the new record is a copy,
+// the new record has another form, or the earlier record is in a segment that is being removed.
 func (r *replayer) object(rec *segment.Record, loc segment.Loc) error {
 	if l := r.opts.Directory.Forgotten(); l.Has(rec.ID.Prefix(), rec.Epoch) {
 		r.forgotten = index.Forgotten{Until: loc.End(), TokenRanges: r.forgotten.TokenRanges}

@@ -16,7 +16,7 @@ import (
 // comparison checks that every row points to its record, and that every record has a row or needs none. The index is in
 // hash order, so a lookup for each record would cost a seek. The comparison has these stages instead:
 //
-//  1. Sum the headers that the log phase has not summed, because the node was restarted.
+//  1. If the node has restarted during the pass, sum the headers whose sums from the log phase were lost.
 //  2. Scan the index, and sum the rows of each segment. A segment whose sums agree is done.
 //  3. Collect the records of the other segments as suspects, as many as fit in memory.
 //  4. Scan the index again, and clear each suspect that has a row, even a row that points to another copy.
@@ -109,7 +109,7 @@ func (c *comparison) walkHeaders(number uint64, from, end uint32, cost *int64, v
 	}
 	defer f.Done()
 	at, headers, maxCost := from, 0, uint64(headerCost)
-	if c.s.limit > 0 && f.CheckSummary() == nil { // Only a rate limit needs the cost.
+	if c.s.limit > 0 && f.CheckSummary() == nil { // The cost matters only under a rate limit.
 		maxCost = lookupCost
 	}
 	err = f.WalkSealed(from, end, func(h *segment.RecordHeader, loc segment.Loc) error {

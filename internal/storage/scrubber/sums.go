@@ -8,9 +8,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// class is a subset of a segment's records that has its own sum. Tombstones, erasures and emptied chunks lose their rows
-// when they are destroyed, so their sums differ in many segments. With separate sums, the other records of those segments
-// need no further comparison.
+// class is a subset of a segment's records that has its own sum. Tombstones, erasures and emptied chunks lose their
+// rows when they are destroyed, so their log sums and index sums differ in many segments. With separate sums, the other
+// records of those segments need no further comparison.
 type class int
 
 const (

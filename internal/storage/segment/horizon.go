@@ -2,9 +2,9 @@ package segment
 
 import "slices"
 
-// Horizon describes the history that compaction may have dropped. For each object, take the
-// newest base whose time is at most Until and that has at least Keep newer bases. Everything
-// below that base may be gone.
+// Horizon describes the history that compaction may have dropped. For each object, find the newest base that meets two
+// conditions: its time is at most Until, and the object has at least Keep newer bases. All records below that base may
+// be gone.
 type Horizon struct {
 	Until int64 // nanoseconds since 1970
 	Keep  int   // bases; at most MaxKeep

@@ -20,10 +20,10 @@ import (
 // the caller must call [End.Flush]. After a power loss the note is therefore at most EndBehind old,
 // plus the time that the disk needs for the running batch and the next. It is never ahead of the log.
 //
-// On a hard disk nearly every batch syncs the note, so the sync should not need a flush of its own.
-// Where the file system overwrites in place, the note's page is sent to the disk before the batch.
-// The batch's flush then covers that page, and the note's fdatasync follows with nothing left to write.
-// Durability depends only on that fdatasync. On other file systems it runs concurrently with the batch.
+// On a hard disk, nearly every batch syncs the note, so End avoids a separate disk cache flush for the note. If the
+// file system overwrites in place, End sends the note's page to the disk before the batch is written. The batch's flush
+// then covers that page, and the note's own fdatasync has nothing left to write. Durability still depends only on the
+// note's fdatasync. On other file systems, that fdatasync runs concurrently with the batch.
 //
 // An End is not safe for concurrent use.
 type End struct {
@@ -32,7 +32,7 @@ type End struct {
 	inPlace bool // inPlace reports whether the file system overwrites the note in place.
 
 	unsynced bool          // the last write has not been synced
-	due      time.Duration // due is EndBehind after the oldest write that no sync has begun to cover.
+	due      time.Duration // due is the time of the first write since the last sync began, plus EndBehind.
 	syncing  func() error  // syncing completes the sync that is under way. It is nil if there is none.
 	began    time.Duration // start of the last sync
 	err      error         // error of a failed sync; permanent

@@ -19,11 +19,10 @@ const (
 
 var zeros [maxZeros]byte
 
-// Ahead fills the space for the next short batches with zeros, without passing the offset that
-// limit gives. Those batches then overwrite allocated blocks, so their syncs do not have to write
-// the file system's journal. Call Ahead before [Writer.Write]. It does nothing for a batch that
-// exceeds shortBatch or has a payload above copyLimit. It ignores errors such as a full disk, which
-// the write of the batch reports.
+// Ahead fills the space for the next short batches with zeros, but not beyond the offset given by limit. Those batches
+// then overwrite allocated blocks, so their syncs do not have to write the file system's journal. Call Ahead before
+// [Writer.Write]. It does nothing for a batch that exceeds shortBatch or has a payload above copyLimit. It ignores
+// errors such as a full disk, which the write of the batch reports.
 func (w *Writer) Ahead(b *Batch, limit int64) {
 	n := min(limit-int64(b.pos), max(int64(b.pos), minZeros), maxZeros)
 	if b.pos <= w.zeros || b.pos-b.start > shortBatch || len(b.external) > 0 || n <= 0 {

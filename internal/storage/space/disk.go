@@ -55,8 +55,8 @@ func (d *Disk) Usage() (total, free uint64, ok bool) {
 // IsLimited reports whether the disk has a size limit.
 func (d *Disk) IsLimited() bool { return d.pool.limit.Load() > 0 }
 
-// Claim sets the size of the batch that the backend is writing. Otherwise the simultaneous batches of several backends
-// could use up the reserve.
+// Claim counts the batch that the backend is writing as used space. Without claims, the simultaneous batches of several
+// backends could use up the reserve.
 func (d *Disk) Claim(bytes int64) { d.pool.claimed.Add(bytes - d.claimed.Swap(bytes)) }
 
 // Admit is like [Disk.Check], and claims the space if the batch fits.
@@ -111,8 +111,8 @@ func (d *Disk) Check(bytes int64) error {
 	return e
 }
 
-// Explain makes the error for a full disk blame other files if less than a sixteenth of the reserve is free. Writes never
-// use that part.
+// Explain changes the error for a full disk to blame other files if less than a sixteenth of the reserve is free. The
+// backend's own writes never use that last part of the reserve.
 func (d *Disk) Explain(e *foci.Error) *foci.Error {
 	if u, err := d.fs.GetDiskUsage(d.dir); err == nil && int64(u.AvailBytes) < d.Reserve()/16 {
 		e.Err, e.Fix = foci.ErrNoReserve, "free space by removing other files, because deleting objects needs space too; writes then resume automatically"
@@ -147,9 +147,10 @@ func (d *Disk) HasRoomFor(bytes int64) bool {
 	return !ok || d.reserve < 0 || free >= uint64(d.reserve+bytes)
 }
 
-// NoteRoom ends the report of a full disk if there is space again, even if no write has arrived.
+// NoteRoom clears the full-disk error if there is space again, even if no write has arrived.
 func (d *Disk) NoteRoom() {
-	// A write can also fail although the disk shows free space, as under a quota. Only another write ends that report.
+	// A write can also fail although the disk shows free space, as under a quota. Only a successful write clears such
+	// an error.
 	e := d.full.Load()
 	if e != nil && (e.Msg == diskFullMessage || errors.Is(e, foci.ErrNoReserve)) && d.HasRoom() {
 		d.full.CompareAndSwap(e, nil)

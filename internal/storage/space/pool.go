@@ -99,8 +99,8 @@ func (p *Pool) measure(reserve int64, size func() (int64, error)) {
 	if p.ceiling != 0 || p.resets != resets {
 		return
 	}
-	// Deletes and compaction need a reserve even if the limit was set below the size of the files. The ceiling then
-	// follows the shrinking files down to the limit.
+	// Deletes and compaction need a reserve even if the limit was set below the size of the files. In that case,
+	// p.ceiling starts above the limit, and falls to the limit as the files shrink.
 	p.ceiling = max(p.limit.Load(), 1)
 	if p.ceiling-p.used < reserve/4 {
 		p.ceiling = p.used + reserve

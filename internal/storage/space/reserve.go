@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Ordinary writes stop when the free space falls to the reserve. The rest of the disk is for
-// the records that free space or take access away:
+// Ordinary writes stop when the free space falls to the reserve. The rest of the disk is for the records that free
+// space or revoke access:
 //
 //   - Small objects, such as lock files, have an allowance of a sixteenth of the reserve; see [Disk.FitsAllowance].
 //   - The records of jobs may use an eighth of the reserve, so that lifecycle rules can free space.
@@ -21,7 +21,8 @@ import (
 //     has the same limit.
 //   - Small metadata records of a file system may use three quarters of the reserve.
 //   - Small records that a deletion needs may use seven eighths of the reserve.
-//   - Revocations may use a further thirty-second. Any user can write tombstones, so deletions must not get that part.
+//   - Revocations may use a further thirty-second. Deletions must not use that part, because any user could fill it
+//     with tombstones.
 //   - Items that set [commit.Item.Reserved] have no limit here. They write almost nothing or, like compaction,
 //     check the free space themselves.
 //
@@ -66,7 +67,7 @@ func shrinks(s *wire.Store) bool {
 func helpsDeleting(s *wire.Store) bool {
 	r, effect := &s.Record, s.Effect()
 	if r.Name.Bucket == reserved.Bucket && strings.HasPrefix(r.Name.Key, reserved.Witnesses) && s.Access == wire.AccessCopy {
-		return true // The removal of a user or a setting must raise its witness first.
+		return true // Removing a user or a setting must first raise the version of its witness object.
 	}
 	if r.Name.Bucket == reserved.Bucket && strings.HasPrefix(r.Name.Key, reserved.Logouts) {
 		return true // Any user can log out repeatedly, so a logout ranks with deletions instead of revocations.

@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
-// complianceDates holds, for each bucket of lock records, the latest end of a compliance retention that the
-// backend has stored since it was opened.
+// complianceDates holds the latest end date of compliance retention for each bucket of lock records. It covers only the
+// records that the backend has stored since it was opened.
 type complianceDates struct {
 	mu    sync.Mutex
 	until map[string]time.Time
@@ -47,8 +47,9 @@ func (d *complianceDates) raise(bucket string, date time.Time) {
 	}
 }
 
-// RecentCompliance returns the latest end of the compliance retentions that the backend has stored for a
-// bucket's versions since it was opened. It covers the locks that an earlier scan of the backend has missed.
+// RecentCompliance returns the latest end date of compliance retention for a bucket's versions. It considers only the
+// locks that the backend has stored since it was opened. These include the locks that an earlier scan of the backend
+// has missed.
 func (b *Backend) RecentCompliance(bucket string) time.Time {
 	b.compliance.mu.Lock()
 	defer b.compliance.mu.Unlock()

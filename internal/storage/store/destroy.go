@@ -34,7 +34,8 @@ type Garbage struct {
 	manifests  *history.ManifestTracker
 	listings   *manifestListings
 	destroyed  *destroyed.List
-	// settled is the end of the log at which a [LeftoverScan] has last found nothing to do. Only the collector's sweep uses it.
+	// settled is where the log ended when a [LeftoverScan] last found nothing to do. Only the collector's sweep uses
+	// it.
 	settled segment.Pos
 	// leftoverBytes is the size of the tombstones, emptied chunks and erasures that the last scan has counted, less those that were
 	// destroyed since. The value can be negative, because the scan has not counted the newer records.
@@ -99,8 +100,9 @@ func (g *Garbage) rangeToRaise(ids []foci.ID) (from, to uint64) {
 	return from, to
 }
 
-// raiseAbove raises the watermark of some objects to the given version, before their records with the given versions are
-// destroyed. The watermark's origin tells the change feed which readers have missed those records.
+// raiseAbove raises the watermark of some objects to the given version, before their records with the given versions
+// are destroyed. The change feed uses the Origin of the watermark's record to detect readers that have missed the
+// destroyed records.
 func (g *Garbage) raiseAbove(ids []foci.ID, versions []foci.Version, watermark foci.Version) error {
 	arrival, err := changelog.LatestArrival(g.reader, ids, versions)
 	if err != nil {
@@ -150,7 +152,7 @@ func (g *Garbage) commitDestruction(items []commit.Item, ended <-chan error) (er
 	if len(listed) > 0 {
 		listErr = g.withCompactor(func() error { return g.destroyed.Add(listed, g.compaction.Manifest()) })
 	}
-	if listErr != nil { // The tombstones that need no entries can still free a full disk.
+	if listErr != nil { // Still destroy the tombstones that need no entries, which may free space on a full disk.
 		listErr = foci.Errorf(foci.ReadOnly, "list the destroyed records: %w", listErr)
 		items = slices.DeleteFunc(items, func(it commit.Item) bool { return len(it.Listed) > 0 })
 	}
@@ -210,7 +212,7 @@ func (g *Garbage) destroyItem(id *foci.ID, v foci.Version, gone *bool, ended cha
 		hasOriginal = slices.ContainsFunc(it.Listed, func(e destroyed.Entry) bool { return g.compaction.Originals().MayBeCopiedTo(e.Segment()) })
 		return err
 	})
-	if err != nil || hasOriginal { // The entries would not name the original, which stays if its compaction is abandoned.
+	if err != nil || hasOriginal { // The entries would name only the copy, but an abandoned compaction leaves the original in the log.
 		return nil, err
 	}
 	return &it, nil

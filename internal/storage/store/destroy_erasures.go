@@ -88,7 +88,8 @@ func (g *Garbage) eachSpent(all []wire.Tombstone, yield func(i int, n foci.Name,
 					return err
 				}
 			}
-			// The list of destroyed records would not name the original of a copy, which stays if its compaction is abandoned.
+			// Skip an erasure that may be a compaction copy. The list of destroyed records would name only the copy,
+			// but an abandoned compaction leaves the original in the log.
 			if at, ok := e.spent[all[i].Version]; ok && !g.compaction.Originals().MayBeCopiedTo(at.Loc.Segment) {
 				yield(i, e.name, at)
 			}
@@ -97,7 +98,8 @@ func (g *Garbage) eachSpent(all []wire.Tombstone, yield func(i int, n foci.Name,
 	})
 }
 
-// SpentErasures reports for each version ID whether the backend has its erasure, and no record that needs the erasure.
+// SpentErasures reports for each version ID whether its erasure is spent: the backend has the erasure, but has no
+// record that needs the erasure.
 //
 // Kinds of errors: NotReady, Corrupt (damaged index), Closed.
 func (g *Garbage) SpentErasures(all []wire.Tombstone) ([]bool, error) {
@@ -108,8 +110,9 @@ func (g *Garbage) SpentErasures(all []wire.Tombstone) ([]bool, error) {
 	})
 }
 
-// DestroyErasures destroys the erasures that are spent, and reports which are gone. It raises the watermark before it checks, because
-// the backend then stores nothing more about the erased versions; see [versionset.AdmitLate].
+// DestroyErasures destroys the erasures that are spent, and reports which are gone. It raises the watermark before it
+// checks which erasures are spent, so that the backend accepts no further records about the erased versions; see
+// [versionset.AdmitLate].
 //
 // Kinds of errors: Busy, ReadOnly, NotReady, Corrupt (damaged index), Closed.
 func (g *Garbage) DestroyErasures(all []wire.Tombstone) (gone []bool, err error) {
@@ -152,8 +155,8 @@ func dropItem(id foci.ID, n foci.Name, at *index.Placed, gone *bool, ended chan<
 	}
 }
 
-// ForgetErasure destroys an erasure that the other replicas have already destroyed. The backend then looks like a replica that
-// has missed the erased versions, because it first destroys their remaining records.
+// ForgetErasure destroys an erasure that the other replicas have already destroyed. It first destroys the remaining
+// records of the erased versions, so the backend then looks like a replica that never received those versions.
 //
 // Kinds of errors: Busy (try again), ReadOnly, NotReady, Corrupt (damaged index), Closed.
 func (g *Garbage) ForgetErasure(n foci.Name, e record.Erasure) error {

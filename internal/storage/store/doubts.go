@@ -6,8 +6,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// ClearDoubt durably ends the doubt of an object whose content was confirmed in place. The transfers argument is the
-// result of [promises.Store.Transfers] from before the confirmation.
+// ClearDoubt durably clears the in-doubt flag of an object whose content was confirmed in place. The transfers argument
+// is the result of [promises.Store.Transfers] from before the confirmation.
 //
 // Kinds of errors: Busy, Conflict (the doubt also covers another object), ReadOnly, and those of Query.
 func (b *Backend) ClearDoubt(id foci.ID, transfers uint64) error {

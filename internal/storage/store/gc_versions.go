@@ -42,7 +42,7 @@ func (g *Garbage) LacksVersions(all []wire.Tombstone, refuse bool) ([]bool, erro
 
 // hasVersion reports whether a version is listed, is current, or may be a version whose Keep fact the backend has missed.
 func (g *Garbage) hasVersion(prefix foci.ID, v foci.Version) (has bool, err error) {
-	row, err := g.reader.Index().SetRow(&prefix, v) // The keys of the index have less than half of an ID.
+	row, err := g.reader.Index().SetRow(&prefix, v) // The first half of the ID is enough, because index keys hold an even shorter prefix.
 	if err != nil || row != (versionset.Row{}) {
 		return !row.Erased, err
 	}

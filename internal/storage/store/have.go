@@ -6,7 +6,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Have reports whether the backend has a version of an object in a form that satisfies the form sent; see
+// Have reports whether the backend has a version of an object, in a stored form that satisfies the argument sent; see
 // [record.Shard.Satisfies].
 //
 // Kinds of errors: NotReady, Corrupt, Closed.

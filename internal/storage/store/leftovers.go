@@ -20,10 +20,12 @@ import (
 )
 
 const (
-	// LeftoverStep is the number of objects with leftover records at which a step of a [LeftoverScan] ends. Each may cost a seek.
+	// LeftoverStep limits the objects with leftover records in one step of a [LeftoverScan]. Each such object may cost
+	// a seek.
 	LeftoverStep = 256
-	// spareErasures is the number of erasures that an object may have besides one for each version. The versions' headers need
-	// about that many erasures, so a scan that read those headers would find nothing to destroy.
+	// spareErasures is a margin: the scan skips an object that has at most one erasure per version plus spareErasures
+	// more. The headers of the versions need about that many erasures, so reading those headers would find nothing to
+	// destroy.
 	spareErasures = 2
 	erasureBytes  = 128 // erasureBytes is the size of an erasure in the log, with a name of 40 bytes.
 	maxAgedBytes  = 1 << 10
@@ -66,8 +68,8 @@ type LeftoverScan struct {
 }
 
 // BeginLeftovers begins a scan for the leftover records that are at least as old as the grace period. The upload of an
-// emptied chunk must also be older than uploadAge. The result is nil if the last scan began less than a grace period ago, or
-// if nothing has changed since a scan that left no work.
+// emptied chunk must also be older than uploadAge. The result is nil if the last scan began less than a grace period
+// ago, or if nothing has changed since a scan whose leftovers were all handled.
 func (g *Garbage) BeginLeftovers(grace, uploadAge time.Duration) *LeftoverScan {
 	end, ok := g.dir.VisibleEnd()
 	if !ok {
@@ -99,18 +101,20 @@ func (g *Garbage) agedPath() string { return g.opts.FS.PathJoin(g.opts.Dir, data
 // Done reports whether the scan is complete.
 func (s *LeftoverScan) Done() bool { return s.done }
 
-// Finish asks for the compaction of the segments for which many rows wait. isComplete reports that the caller has left no work.
+// Finish requests the compaction of the segments whose compaction would free many index rows. isComplete reports that
+// the caller has handled all leftovers that the scan found.
 func (s *LeftoverScan) Finish(isComplete bool) {
 	g := s.garbage
 	for _, number := range g.compaction.Originals().Segments() {
 		s.note(number, compaction.Waiting{Held: s.destroyable})
 	}
-	// The records of the last grace period may have made leftovers on other backends, such as the lock record of an erased version.
+	// The records of the last grace period may have created leftovers on other backends, such as the lock record of an
+	// erased version.
 	if isComplete && !s.isPending && s.aged == s.next.End {
 		g.settled = s.next.End
 	}
 	s.next.Bytes = uint64(max(0, g.leftoverBytes.Add(int64(s.next.Bytes)-s.countBefore)))
-	_ = g.withCompactor(func() error { // Without a new note, the newer records only wait longer.
+	_ = g.withCompactor(func() error { // If this write fails, the newer records are merely collected later.
 		return vfs.WriteFile(g.opts.FS, g.agedPath(), jsonsum.Encode(&s.next))
 	})
 	g.compaction.Tidy(s.waiting)

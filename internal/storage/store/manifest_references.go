@@ -137,7 +137,7 @@ func (g *Garbage) hasExpired(id *foci.ID, v foci.Version) bool {
 
 // manifestsOf returns the versions of an object's manifest records that reference an upload, kept or not.
 func (g *Garbage) manifestsOf(id *foci.ID, upload foci.UploadID) (versions []foci.Version, err error) {
-	writes, now := g.manifests.Writes(id), g.opts.Now() // before the scan, so that a later manifest record outdates the listing
+	writes, now := g.manifests.Writes(id), g.opts.Now() // read before the scan, so that a later manifest record invalidates the listing
 	if l := g.listings.get(id, writes, now); l != nil {
 		return l.find(upload), nil
 	}
@@ -190,7 +190,7 @@ func (g *Garbage) eachRecord(id *foci.ID, yield func(index.Placed) bool) error {
 }
 
 const (
-	minListed   = 64          // number of records and manifests from which an object's listing is cached
+	minListed   = 64          // least number of records and manifests for which an object's listing is cached
 	maxListed   = 1 << 20     // limit on the manifests of all cached listings; 32 MiB
 	maxListings = 16          // limit on the cached listings
 	listingIdle = time.Minute // time after which an unused listing is dropped

@@ -80,8 +80,8 @@ type Options struct {
 	Index IndexPlace
 	// Progress, if not nil, receives the progress of the slow steps of Open. It must not block.
 	Progress func(step OpenStep, done, total int64)
-	// Closing Cancel makes the slow steps of Open fail with Closed. Cancel may be nil. The next Open resumes a canceled
-	// replay.
+	// Cancel is a channel that may be nil. Closing the channel makes the slow steps of Open fail with Closed. The next
+	// Open resumes a canceled replay.
 	Cancel <-chan struct{}
 
 	Logger *slog.Logger // nil: slog.Default
@@ -179,7 +179,7 @@ func (o *Options) fillDependencies() {
 // device returns the scheduler of the directory's device. The directory must exist.
 func (o *Options) device() *pace.Device {
 	id, err := vfs.DiskID(o.FS, o.Dir)
-	if o.Devices == nil || err != nil { // An unknown device is scheduled by itself.
+	if o.Devices == nil || err != nil { // An unknown device gets its own scheduler.
 		return pace.NewDevice()
 	}
 	return o.Devices.Get(id)

@@ -28,8 +28,8 @@ func (g *Integrity) Repairable() (known []damage.Record, more bool) {
 	return known, over > 0
 }
 
-// Triage returns the need of a damaged record. It stops reporting the damage if the record is [reads.Absent] or [reads.Expired].
-// A record counts as absent if the index refers to another copy of it.
+// Triage returns the Need of a damaged record. It stops reporting the damage if the record is [reads.Absent] or
+// [reads.Expired]. A record counts as absent if the index refers to another copy of it.
 //
 // Kinds of errors: NotReady, Corrupt (damaged index), Closed.
 func (g *Integrity) Triage(bad *damage.Record) (reads.Need, error) {
@@ -118,7 +118,7 @@ func (g *Integrity) replace(r *record.Record, from segment.Loc) error {
 		return err
 	}
 	defer ciphertext.Free()
-	// A sweep may have been unable to read the record's bucket.
+	// Also correct the row's set number, because a sweep may have been unable to read the record's bucket.
 	send := func(it commit.Item) error { return g.queue.Put(it) }
 	return commit.All(send, commit.Item{Rec: rec, From: from}, commit.RenumberItem(r.ID, foci.Name{}, r.Name.Bucket))
 }
@@ -141,7 +141,7 @@ func (g *Integrity) findDamaged(r *record.Record) (at segment.Loc, err error) {
 		return at, err
 	}
 	file, err := g.reader.Files().Acquire(p.Loc.Segment)
-	if reader.ShowsDamage(err) && p.Loc.Segment < g.reader.Visible().Segment() { // A copy in the open segment would be unreadable too.
+	if reader.ShowsDamage(err) && p.Loc.Segment < g.reader.Visible().Segment() { // If the open segment cannot be opened, a copy written there would be unreadable too.
 		return p.Loc, nil
 	}
 	if err != nil {

@@ -23,7 +23,8 @@ type Placement interface {
 	Unaffected(set uint32) bool
 	// MayReceive reports whether the backend may hold new copies of a bucket that it does not retain.
 	MayReceive(bucket string) bool
-	// Moving returns the bucket that is changing its groups alone, or "".
+	// Moving returns the bucket that is moving to other groups if the change concerns only that bucket, and ""
+	// otherwise.
 	Moving() string
 }
 

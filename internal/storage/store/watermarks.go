@@ -37,9 +37,9 @@ func (w *WatermarkStore) Sum(tokenRanges []ring.TokenRange) (sum uint64) {
 	return sum
 }
 
-// RaiseRanges raises the watermark to v in those parts of the token ranges that have a lower
-// watermark. It also raises the gaps between those parts: a backend has many ranges, and raising
-// each separately would cost an fsync and a watermark range.
+// RaiseRanges raises the watermark to v in those parts of the token ranges that have a lower watermark. It also raises
+// the watermark in the gaps between those parts. A backend has many token ranges, and raising them separately would
+// cost one fsync and one watermark range for each.
 func (w *WatermarkStore) RaiseRanges(tokenRanges []ring.TokenRange, v foci.Version) error {
 	below := w.visible.Watermarks().Below(tokenRanges, v)
 	if len(below) == 0 {

@@ -66,8 +66,8 @@ func (s *Summarizer) checkHeader(number uint64) {
 	}
 }
 
-// CheckSize lists the missing end of a segment that is shorter than its sealed length, and asks for the repair. A missing file
-// counts as empty. CheckSize may be called before Start.
+// CheckSize checks whether a segment is shorter than its sealed length. If so, it adds the missing part to the damage
+// list and requests a repair. A missing file counts as empty. CheckSize may be called before Start.
 func (s *Summarizer) CheckSize(m *segment.Manifest, number uint64) {
 	size, err := s.opts.Files.Size(number)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -89,7 +89,7 @@ func (s *Summarizer) CheckSize(m *segment.Manifest, number uint64) {
 func (s *Summarizer) checkSummary(number uint64) {
 	file, err := s.opts.Files.Acquire(number)
 	if err != nil {
-		return // The segment has been removed, or the scrub reports it.
+		return // The segment has been removed, or the scrub will report the damage.
 	}
 	defer file.Done()
 	if err := file.CheckSummary(); err != nil {

@@ -1,5 +1,5 @@
-// Package summarizer writes the summaries of a backend's sealed segments, and checks the segments that a start has not opened.
-// Package segment defines the summaries.
+// Package summarizer writes the summaries of a backend's sealed segments, and checks the segments that were not opened
+// at startup. Package segment defines the summaries.
 //
 // The summary of a new segment comes from the headers that the committer has passed to [Summarizer.Written]. The summarizer
 // reads the headers of any other segment from the log, in the turns of the device's scheduler.

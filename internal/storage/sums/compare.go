@@ -43,9 +43,9 @@ type leafPart struct {
 
 // partSum returns the sum of the objects in a part of a leaf.
 //
-// The leaves divide the whole ring, so a leaf holds more objects in a larger cluster, and reading a
-// part from the index is expensive. That read can usually be skipped: a part usually ends where the
-// backend's own token range ends, so the rest of the leaf is empty, and the part has the leaf's sum.
+// The leaves divide the whole ring, so a leaf holds more objects in a larger cluster, and reading a part from the index
+// is expensive. partSum can usually skip that read. A part usually ends where the backend's own token range ends. The
+// rest of the leaf is then empty, so the part's sum equals the leaf's sum.
 //
 // If the last objects in the rest of the leaf are dropped concurrently, the result still includes
 // them. Like a concurrent write, that can make equal replicas look different, but not the reverse.

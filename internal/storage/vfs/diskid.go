@@ -13,7 +13,7 @@ var machineID = sync.OnceValue(func() string {
 	if id, err := os.ReadFile("/proc/sys/kernel/random/boot_id"); err == nil {
 		return string(id)
 	}
-	name, _ := os.Hostname() // Without a name, different disks may seem to be the same, which underestimates the space.
+	name, _ := os.Hostname() // Without a name, the disks of different machines may get the same ID, and their space is underestimated.
 	return name
 })
 

@@ -20,8 +20,9 @@ var ErrDisplaced = errors.New("the directory was unmounted, moved or deleted")
 
 var errReleased = errors.New("the directory has been closed")
 
-// Pin is a file system that binds the paths in one directory to that directory, whatever happens to the directory's own
-// path. If the disk is unmounted lazily, new files therefore still go to the disk, and not into the empty mount point.
+// Pin is a file system that binds all paths below one directory to that directory, even if the directory's path later
+// leads elsewhere. If the disk is unmounted lazily, new files therefore still go to the disk, and not into the empty
+// mount point.
 //
 // On Linux, a Pin keeps the directory open and resolves paths through /proc/self/fd. Elsewhere it checks the path before
 // each call, which leaves a short race. A Pin binds only the paths of [OS]. On any file system, it reports the device's

@@ -78,7 +78,7 @@ func (p *Pin) CheckWritable() (err error) {
 // withHandle calls f if the Pin has an open directory.
 func (p *Pin) withHandle(f func(*anchor)) {
 	if a := p.anchor.Load(); a != nil && a.handle != nil {
-		_ = a.use(func() error { // After a release, the caller's result stays unknown.
+		_ = a.use(func() error { // After Pin.Release, f is not called, so the caller keeps its default result.
 			f(a)
 			return nil
 		})

@@ -16,11 +16,11 @@ const sharedBits = 0o077
 // directory itself if it can, and otherwise to each entry of the directory. It does not recurse, so its cost does not grow
 // with the tree.
 //
-// These directories stay open:
+// These directories stay accessible to other users:
 //   - A directory of another user, such as a mount point that root owns.
 //   - A sticky directory, which is meant to be shared.
-//   - A setgid directory, but only to its group. Kubernetes marks the volumes of a pod's fsGroup in that way. If the group
-//     lost its access, the kubelet would open every file to the group at each start.
+//   - A setgid directory, but only to its group. Kubernetes marks the volumes of a pod's fsGroup in that way. If the
+//     group lost its access, the kubelet would give the group access to every file at each start.
 func MakeDirPrivate(fsys FS, dir string) error {
 	if pebblevfs.Root(fsys) != OS() {
 		return nil
@@ -47,7 +47,8 @@ func MakeDirPrivate(fsys FS, dir string) error {
 	return err
 }
 
-// withdraw removes permission bits from a file, unless the file is sticky or foreign. It returns the resulting mode.
+// withdraw removes permission bits from a file, unless the file is sticky or belongs to another user. It returns the
+// resulting mode.
 func withdraw(path string, info fs.FileInfo, bits fs.FileMode) (fs.FileMode, error) {
 	mode := info.Mode()
 	if mode&bits == 0 || mode&fs.ModeSticky != 0 || !isOwn(info) {
