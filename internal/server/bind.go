@@ -25,15 +25,15 @@ const (
 )
 
 // exactNetwork opens listeners that stay within the family of their address. Package net would also accept IPv6 at
-// 0.0.0.0, which exposes a machine that is behind NAT only for IPv4.
+// 0.0.0.0, which would expose a machine whose NAT covers only IPv4.
 type exactNetwork struct {
 	network.Network
 	// hosts, unless it is empty, replaces the empty host of an address such as :9000.
 	hosts []string
 }
 
-// hostsOf returns loopback and the hosts at which the node listens for its peers. It returns nil unless the listeners must
-// follow those addresses, and one of them is beyond loopback.
+// hostsOf returns loopback and the hosts at which the node listens for its peers. It returns nil unless
+// c.FollowsAddresses is set and one of those hosts is not a loopback address.
 func hostsOf(c *settings.Node) (hosts []string) {
 	for _, a := range c.Addresses {
 		bind, _ := route.ParseBind(a.Addr, a.Listen) // The settings have been validated.
@@ -45,7 +45,7 @@ func hostsOf(c *settings.Node) (hosts []string) {
 		return nil
 	}
 	hosts = append(hosts, ipv4Loopback)
-	return slices.DeleteFunc(slices.Clone(hosts), func(host string) bool { // A wildcard takes the port at all addresses of its family.
+	return slices.DeleteFunc(slices.Clone(hosts), func(host string) bool { // A wildcard already binds the port on all addresses of its family.
 		wildcard := map[string]string{"tcp4": "0.0.0.0", "tcp6": "::"}[familyOf(host)]
 		return host != wildcard && slices.Contains(hosts, wildcard)
 	})
@@ -96,7 +96,7 @@ func (n exactNetwork) Listen(ctx context.Context, _, addr string) (net.Listener,
 		case err == nil:
 			bound = append(bound, l)
 			_, port, _ = net.SplitHostPort(l.Addr().String()) // The first listener resolves port 0.
-		case interfaces.Lacks(err) && host != ipv4Loopback: // A node with several networks starts while one is down.
+		case interfaces.Lacks(err) && host != ipv4Loopback: // A node with several networks must start even if one of them is down.
 			missing = append(missing, host)
 		default:
 			for _, l := range bound {

@@ -10,13 +10,14 @@
 //  4. Wait until a prepared node is in the layout, and until its declared users and buckets exist.
 //  5. Start the background tasks, store the choice of HTTPS and the authority for S3 in the layout, and open the gateway.
 //
-// The package prints nothing except the log, and leaves the process to its caller: signals, the memory limit and systemd.
+// The package prints nothing except the log, and leaves the process-wide concerns to its caller: signals, the memory
+// limit and systemd.
 //
 // # Goroutines
 //
 // Each background task has a goroutine, and so has each address of a listener with several addresses. [Server.Close]
-// waits for them. Two more goroutines reload the settings and
-// rehearse a restart. Close does not wait for those two, because they read the operator's files, which can block.
+// waits for them. Two more goroutines reload the settings and check whether a restart would succeed. Close does not
+// wait for those two, because they read the operator's files, which can block.
 //
 // # Locks
 //

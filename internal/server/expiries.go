@@ -40,8 +40,9 @@ func (e *expiries) Served() []report.Expiry {
 	return append(e.s3.Load().describe(report.ExpiringS3Certificate), e.console.Load().describe(report.ExpiringConsoleCertificate)...)
 }
 
-// describe returns the chain's expiries. A self-signed certificate counts as manual until the running node sees a renewal.
-// So does an issuer that expires before the leaf, because the leaf's renewal may come too late.
+// describe returns the chain's expiries. A self-signed certificate counts as manually renewed until the running node
+// sees a renewal. An issuer that expires before the leaf also counts as manually renewed, because the leaf's renewal
+// may come too late.
 func (s *servedCertificate) describe(what string) []report.Expiry {
 	if s == nil {
 		return nil

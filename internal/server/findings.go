@@ -20,7 +20,7 @@ func (m *instrumentedNode) Findings(ctx context.Context) (map[string]int, error)
 	}
 	o, err := checkup.Observe(ctx, client.Hosted(m.Peer()), checkup.Options{Wait: findingsWait})
 	if err != nil {
-		return map[string]int{"unchecked": 1}, nil // Without a value, no alert would report the failure.
+		return map[string]int{"unchecked": 1}, nil // Without a metric value, no alert would report the failed check.
 	}
 	d := o.Diagnose()
 	counts := map[string]int{string(doctor.Outage): 0, "unchecked": len(d.Skipped)}

@@ -52,7 +52,7 @@ type gatewayTLS struct {
 	restoredFile string
 
 	// Only one goroutine at a time uses the fields below.
-	isChoiceStored bool      // isChoiceStored keeps two nodes with opposite settings from changing the layout forever.
+	isChoiceStored bool      // isChoiceStored keeps two nodes with opposite settings from endlessly overwriting each other's choice in the layout.
 	pruned         time.Time // pruned is when the node last asked the other nodes for their cluster keys.
 }
 
@@ -157,7 +157,7 @@ func (g *gatewayTLS) takeRestored(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := vfs.OS().Remove(g.restoredFile); !errors.Is(err, fs.ErrNotExist) { // The nodes of foci up share the file.
+	if err := vfs.OS().Remove(g.restoredFile); !errors.Is(err, fs.ErrNotExist) { // The nodes of foci up share the file, so another node may have removed it.
 		return err
 	}
 	return nil
@@ -224,9 +224,9 @@ func (g *gatewayTLS) next(stored layout.Gateways, sealing []hpke.PrivateKey, ret
 	return next, err
 }
 
-// retiredKeys returns a predicate that selects the retired copies of the authority's key. A copy is retired if no responding
-// node has its cluster key. A key that only this node lacks is not retired, because nodes in neighboring steps of a rotation
-// would then change the layout forever.
+// retiredKeys returns a predicate that selects the retired copies of the authority's key. A copy is retired if no
+// responding node has its cluster key. A key that only this node lacks is not retired, because nodes in neighboring
+// steps of a rotation would then keep undoing each other's layout changes.
 func (g *gatewayTLS) retiredKeys(ctx context.Context, a *layout.Authority, sealing []hpke.PrivateKey) func(layout.AuthorityKey) bool {
 	foreign := map[string]bool{}
 	isRetired := func(k layout.AuthorityKey) bool { return foreign[string(k.For)] }

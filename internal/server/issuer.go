@@ -33,8 +33,8 @@ var errNoAuthority = foci.Errorf(foci.NotReady, "the cluster has no authority fo
 // issuer issues the certificates of a gateway during the TLS handshakes, so a renewal or a new address needs neither a
 // file nor a quorum.
 //
-// A certificate has only the name that the client has asked for. A client whose copy of the authority predates another
-// name of the gateway would refuse a certificate with all names.
+// A certificate has only the name that the client has asked for. A client would refuse a certificate with all of the
+// gateway's names if its copy of the authority's certificate is too old to permit one of them.
 type issuer struct {
 	host hostenv.Host
 	keys *auth.Keys
@@ -44,7 +44,7 @@ type issuer struct {
 	bound []string
 
 	mu        sync.Mutex
-	stored    *layout.Authority           // stored is the source of authority; guarded by mu.
+	stored    *layout.Authority           // stored is the stored form from which the field authority was opened; guarded by mu.
 	authority *s3ca.Authority             // guarded by mu
 	issued    map[string]*tls.Certificate // issued is indexed by an entry of domains or by a local address; guarded by mu.
 }

@@ -133,7 +133,7 @@ func (f *listeners) open(c *settings.Node, fallbackS3Addr string, served *node.N
 	if f.stopTasks, err = startTasks(c, f.host.Files(), served, log); err != nil {
 		return errors.Join(err, f.Close())
 	}
-	if prepare != nil { // The node has just used the keepers, and its start prints the file that clients must trust.
+	if prepare != nil { // Wait longer: the keepers have just responded, and the start prints the file that clients must trust.
 		f.stopTLS = f.tls.start(10 * gatewayWait)
 	} else {
 		f.stopTLS = f.tls.start(gatewayWait)
@@ -276,7 +276,7 @@ func (f *listeners) serveS3(c *settings.Node, n *instrumentedNode, log *slog.Log
 			return nil, err
 		}
 		current = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return f.certificate.Load(), nil }
-	case g.isAutomatic: // The choice of plain HTTP locks out no client that already uses HTTPS.
+	case g.isAutomatic: // Offer HTTPS even if plain HTTP was chosen, so that existing HTTPS clients keep working.
 		current = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 			return g.issuer.certificate(g.stored().Authority, hello)
 		}

@@ -18,8 +18,8 @@ import (
 // restartCheckInterval is the time between two reads of the files that a start needs.
 const restartCheckInterval = 5 * time.Second
 
-// watchRestart periodically checks whether the node could start again, until the server stops. A bad edit usually reaches
-// all nodes, and has no effect until a power cut or an upgrade restarts them.
+// watchRestart periodically checks whether the node could start again, until the server stops. A bad edit of a
+// configuration file usually reaches all nodes, and goes unnoticed until a power cut or an upgrade restarts them.
 func (s *Server) watchRestart() {
 	c, n := &s.settings, s.node
 	if slices.ContainsFunc([]string{s.cfg.File, c.MetricsToken, c.S3.Cert, c.S3.Key, c.Console.Cert, c.Console.Key}, isStream) {

@@ -68,7 +68,7 @@ func (s *Server) prepareDisks(ctx context.Context, given settings.Node) (err err
 	if given.Dir == "" {
 		given.Dir, err = container.DefaultDir(s.cfg.Host)
 	}
-	if err == nil && given.S3.Cert != "" { // A mistyped path must not leave a new cluster or a used secret behind.
+	if err == nil && given.S3.Cert != "" { // Check early, so that a mistyped path fails before the start creates a cluster or uses up a secret.
 		err = checkKeyPair(given.S3.Cert, given.S3.Key)
 	}
 	if err != nil {

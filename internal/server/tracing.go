@@ -30,7 +30,7 @@ type instrumentedNode struct {
 	// listening is set once all listeners are open.
 	listening atomic.Bool
 	throttled throttleCounts
-	// rates holds the allowances that the gateway and the console share.
+	// rates holds the rate limiters that the gateway and the console share.
 	rates *limit.Rates
 	// traffic counts the requests of the gateway, and the transfers of the console.
 	traffic *traffic.Counters

@@ -171,8 +171,8 @@ func shown(v reflect.Value) string {
 	return oneLine(encode(v))
 }
 
-// withChanges returns a copy of present in which each field that differs between from and to has the value from to. A
-// step therefore keeps another administrator's concurrent changes to the other fields.
+// withChanges applies the differences between the arguments from and to to a copy of present, field by field. A step
+// therefore keeps another administrator's concurrent changes to the other fields.
 func withChanges[T any](present, from, to T) T {
 	before, after := fieldsOf(reflect.ValueOf(from)), fieldsOf(reflect.ValueOf(to))
 	for i, f := range fieldsOf(reflect.ValueOf(&present).Elem()) {

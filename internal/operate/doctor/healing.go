@@ -29,9 +29,9 @@ func stepsOf(w *manage.HealingWait) (steps remedy.Steps) {
 	return steps
 }
 
-// Healing returns a finding for each wait that needs an operator. A wait is a reason why healing cannot proceed yet.
-// Waits with the same cluster-wide cause share a finding. The waits do not matter while the keepers have no leader,
-// which [Health] reports.
+// Healing returns a finding for each wait that needs an operator. A wait is a problem on which healing does not act at
+// the moment. Waits with the same cluster-wide cause share a finding. The waits do not matter while the keepers have no
+// leader, which [Health] reports.
 func Healing(s *manage.HealingStatus, nodes []inspect.NodeStatus) (found []Finding) {
 	if s.Decider == "" {
 		return nil

@@ -94,8 +94,8 @@ func (f *Finding) absorbs(other *Finding, l *layout.Snapshot, p layout.Placement
 	return true
 }
 
-// openChoice returns the finding for a trade-off that the operator has to decide: a benefit that would cost usable
-// space. It returns nil if t is nil.
+// openChoice returns the finding for a trade-off that the operator has to decide: a higher tolerance that would cost
+// usable space. It returns nil if t is nil.
 func openChoice(t *capacity.Trade) *Finding {
 	if t == nil {
 		return nil

@@ -20,7 +20,7 @@ const (
 	Sound        Condition = "ok"
 	Acknowledged Condition = "known"   // The backup is damaged, and an operator has acknowledged the damage.
 	Broken       Condition = "damaged" // The backup needs a file that is missing or damaged.
-	Expired      Condition = "expired" // The backup was Broken when the retention removed it.
+	Expired      Condition = "expired" // The backup was in the condition Broken when the retention removed it.
 	Vanished     Condition = "missing" // The backup is gone, although neither the retention nor a command has removed it.
 )
 
@@ -32,7 +32,7 @@ func (v Inventory) With(c Condition) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(v)), func(id string) bool { return v[id] != c })
 }
 
-// Acknowledge ends the report of all present losses.
+// Acknowledge stops the reporting of all current losses.
 func (v Inventory) Acknowledge() {
 	for id, c := range v {
 		switch c {

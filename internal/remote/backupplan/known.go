@@ -24,8 +24,9 @@ const (
 	maxManualInventory = 100
 )
 
-// Known lists the repositories to which the cluster has been backed up, with the most recently used one last. The cluster
-// stores this list, because the mount point of a missing disk looks like a place for a new repository.
+// Known lists the repositories to which the cluster has been backed up, with the most recently used one last. The
+// cluster stores this list, because the empty mount point of a missing disk would otherwise be mistaken for the
+// location of a new repository.
 type Known []Repository
 
 // Repository is an item of [Known].
@@ -91,7 +92,7 @@ func (k Known) last(matches func(*Repository) bool) *Repository {
 	return nil
 }
 
-// With returns the list after a run in the repository r. If r.Manual is nil, the item keeps its manual backups.
+// With returns the list as updated by a run in the repository r. If r.Manual is nil, the item keeps its manual backups.
 func (k Known) With(r Repository) Known {
 	if old := k.Find(&r); old != nil && r.Manual == nil {
 		r.Manual = old.Manual
@@ -100,7 +101,7 @@ func (k Known) With(r Repository) Known {
 	for _, o := range k {
 		isReplaced := o.Location == r.Location && (o.Host == r.Host || !r.Local)
 		if r.Manual != nil && o.Manual != nil && !isReplaced {
-			// A repository that has the other item's newest backup is the same repository, under another host name.
+			// If r has the newest backup of o, both are the same repository under different host names.
 			_, isSame := r.Manual.Inventory[o.Manual.Backup]
 			isReplaced = isSame && o.Location == r.Location
 			if o.Name() == r.Name() {

@@ -9,12 +9,12 @@ import (
 )
 
 const (
-	// minDay is the minimum time between two items of [Manual.Days]. A cron line that runs only during office hours then
-	// looks like a daily one, and is not late at night.
+	// minDay is the minimum time between two items of [Manual.Days]. A cron line that runs only during office hours
+	// then looks like a daily one, so its backups are not reported as late during the night.
 	minDay = 20 * time.Hour
 	// maxDays covers a week, so that the longest pause includes a weekend.
 	maxDays = 9
-	// minRegular is the number of similar pauses that show that a timer starts the runs.
+	// minRegular is how many similar pauses it takes to conclude that a timer starts the runs.
 	minRegular = 3
 	// attemptReported is how long the status shows a single failure to create a repository, which may have been a typing error.
 	attemptReported = 8 * 24 * time.Hour

@@ -1,6 +1,6 @@
 // Package backupplan defines the stored settings and results of a backup schedule, and decides whether a schedule needs
 // attention. A schedule is a job of the kind [job.Backup], which package jobs/backups runs. [Known] lists the
-// repositories of the schedules and of the manual backups, with the results of the latter.
+// repositories of the schedules and of the manual backups, and holds the results of the manual backups.
 //
 // A [Report] is computed from the job's saved state and the reader's clock, so a backup becomes late even if no node runs
 // the job. The package has no state, goroutines or locks.
@@ -52,8 +52,8 @@ type Spec struct {
 	Parallel int `json:"parallel,omitempty"`
 }
 
-// SpecOf returns the settings of a schedule. It refuses unknown settings, because ignoring a later release's rule of
-// retention would remove backups that the rule keeps.
+// SpecOf returns the settings of a schedule. It refuses unknown settings, because ignoring a retention rule from a
+// later release would remove backups that the rule keeps.
 func SpecOf(j *job.Job) (Spec, error) {
 	var s Spec
 	if j.Kind != job.Backup {
@@ -125,8 +125,8 @@ type Memo struct {
 	Error string `json:"error,omitempty"`
 }
 
-// MemoOf is like [ParseMemo], and applies the job's acknowledgment. An acknowledgment names the time of a loss, so that it
-// never covers a later loss, whatever the clocks say.
+// MemoOf is like [ParseMemo], and applies the job's acknowledgment. An acknowledgment identifies its loss by the exact
+// time at which the loss was found. It therefore never covers a later loss, even if the clocks are wrong.
 func MemoOf(j *job.Job, text json.RawMessage) Memo {
 	m := ParseMemo(text)
 	if m.DamageFound.Equal(j.Acknowledged) {

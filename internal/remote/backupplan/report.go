@@ -37,13 +37,14 @@ const (
 	minGrace = time.Minute
 	// maxSkew is how far a backup's time may be in the future. A later time would hide that backups have stopped.
 	maxSkew = 15 * time.Minute
-	// damageReported is how long damage is reported if the memo has no inventory. An operator cannot acknowledge such damage.
+	// damageReported is how long damage is reported if the memo has no inventory. The report must expire, because an
+	// operator cannot acknowledge such damage.
 	damageReported = 7 * 24 * time.Hour
 )
 
 // LateAfter returns the age at which the newest backup counts as late.
 func LateAfter(interval time.Duration) time.Duration {
-	return max(interval+max(interval/2, minGrace), interval) // The outer call guards against an overflow.
+	return max(interval+max(interval/2, minGrace), interval) // The outer max guards against an overflow.
 }
 
 // Report is the condition of a schedule, or of a series of manual backups, at one time. The JSON form is the output of the command line.

@@ -59,10 +59,10 @@ type Destination struct {
 	CA      string `json:"ca,omitempty"`
 	Subject string `json:"subject,omitempty"` // Subject is the NATS subject to which events are published.
 	Cluster string `json:"cluster,omitempty"` // Cluster is the expected name of a Foci cluster, or empty.
-	Stay    bool   `json:"stay,omitempty"`    // Stay connects only to the listed nodes of a Foci cluster.
+	Stay    bool   `json:"stay,omitempty"`    // Stay restricts the connections to the listed nodes of a Foci cluster.
 
-	Users   []string `json:"users,omitempty"`   // Users may use the destination although they are not administrators.
-	Buckets []string `json:"buckets,omitempty"` // Buckets may use the destination, whoever configures them.
+	Users   []string `json:"users,omitempty"`   // Users lists the users who may use the destination without being administrators.
+	Buckets []string `json:"buckets,omitempty"` // Buckets lists the buckets that may use the destination, whoever configures them.
 
 	// The store sets the remaining fields.
 
@@ -94,7 +94,7 @@ func (d *Destination) SecretSet() time.Time {
 	return d.sealed.Made
 }
 
-// binding returns the text, besides the name, for which the secret is sealed. The address must be complete.
+// binding returns the text to which the sealed secret is bound, in addition to the name. The address must be complete.
 func (d *Destination) binding(address string) string { return string(d.Kind) + " " + address }
 
 // Permit fails with Denied unless a user with the given rights may send a bucket's data or events to the

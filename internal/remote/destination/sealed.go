@@ -12,8 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/transport/network"
 )
 
-// Sealed is a destination whose secret can be decrypted with only the cluster key. A node can store its
-// JSON form, and open it while the cluster has no quorum.
+// Sealed is a destination whose secret needs nothing but the cluster key to be decrypted. A node can store its JSON
+// form, and open it while the cluster has no quorum.
 type Sealed struct {
 	Destination Destination `json:"definition"`
 	// Secret is the encrypted secret, or empty. GatewayKey has the encrypted copies of the key that opens it.
@@ -40,7 +40,7 @@ func (s *Store) Sealed(ctx context.Context, name string, kinds ...Kind) (*Sealed
 // withKeys adds the keys that open the secrets of a stored definition.
 func (s *Store) withKeys(ctx context.Context, d *Destination) (_ *Sealed, err error) {
 	sealed := &Sealed{Destination: *d}
-	if d.plainURL != "" { // Only the address keeps this URL in the JSON form.
+	if d.plainURL != "" { // plainURL is not encoded in JSON, so keep the URL in the address.
 		sealed.Destination.Address = d.plainURL
 	}
 	if sealed.Secret, sealed.GatewayKey, err = s.withKey(ctx, d.sealed); err != nil {

@@ -13,7 +13,7 @@ import (
 // the header and empty rows.
 func csvSecret(lines []string) (s Secret, found bool, err error) {
 	for i, line := range lines {
-		if strings.HasPrefix(line, "#") { // A comment in a credentials file may name both columns.
+		if strings.HasPrefix(line, "#") { // Skip comments. A comment in a credentials file may name both columns, and look like a header.
 			continue
 		}
 		for _, separator := range []rune{',', ';', '\t'} {

@@ -15,8 +15,8 @@ import (
 )
 
 // The path and the query of a webhook's URL are often the only secret of a chat service. A record therefore holds the
-// URL in sealed form, and its address ends in [HiddenPath] instead. The URL is sealed for that address, and the other
-// secret is sealed for the complete URL.
+// URL in sealed form, and its address ends in [HiddenPath] instead. The sealed URL is bound to that address, and the
+// destination's other secret is bound to the complete URL.
 
 // HiddenPath replaces the path and the query in a webhook's address.
 const HiddenPath = "/..."
@@ -37,7 +37,7 @@ func (d *Destination) HidesURL() bool {
 	return d.Kind == Webhook && strings.HasSuffix(d.Address, HiddenPath) && d.Address == d.ShownAddress()
 }
 
-// urlBinding returns the part of the definition, besides the name, for which a webhook's URL is sealed.
+// urlBinding returns the part of the definition to which a webhook's sealed URL is bound, in addition to the name.
 func (d *Destination) urlBinding() string { return "url " + d.ShownAddress() }
 
 // CheckURL fails with Invalid unless d has a complete URL with the given secret. If hasStored is true, a URL with d's scheme

@@ -26,9 +26,9 @@ func TargetOf(d *destination.Destination) string {
 	return fmt.Sprint(d.Name, " ", d.Kind, " ", d.Address)
 }
 
-// Arrived returns a time before which everything that a mirror's bucket holds has reached the destination, except for
-// the failing keys and the [Backlog]. It returns the zero time if the destination may lack data of any age, as it may during
-// a comparison.
+// Arrived returns a time such that everything older in a mirror's bucket has reached the destination, except for the
+// failing keys and the [Backlog]. It returns the zero time if the destination may lack data of any age, as it may
+// during a comparison.
 func (s *Status) Arrived() time.Time {
 	switch state := &s.State; {
 	case s.Job.Restored:
@@ -71,14 +71,14 @@ func (s Store) NoteArrivals(ctx context.Context, restored []byte, began time.Tim
 // arrivalsTimeout limits [Store.NoteArrivals]. The feed of a mirror that has been paused for long can take hours to read.
 const arrivalsTimeout = 30 * time.Second
 
-// arrivedInBackup returns a time before which every version in a backup has reached the mirror's destination. It returns
-// the zero time if it cannot prove such a time.
+// arrivedInBackup returns a time such that every older version in a backup has reached the mirror's destination. It
+// returns the zero time if it cannot prove such a time.
 func (s Store) arrivedInBackup(ctx context.Context, status *Status, began time.Time) time.Time {
 	arrived := status.Arrived()
 	if arrived.IsZero() {
 		return time.Time{}
 	}
-	if arrived.After(began) { // The backup may lack the later writes.
+	if arrived.After(began) { // The backup may lack the writes that were made after it began.
 		arrived = began
 	}
 	removed, err := s.BucketRemoved(ctx, &status.Job)

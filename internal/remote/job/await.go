@@ -83,7 +83,7 @@ func (s Store) Drain(ctx context.Context, name string) (Status, error) {
 		return first, err
 	}
 	return s.Await(ctx, name, func(status *Status) (bool, error) {
-		// The comparison with the first save guards against a local clock that is far behind.
+		// Also wait until Through has passed the save time in the first status, in case the local clock is far behind.
 		if !status.Through.After(first.State.Saved) && !status.Kind.Traits().Periodic {
 			return false, refusePaused(status)
 		}

@@ -17,7 +17,7 @@ import (
 // A Backlog reads the change feed from the mirror's saved cursor. It can list a version that has arrived. It is safe for
 // concurrent use.
 type Backlog struct {
-	before int64 // before is the time that the listed IDs precede, in ns since 1970.
+	before int64 // before is the cutoff time, in ns since 1970. Only older IDs are listed.
 	seed   maphash.Seed
 
 	reading wait.Mutex // reading guards feed and through. Lock it before mu.
@@ -26,7 +26,8 @@ type Backlog struct {
 
 	mu       sync.Mutex // mu guards the fields below.
 	versions map[uint64]bool
-	// overrun reports that the feed had a gap, or more than maxBacklog such versions. Every version then counts as listed.
+	// overrun reports that the feed had a gap, or that the backlog exceeded maxBacklog versions. Every version then
+	// counts as listed.
 	overrun bool
 }
 

@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// Downtime is a period in which, according to a mirror's saved state, no node ran the mirror. If the destination got copies
-// in that period, the cluster has returned to an earlier state and has lost the writes that were copied.
+// Downtime is a period in which, according to a mirror's saved state, no node ran the mirror. If the destination
+// nevertheless received copies in that period, the cluster was rolled back to an earlier state, and has lost the copied
+// writes.
 type Downtime struct {
 	From time.Time `json:"from"` // From is the last save of a run.
 	To   time.Time `json:"to"`   // To is the start of the next run.
@@ -16,8 +17,8 @@ type Downtime struct {
 // maxDowntimes limits [State.Downtimes].
 const maxDowntimes = 32
 
-// DowntimesUntil returns the saved downtimes, and the period from the last save until now. Above the limit, it drops the
-// shortest of the saved downtimes.
+// DowntimesUntil returns the saved downtimes, and the period from the last save until now. Above maxDowntimes, it drops
+// the shortest of the saved downtimes.
 func (s *State) DowntimesUntil(now time.Time) []Downtime {
 	all := slices.Clone(s.Downtimes)
 	if s.Start == 0 {

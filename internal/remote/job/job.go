@@ -49,14 +49,14 @@ type Job struct {
 	// Name is unique in the cluster. [RuleName] returns the name of a notification rule.
 	Name string `json:"name"`
 	Kind Kind   `json:"kind"`
-	// Bucket and Prefix select the source keys. Locks also reports changes of retention and legal holds.
+	// Bucket and Prefix select the source keys. Locks makes the feed also report changes of retention and legal holds.
 	// Name, Kind and these three fields never change. The three fields are zero for a job of the whole cluster.
 	Bucket string `json:"bucket"`
 	Prefix string `json:"prefix,omitempty"`
 	Locks  bool   `json:"locks,omitempty"`
 	// Destination is the name of the destination, or empty if the kind needs none.
 	Destination string `json:"destination"`
-	// DestinationCreated tells the destination from a later destination with the same name. See [Job.Bind].
+	// DestinationCreated distinguishes the destination from a later destination with the same name. See [Job.Bind].
 	DestinationCreated time.Time `json:"destination_created,omitzero"`
 	// Machine is the name of the only node that can run the job, or empty. Such a job has no destination. See [Job.RunsOn].
 	Machine string `json:"machine,omitempty"`
@@ -90,8 +90,8 @@ type Job struct {
 // Owner describes the S3 request that defined a job, so that the nodes can authorize the job again while it runs.
 type Owner struct {
 	Name string `json:"name"`
-	// Origin distinguishes the user from a later user of the same name. It is empty for a derived pair, and in jobs that
-	// releases before 0.7.0 stored.
+	// Origin distinguishes the user from a later user of the same name. It is empty for a derived key pair, and in jobs
+	// that releases before 0.7.0 stored.
 	Origin string `json:"origin,omitempty"`
 	// Rights is the text of the access key's rights. If the user has a record, the record's rights apply instead.
 	Rights string `json:"rights,omitempty"`

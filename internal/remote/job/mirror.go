@@ -19,8 +19,8 @@ func (j *Job) keyPrefix() string {
 	return spec.Prefix
 }
 
-// sameCopies reports whether two versions of a mirror's settings produce the same copies. It ignores the bandwidth, and
-// the name of the ID's field, which depends on the bandwidth.
+// sameCopies reports whether two versions of a mirror's settings produce the same copies. It ignores the bandwidth. It
+// also ignores the mirror's ID, because setting a bandwidth moves the ID from the field "id" to "restricted_id".
 func sameCopies(a, b json.RawMessage) bool {
 	var x, y map[string]any
 	if json.Unmarshal(a, &x) != nil || json.Unmarshal(b, &y) != nil {

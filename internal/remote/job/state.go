@@ -39,7 +39,7 @@ type State struct {
 	// feed's Through at that position.
 	Cursor     client.ChangeCursor `json:"cursor,omitempty"`
 	CursorTime time.Time           `json:"cursor_time"`
-	// Through is a time before which every acknowledged change has arrived at the destination.
+	// Through is a time such that every change acknowledged before it has arrived at the destination.
 	Through time.Time `json:"through"`
 	// Comparison is nil unless a mirror has an unfinished comparison.
 	Comparison *Comparison `json:"comparison,omitempty"`
@@ -68,7 +68,7 @@ type State struct {
 }
 
 // Attempts describes the rounds that a job has begun since its last successful round. The runner saves it before each
-// round, so a round that crashes its node counts too. Such a round must not crash one node after the other.
+// round, so a round that crashes its node counts too. Otherwise such a round would crash one node after another.
 type Attempts struct {
 	Count int `json:"count"`
 	// Failed reports that the last attempt has ended. At is when that attempt ended, or else when it began.
@@ -207,8 +207,8 @@ func (s State) DiffersOnlyInTime(later State) bool {
 	return reflect.DeepEqual(s, later)
 }
 
-// ClaimState returns a job's state, and makes sure that no earlier holder of the lock can change the state any more.
-// A damaged state counts as zero, so that the job starts again from its definition.
+// ClaimState returns a job's state, and fences off the earlier holders of the lock, so that they can no longer change
+// the state. A damaged state counts as zero, so that the job starts again from its definition.
 func (s Store) ClaimState(ctx context.Context, id string, fence client.Fence) (state State, err error) {
 	n := record(StatePrefix, id)
 	_, err = s.Session.Update(ctx, n, client.UpdateOptions{Fence: fence}, func(old []byte, _ *client.Info) ([]byte, error) {

@@ -100,7 +100,7 @@ func (s Store) edit(ctx context.Context, change func(all []Job) ([]Job, error)) 
 // Create defines a job, and returns the stored definition. The job's bucket must exist. The job covers every
 // write that begins after Create has returned. Create fails with PreconditionFailed if the name is in use.
 //
-// Unless check is nil, it receives the other jobs, and can refuse the new job atomically.
+// The optional function check receives the other jobs, and can refuse the new job atomically.
 func (s Store) Create(ctx context.Context, j Job, check func(others []Job) error) (Job, error) {
 	s.Session = peer.With(s.Session, peer.Options{Ordinary: true})
 	if err := s.prepare(ctx, &j); err != nil {
@@ -158,7 +158,7 @@ func (s Store) nextStart(ctx context.Context, j *Job) (Start, error) {
 	if !t.Bucket {
 		return start, nil
 	}
-	if _, err := s.Session.StatBucket(ctx, j.Bucket); err != nil { // The reads also refresh an outdated layout.
+	if _, err := s.Session.StatBucket(ctx, j.Bucket); err != nil { // StatBucket also refreshes an outdated layout.
 		return start, err
 	}
 	if !t.Periodic {
@@ -298,7 +298,7 @@ func (s Store) ResumeIf(ctx context.Context, name string, check func(*Job) error
 		if j.ID == old.ID && j.Start.Number < start.Number {
 			j.Start, j.Restored, j.Arrived = start, false, time.Time{}
 		}
-		if j.Failback.Active { // A failback can leave out changes, which the feed does not report.
+		if j.Failback.Active { // Compare the bucket, because a failback can skip changes, and the feed does not report those.
 			j.Failback.Active, j.Failback.Complete = false, false
 			j.askCompare()
 		}

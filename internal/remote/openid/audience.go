@@ -12,8 +12,8 @@ import (
 // one is Okta's, and the others are Keycloak's.
 var sharedAudiences = []string{"account", "account-console", "admin-cli", "broker", "master-realm", "realm-management", "security-admin-console", "api://default"}
 
-// IsSharedAudience reports whether the tokens of other applications are known to have an audience too. Auth0 gives
-// its UserInfo address to all access tokens.
+// IsSharedAudience reports whether an audience is known to appear in other applications' tokens too. For example, Auth0
+// adds its UserInfo address to the audiences of all access tokens.
 func (p *Provider) IsSharedAudience(audience string) bool {
 	return audience != p.ClientID && (slices.Contains(sharedAudiences, audience) || audience == strings.TrimSuffix(p.Issuer, "/")+"/userinfo")
 }
@@ -35,7 +35,7 @@ func (p *Provider) audienceIn(list []string) (found string) {
 const audienceAdvice = "request a token whose audience is Foci's client ID or another value that only Foci uses; in Keycloak, add an audience mapper to the requesting client"
 
 // checkParty fails if a token with a shared audience was issued to another application. Such an application could
-// otherwise exchange the token of each of its users for that user's rights in Foci.
+// otherwise use its users' tokens to obtain their rights in Foci.
 func (p *Provider) checkParty(t *unverified, audience string) error {
 	if t.Party == nil || !p.IsSharedAudience(audience) {
 		return nil

@@ -10,8 +10,9 @@ import (
 )
 
 // A block ends a person's sessions, logins and keys for good. Sessions are not stored, so the provider remembers each
-// block that has ended, with a stamp that is higher than all earlier stamps. A login notes the highest stamp, and is
-// invalid if a block of its person has a higher one. No two clocks are compared.
+// block that has ended, with a stamp that is higher than all earlier stamps. A login records the highest stamp at that
+// moment, and is invalid once an ended block of the same person has a higher stamp. The check therefore never compares
+// two clocks.
 
 // endedBlock is a block that an administrator has removed.
 type endedBlock struct {

@@ -31,7 +31,8 @@ const (
 	downloadBurst    = 3
 	// refreshWait limits how long a request waits for new keys if the old keys accept its token.
 	refreshWait = 2 * time.Second
-	// outageMemory is how long a provider counts as down after a failed download. Such a request then does not wait.
+	// outageMemory is how long a provider counts as down after a failed download. During that time, a request whose
+	// token the old keys accept does not wait for new keys.
 	outageMemory = time.Minute
 	maxKeys      = 128
 )
@@ -78,7 +79,7 @@ func (p *Provider) download(ctx context.Context, client *http.Client, old publis
 		JWKS string `json:"jwks_uri"`
 	}
 	if d.discovery != nil {
-		_ = d.discovery.Claims(&address) // The library has decoded the same field.
+		_ = d.discovery.Claims(&address) // This cannot fail, because the library has already decoded the same field.
 	}
 	if keys, err := fetchKeys(ctx, client, cmp.Or(p.JWKS, address.JWKS)); err != nil {
 		keysErr = fmt.Errorf("cannot get the keys: %w", err)

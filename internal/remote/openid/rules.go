@@ -88,10 +88,10 @@ func (p *Provider) checkRules() error {
 type claims map[string]any
 
 // values returns the values of a claim as text. A dot either selects a nested claim or is part of a name, as in
-// kubernetes.io. Both readings count.
+// kubernetes.io. The result includes the values for both interpretations.
 func (c claims) values(name string) (all []string) {
 	if _, known := c["email_verified"]; name == "email" && known && !c.isEmailVerified() {
-		return nil // Many providers let people enter any address.
+		return nil // Ignore an unverified address, because many providers let people enter any address.
 	}
 	all = scalars(c[name])
 	for i := range len(name) {
@@ -156,7 +156,7 @@ type Person struct {
 
 	// Login reports whether the claims come from a login to the console, and not from a token that a program has sent.
 	Login bool
-	// Lacks lists the roles that the claims prove the person not to have had at the time AsOf.
+	// Lacks lists the roles that, according to the claims, the person definitely did not have at the time AsOf.
 	Lacks []string
 	AsOf  time.Time
 }
@@ -187,7 +187,7 @@ func (p *Provider) person(subject, audience string, c claims) *Person {
 	return person
 }
 
-// rolesRuledOut returns the roles all of whose rules have a condition that fails.
+// rolesRuledOut returns the roles for which every rule has a failing condition.
 func (p *Provider) rolesRuledOut(fails func(Match) bool) (roles []string) {
 	possible := map[string]bool{}
 	for _, r := range p.Rules {
@@ -210,8 +210,9 @@ func (p *Provider) loginPerson(subject string, c claims, now time.Time) *Person 
 	return person
 }
 
-// tokenPerson is like [Provider.person] for a token that a program has sent. A provider may give other clients and scopes
-// fewer claims than a login has. A token therefore proves a loss only if it belongs to Foci's client and has the claim.
+// tokenPerson is like [Provider.person] for a token that a program has sent. A provider may give other clients and
+// scopes fewer claims than a login has. A token therefore proves the loss of a role only if the token belongs to Foci's
+// client and has the claim that the rule tests.
 func (p *Provider) tokenPerson(token *oidc.IDToken, audience string, c claims) *Person {
 	person := p.person(token.Subject, audience, c)
 	if audience != p.ClientID || c.hasOtherParty(p.ClientID) || token.IssuedAt.IsZero() {

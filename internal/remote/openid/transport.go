@@ -67,7 +67,7 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The libraries would quote the body of a failed GET in their errors, which anonymous clients see.
+	// Drop the body of a failed GET. The libraries would quote it in their errors, which anonymous clients see.
 	if r.Method == http.MethodGet && response.StatusCode != http.StatusOK {
 		_ = response.Body.Close() // The body is not needed.
 		response.Body, response.Status = http.NoBody, fmt.Sprintf("HTTP status %d", response.StatusCode)

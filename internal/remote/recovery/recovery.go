@@ -177,7 +177,8 @@ func take(ctx context.Context, cl *client.Client, clusterKeyFile string, c *reco
 	if err := change(ctx, cl, recoverykey.Request{Change: c.Seal(clusterKey)}); err != nil {
 		return err
 	}
-	// An unconfirmed key opens no backup. Its file could make the owner save the wrong key.
+	// Remove the file of the replaced, unconfirmed key. That key opens no backup, and the owner might save it by
+	// mistake.
 	path := fileBeside(clusterKeyFile)
 	if unused, err := recoverykey.Load(path); err == nil && wasUnconfirmed && unused.Recipient() == c.Replaces && c.Replaces != Recipient(cl) {
 		_ = vfs.OS().Remove(path) // The file is harmless otherwise.

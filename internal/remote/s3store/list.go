@@ -18,8 +18,8 @@ type ListOptions struct {
 	After  string // After skips the keys up to and including this key, with all their versions.
 	// Versions lists all versions and delete markers. The versions of a key arrive newest first.
 	Versions bool
-	// Folders lists only one level. Each longer key is replaced by its prefix up to the next slash, which arrives
-	// after the objects of its page as an entry that has only a key.
+	// Folders lists only one level. Each deeper key is replaced by its prefix up to the next slash. Such a prefix is an
+	// entry that has only a key, and it arrives after the objects of its page.
 	Folders bool
 	// PageSize is the number of entries to request at a time. The default is the store's, usually 1,000.
 	PageSize int
@@ -160,7 +160,8 @@ func (p *pager) accept(root string, page []byte, query url.Values) error {
 		return errNoProgress
 	}
 	if version == "" && query.Get("version-id-marker") != "" {
-		// minio-go would combine the new key with the version ID of an earlier page, which can skip versions.
+		// Start a new listing. minio-go would combine the new key marker with the version ID of an earlier page, which
+		// can skip versions.
 		p.restartAfter = key
 		p.stop()
 	}

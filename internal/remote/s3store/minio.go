@@ -28,8 +28,8 @@ func (s *Store) IsMinIO(ctx context.Context) (bool, error) {
 	return res.StatusCode == http.StatusForbidden && refusal.Code == "AccessDenied" || strings.HasPrefix(res.Header.Get("Server"), "MinIO"), nil
 }
 
-// MinIODocument reads a document of at most limit bytes from MinIO's administration API, without retries. Call it only for
-// MinIO: any other store would take the path for an object in a bucket named minio, which a stranger may own.
+// MinIODocument reads a document of at most limit bytes from MinIO's administration API, without retries. Call it only
+// for MinIO: any other store would interpret the path as an object in a bucket named minio, which a stranger may own.
 func (s *Store) MinIODocument(ctx context.Context, call string, query url.Values, limit int64) ([]byte, error) {
 	// The administration API accepts any region.
 	at := location{url: s.Client.EndpointURL().JoinPath("minio/admin/v3", call).String(), region: "us-east-1"}

@@ -96,8 +96,9 @@ type probe struct {
 	found   Support
 }
 
-// outage returns err if the store is down or the caller has given up, and otherwise nil. The status 500 is no outage here,
-// because a store can send it for a request that it does not expect, and the probe would then never succeed.
+// outage returns err if the store is down or the caller has given up, and otherwise nil. The status 500 does not count
+// as an outage here, because a store can send it for a request that it does not expect, and the probe would then never
+// succeed.
 func outage(err error) error {
 	if class := Classify(err); class == Down && statusCode(err) != http.StatusInternalServerError || class == Local {
 		return err
@@ -124,7 +125,8 @@ func (p *probe) read(ctx context.Context) (err error) {
 		}
 		p.found.lacks[f] = IsUnsupported(err)
 	}
-	// Objects can have tags although buckets have none, so a request for the bucket's tags decides only the two cases below.
+	// A store can support tags on objects but not on buckets, so a request for the bucket's tags is conclusive only in
+	// the two cases below.
 	err = get("", "tagging")
 	switch response, _ := errors.AsType[minio.ErrorResponse](err); {
 	case outage(err) != nil:
@@ -132,7 +134,7 @@ func (p *probe) read(ctx context.Context) (err error) {
 	case response.Code == ignoredSubresource: // The store would mistake a request that sets an object's tags for a put.
 		p.found.lacks[Tags] = true
 		return nil
-	case strings.HasPrefix(response.Server, "SeaweedFS"): // SeaweedFS has tags, but searches 12 s for those of a missing key.
+	case strings.HasPrefix(response.Server, "SeaweedFS"): // SeaweedFS supports tags, but takes 12 s to respond for a missing key.
 		return nil
 	}
 	err = get(key, "tagging")

@@ -118,7 +118,7 @@ func (u *upload) next(ctx context.Context) (*part, error) {
 func (u *upload) fill(p *part, size int64) (err error) {
 	buf := make([]byte, size+1)
 	n := copy(buf, u.ahead)
-	for n < len(buf) && err == nil { // io.ReadFull would confuse the end with the source's own io.ErrUnexpectedEOF.
+	for n < len(buf) && err == nil { // With io.ReadFull, the end of the source would look like the source's own io.ErrUnexpectedEOF.
 		var read int
 		read, err = u.source.Read(buf[n:])
 		n += read
@@ -162,7 +162,7 @@ func (u *upload) multipart(ctx context.Context, first *part) (info minio.UploadI
 		first.release()
 		return info, err
 	}
-	var customerKey encrypt.ServerSide // Only a customer's key is repeated in the later requests.
+	var customerKey encrypt.ServerSide // Only SSE-C needs its encryption headers repeated in the later requests.
 	if e := u.options.ServerSideEncryption; e != nil && e.Type() == encrypt.SSEC {
 		customerKey = e
 	}

@@ -16,8 +16,9 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
-// Stores disagree on how a signature covers the white space inside a header, such as the narrow space in the name of a macOS
-// screenshot. No signature suits all stores, so an upload with such a header tries each rule that gives another signature.
+// Stores disagree on how a signature covers the white space inside a header, such as the narrow space in the name of a
+// macOS screenshot. No signature suits all stores, so an upload with such a header tries each white-space rule that
+// results in a different signature.
 var spaceRules = []func(value string) string{
 	// minio-go, MinIO, SeaweedFS and rclone replace each run of any white space with one space.
 	func(v string) string { return strings.Join(strings.Fields(v), " ") },

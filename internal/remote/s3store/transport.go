@@ -120,7 +120,7 @@ func (t *transport) awaitResume(ctx context.Context) error {
 	}
 }
 
-// observe starts a pause if the store is throttling. The responses of concurrent requests count once.
+// observe starts a pause if the store is throttling. Throttling responses to concurrent requests count as one.
 func (t *transport) observe(res *http.Response, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -202,7 +202,7 @@ type requestBody struct {
 func (b *requestBody) Read(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.body == nil && b.unread == 0 { // Package http looks for the end, possibly after the response has arrived.
+	if b.body == nil && b.unread == 0 { // Package http reads once more to find EOF, possibly after the response has arrived.
 		return 0, io.EOF
 	}
 	if b.body == nil {

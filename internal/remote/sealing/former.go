@@ -40,9 +40,9 @@ func AddFormer(ctx context.Context, s *client.Session, text []byte) error {
 	})
 }
 
-// Recover makes the secrets of another cluster usable, without giving that cluster's keys to any node. It seals each
-// gateway key that the old cluster keys open with the keys of the nodes instead. It reports whether it has found
-// such a gateway key, and can be repeated.
+// Recover makes the secrets of another cluster usable, without giving that cluster's keys to any node. It opens each
+// gateway key that the old cluster keys can open, and reseals that key with the nodes' keys. It reports whether it has
+// found such a gateway key, and can be repeated.
 //
 // Later secrets are sealed with a gateway key that the old keys have never opened, because those keys may have been stolen.
 func Recover(ctx context.Context, s *client.Session, old []auth.Key) (isFound bool, err error) {

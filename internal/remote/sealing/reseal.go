@@ -66,8 +66,8 @@ func (r *Resealer) Run(ctx context.Context, log *slog.Logger) {
 	}
 }
 
-// finish reseals once more if the key file differs from the given keys, because the next process would not
-// know a key that has just left the file.
+// finish reseals once more if the key file differs from the given keys. A key may just have been removed from the file,
+// and the next process could not open the copies that need that key.
 func (r *Resealer) finish(ctx context.Context, sealed [][]byte, log *slog.Logger) {
 	r.Keys.Recheck()
 	if keys, _ := r.currentKeys(); slices.EqualFunc(keys, sealed, bytes.Equal) { // Reseal reports the error.

@@ -19,9 +19,9 @@ import (
 
 // This file chooses and remembers the addresses of foci serve DISK.
 //
-// With --addr 0.0.0.0, the node listens on all addresses, and advertises only loopback. Its layout then has no address that
-// DHCP could take away. Clients on other machines keep using the address that they have dialed. Other nodes cannot do
-// that, so a cluster of several machines needs fixed addresses.
+// With --addr 0.0.0.0, the node listens on all addresses, and advertises only loopback. The layout then holds no
+// address that DHCP could change. Clients on other machines keep using the address that they have dialed. Other nodes
+// cannot do that, so a cluster of several machines needs fixed addresses.
 
 // Address returns the setting for a value of --addr, in which the port is optional.
 func Address(text string) settings.Address {
@@ -159,14 +159,16 @@ func (m *machine) recordedAddresses(summary *startup.Layout, node foci.NodeID) (
 	return texts
 }
 
-// isLocal is false for a host name, which may now stand for another machine.
+// isLocal reports whether host is an IP address of this machine. It is false for a host name, which may now resolve to
+// another machine.
 func (m *machine) isLocal(host string) bool {
 	ip, err := netip.ParseAddr(host)
 	return err == nil && m.host.HasIP(ip)
 }
 
-// reachableAddresses returns a member's addresses for a start without --addr. A layout from 0.7.0 has the addresses with
-// which the member joined, so it may list the first machine with loopback although the other machines are elsewhere.
+// reachableAddresses returns a member's addresses for a start without --addr. A layout from 0.7.0 has the addresses
+// with which the member joined, so it may list a loopback address for the first machine although the other members are
+// on other machines.
 func (m *machine) reachableAddresses(l *layout.Layout, own *layout.Node) []route.Address {
 	for _, other := range l.Nodes {
 		if isLoopback(own.Addrs[0].Host) && !isLoopback(other.Addrs[0].Host) {

@@ -160,7 +160,7 @@ func checkWritable(fsys vfs.FS, dir string) error {
 	return pin.CheckWritable()
 }
 
-// describeRivals sets the logs of the directories that have the same label as another directory.
+// describeRivals fills in the field Logs of the directories that have the same label as another directory.
 func describeRivals(fsys vfs.FS, dirs []*startup.Dir) {
 	rivals := slices.DeleteFunc(slices.Clone(dirs), func(d *startup.Dir) bool {
 		return d.Label.Disk.IsZero() || !slices.ContainsFunc(dirs, func(o *startup.Dir) bool { return o != d && o.Label.Disk == d.Label.Disk })

@@ -15,8 +15,9 @@
 // [PrepareUpgrade] runs apart from these steps, in the chart's pre-upgrade hook.
 //
 // The settings choose the placement only for a new cluster. A node that joins or restarts follows the layout, because
-// an administrator can switch the placement at any time. Nobody can confirm a node's request, so a node never accepts
-// a lower tolerance from the planner. A node switches the placement only if it joins a forming cluster with FOCI_GROUP.
+// an administrator can switch the placement at any time. No operator is present to confirm a node's request, so a node
+// never accepts a lower tolerance from the planner. A node switches the placement only if it joins a forming cluster
+// with FOCI_GROUP.
 //
 // # Goroutines
 //

@@ -75,7 +75,7 @@ func backendDir(disk int) string {
 
 func diskPrefix(disk int) string { return fmt.Sprintf("disk%d/", disk) }
 
-// takePlace adds the node and its new disks to the layout, and calls placed. If the node has opened a new group,
+// takePlace adds the node and its new disks to the layout, and calls placed. If the node has created a new group,
 // takePlace then makes that group a default group. It reports whether the node is in the layout.
 func (n *Node) takePlace(ctx context.Context, placed func()) bool {
 	if n.config.Role != foci.RoleData.String() {
@@ -154,8 +154,8 @@ func (n *Node) requestJoin(ctx context.Context, l *layout.Snapshot, group foci.G
 	return n.changeAsAdmin(ctx, l.Layout, change)
 }
 
-// changeAsAdmin does not use the node's own connections, because a cluster with object lock accepts a new node only
-// from an administrator.
+// changeAsAdmin requests a layout change as an administrator. It does not use the node's own connections, because a
+// cluster with object lock accepts a new node only from an administrator.
 func (n *Node) changeAsAdmin(ctx context.Context, l *layout.Layout, change *manage.LayoutChange) error {
 	cl, err := n.dial(ctx, l.Nodes[0].Addrs[0].Remote().String())
 	if err != nil {
@@ -173,7 +173,7 @@ func (n *Node) newBackend(disk int, group foci.Group) manage.NewBackend {
 // addDisks gives a backend to each disk that has never had one.
 func (n *Node) addDisks(ctx context.Context) error {
 	l, id := n.served.Layout(), n.served.ID()
-	own := l.DisksOf(id) // Healing takes a vacant backend back, so its disk must not get a second backend.
+	own := l.DisksOf(id) // This includes vacant backends. Healing puts those back into service, so their disks must not get a second backend.
 	if n.disks > max(n.vol.state().Disks, 1) && slices.ContainsFunc(l.Reservations(), func(r layout.Reservation) bool { return r.Node == id }) {
 		return waiting("the node is moving to another group")
 	}

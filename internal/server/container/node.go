@@ -141,9 +141,9 @@ func (n *Node) provision(ctx context.Context) {
 	}
 }
 
-// disableUnlisted disables the users that have left a pod's values, unless this node has already applied the same roster.
-// A changed Secret does not change the roster. During a rollout, a pod with the former values therefore does not disable
-// the users that the new values add.
+// disableUnlisted disables the users that were removed from a pod's values, unless this node has already applied the
+// same roster. A changed Secret does not change the roster. During a rollout, a pod with the former values therefore
+// does not disable the users that the new values add.
 func (n *Node) disableUnlisted(ctx context.Context, r *provision.Roster) error {
 	if r == nil {
 		return nil
@@ -162,8 +162,8 @@ func (n *Node) disableUnlisted(ctx context.Context, r *provision.Roster) error {
 	if err != nil {
 		return err
 	}
-	// Only Apply enables a user that returns, so Apply must run even if the declaration has not changed since Apply last
-	// completed.
+	// Only Apply enables a user that is declared again, so Apply must run even if the declaration has not changed since
+	// Apply last completed.
 	return n.vol.update(func(s *volumeState) { s.Roster, s.Applied = listed, "" })
 }
 

@@ -17,7 +17,8 @@ import (
 	"github.com/foci-store/foci/internal/server/settings"
 )
 
-// placesWait is how long a joining pod waits for the other pods' places before it chooses its group without them.
+// placesWait is how long a joining pod waits for the other pods' machines and zones before it chooses its group without
+// them.
 const placesWait = 20 * time.Second
 
 // Placing holds the settings that come from the environment at each start, and that the generated configuration file omits.
@@ -70,11 +71,11 @@ func (p *Pod) readZone(ctx context.Context) (zone string, err error) {
 	return zone, nil
 }
 
-// groupByPlace returns the group in which the pod joins a manual cluster. Pods that join at the same moment each base their
-// choice on the layout that their request names, so the later pod sees the earlier pod's group.
+// groupByPlace returns the group in which the pod joins a manual cluster. Pods that join at the same moment each make
+// their request conditional on the layout from which they chose, so the later pod sees the earlier pod's group.
 //
-// The pod waits for a while if the place of a node is unknown. If a group is still empty, it also waits for the other new
-// pods, because a pod on a machine of its own should open that group.
+// The pod waits for a while if the place of a node is unknown. If a group is still empty, it also waits for the other
+// new pods, because a pod on a machine of its own should become the first member of that group.
 func (p *Pod) groupByPlace(ctx context.Context, l *layout.Layout, preferred foci.Group) (foci.Group, error) {
 	if p.joiningSince.IsZero() {
 		p.joiningSince = time.Now()

@@ -83,8 +83,8 @@ func PreparePod(ctx context.Context, h hostenv.Host, dir string, log *slog.Logge
 	p.limit = diskLimit{int64(spec.DiskLimit), "the value diskLimit"}
 	p.pickGroup, p.upkeep = p.group, p.keepUp
 	p.declared = func() (*provision.Declaration, error) { return spec.declaration(vol.state()) }
-	// The pod needs its name and addresses before it knows whether the automatic endpoints apply. The value settings
-	// may be valid only with those endpoints, or only without them.
+	// The pod needs its name and addresses before it knows whether the automatic endpoints apply. The chart's value
+	// "settings" may be valid only with those endpoints, or only without them, so try both.
 	if _, p.config, err = spec.config(getenv(envPodName), false); err != nil {
 		_, p.config, err = spec.config(getenv(envPodName), true)
 	}
@@ -188,7 +188,7 @@ func (p *Pod) fillVolume(ctx context.Context, c *cluster) error {
 	return err
 }
 
-// podKind adds nothing to a start, because the chart supplies the settings, and the pods found their cluster together.
+// podKind adds nothing to a start, because the chart supplies the settings, and the pods create their cluster together.
 type podKind struct{}
 
 func (podKind) configure(*startup.Plan) error { return nil }

@@ -12,7 +12,7 @@ import (
 )
 
 // Drain returns when the pod may stop. A pod may stop at once, unless the cluster cannot spare the pod (see [hold]), or
-// lowering replicas has made the pod surplus.
+// the pod is surplus, which means that lowering replicas has scaled it away.
 //
 // A surplus pod removes the surplus nodes from the layout, and keeps serving until its data has moved to the remaining pods.
 // If the cluster refuses the removal, for example because it would lose a replica, the pod keeps serving until replicas is

@@ -40,8 +40,8 @@ type founder struct {
 	Place  layout.Place    `json:"place,omitzero"`
 }
 
-// found takes the next step in founding a new cluster. It returns the cluster if this pod has created it. The
-// argument shared is the decoded Secret.
+// found takes the next step in creating (founding) a new cluster. It returns the cluster if this pod has created it.
+// The argument shared is the decoded Secret.
 func (p *Pod) found(ctx context.Context, secret *kubeapi.Secret, shared *cluster) (*cluster, error) {
 	if hasData, err := p.vol.holdsData(); hasData || err != nil {
 		return nil, cmp.Or(err, error(waiting("the pod's volumes hold data but lack the key or the layout, so another pod or a backup has to restore Secret "+p.spec.Secret)))

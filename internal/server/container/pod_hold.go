@@ -20,8 +20,8 @@ const (
 	holdAPITimeout = 3 * time.Second
 	// deletionSpread is the longest time between the first and the last deletion of one command that deletes all pods.
 	deletionSpread = 5 * time.Second
-	// outageWait is how long the checks must find the quorum lost before a needed pod gives up. A node that misses a status
-	// request, or that restarts, also counts as down.
+	// outageWait is how long the quorum must stay lost before a needed pod gives up waiting and stops. A node that
+	// misses a status request, or that restarts, also counts as down.
 	outageWait = 30 * time.Second
 )
 
@@ -75,8 +75,8 @@ func (h *hold) check(ctx context.Context) error {
 	return nil
 }
 
-// readRelease reports whether the whole release stops. Otherwise it returns the terminating pods that go before this
-// pod. Without the Kubernetes API, it assumes that only this pod stops.
+// readRelease reports whether the whole release is stopping. Otherwise it returns the terminating pods that stop before
+// this pod. Without the Kubernetes API, it assumes that only this pod stops.
 func (h *hold) readRelease(ctx context.Context) (first []string, releaseStops bool) {
 	ctx, cancel := context.WithTimeout(ctx, holdAPITimeout)
 	defer cancel()

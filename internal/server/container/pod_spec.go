@@ -85,7 +85,7 @@ func parsePodSpec(text string) (*podSpec, error) {
 		return nil, fmt.Errorf("diskLimit: %w", err)
 	}
 	switch {
-	case s.Protocol != wire.Protocol: // Such a chart would let the pod migrate its volumes in an ordinary rollout.
+	case s.Protocol != wire.Protocol: // A chart for another protocol would let the pod migrate its volumes in an ordinary rollout.
 		return nil, &foci.Error{
 			Kind: foci.Invalid, Where: envPod, Msg: fmt.Sprintf("the chart is not made for protocol %d, which this image speaks", wire.Protocol),
 			Fix: "use the chart and the image of the same release",

@@ -172,7 +172,7 @@ func (p *Pod) replaceOldPods(ctx context.Context) (deleted bool) {
 	defer cancel()
 	var doomed []kubeapi.Pod
 	err := retry(ctx, p.log, "the pod cannot replace the pods of another protocol", func() (err error) {
-		if doomed == nil { // After a partial failure, a new list might have no old pod left.
+		if doomed == nil { // List only once. After a partial failure, a new list might have no old pod left.
 			if doomed, err = p.podsToReplace(ctx); err != nil {
 				return err
 			}

@@ -10,13 +10,14 @@ import (
 	"github.com/foci-store/foci/internal/core/startup"
 )
 
-// probation stops a new cluster if the nodes of another cluster expect one of their members at its address.
+// probation stops a newly created cluster if a foreign node, which belongs to another cluster, connects and expects a
+// member of that cluster at this address.
 type probation struct {
 	plan  *startup.Plan
 	facts *startup.Facts
-	calls chan net.Addr // calls holds the address of a foreign node whose call has not been examined.
-	// ctx is the context that [Node.Begin] returns, and stop cancels it. If the node stops for a foreign node, [Node.End]
-	// returns the cause of that cancellation.
+	calls chan net.Addr // calls holds the address of a foreign node whose connection attempt has not been examined yet.
+	// ctx is the context that [Node.Begin] returns, and stop cancels it. If the node stops because of a foreign node,
+	// [Node.End] returns the cause of that cancellation.
 	ctx  context.Context
 	stop context.CancelCauseFunc
 }
@@ -28,7 +29,7 @@ func (p *probation) noteCall(from net.Addr) {
 	}
 }
 
-// yielded wraps the reason for which a node has stopped for a foreign node.
+// yielded wraps the error with which a node has stopped because of a foreign node.
 type yielded struct{ error }
 
 // ErrNotServed keeps the listeners closed if a new cluster is stopped before it serves.
@@ -52,7 +53,8 @@ func (n *Node) End(err error) error {
 	return err
 }
 
-// beginProbation watches the calls of foreign nodes if the cluster is new, and waits until the node may serve clients.
+// beginProbation watches for connections from foreign nodes if the cluster is new, and waits until the node may serve
+// clients.
 func (n *Node) beginProbation(ctx context.Context) error {
 	p := &n.probation
 	if !p.plan.IsNew {

@@ -12,8 +12,8 @@ import (
 // A new cluster is manual if its description names groups. The first container cannot know whether the next containers
 // have FOCI_GROUP, so those containers make the cluster manual while it is still forming.
 
-// needsManual reports whether an automatic cluster places group g itself, or would need g for its next replica. Any other
-// group keeps a disk for chosen buckets.
+// needsManual reports whether an automatic cluster places group g itself, or would need g for its next replica. Any
+// other group sets a disk aside for the buckets that name that group.
 func needsManual(l *layout.Layout, g foci.Group) bool {
 	return g != 0 && l.IsAutomatic() && (l.IsPlannedGroup(g) || topology.AddsReplica(l, l.Automatic.Replicas, g))
 }
@@ -56,7 +56,8 @@ func (n *Node) allowGroup(ctx context.Context, l *layout.Layout, g foci.Group) e
 	if err := checkGroup(l, g); err != nil || !needsManual(l, g) {
 		return err
 	}
-	// The switch drops a disk that stores nothing yet. IfEpoch protects a disk that joins after this check.
+	// Wait, because the switch would drop a disk that stores nothing yet. IfEpoch protects a disk that joins after this
+	// check.
 	if len(l.DefaultGroups) < formingDisks(l) || l.Regroup != nil || len(l.Moves) > 0 {
 		return waiting("another node is still receiving its replica; foci layout placement reports the progress")
 	}

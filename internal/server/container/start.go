@@ -19,7 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// This file is the shell of package startup.
+// This file performs the I/O for package startup, which makes the decisions.
 
 // kind holds the parts of a start that differ between named disks, containers and pods.
 type kind interface {

@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// peersWait is how long a node with a usable copy waits for the other machines, which may have lost their directories too.
+	// peersWait is how long a node whose disks have a usable copy of the layout waits for the other machines, which may
+	// have lost their directories too.
 	peersWait = 10 * time.Second
 	// partnerWait is how long foci survive dials the other machine. The started node then checks again, on all known paths.
 	partnerWait = 2 * time.Second

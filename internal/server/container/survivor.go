@@ -61,7 +61,7 @@ func (n *Node) Survive(ctx context.Context, served *node.Node, log *slog.Logger)
 	}
 	defer cl.Close()
 	steps := []func(context.Context, *client.Client) error{
-		m.checkSilence, m.checkRemoval, // Only these steps may refuse, because the others change the layout.
+		m.checkSilence, m.checkRemoval, // All checks come first, because the later steps change the layout.
 		m.takeOverKeepers, m.resumeHealing, m.addReplacements, m.removeLost, m.awaitRemoval,
 	}
 	for _, step := range steps {
@@ -96,7 +96,8 @@ func (m *machine) checkSilence(ctx context.Context, _ *client.Client) error {
 	return nil
 }
 
-// checkRemoval checks what the start could not know: that the disks have opened, and that no version has compliance retention.
+// checkRemoval checks two facts that the start could not know: that the disks have opened, and that no version has
+// compliance retention.
 func (m *machine) checkRemoval(ctx context.Context, cl *client.Client) error {
 	l := m.served.Layout()
 	for _, b := range m.served.Status().Backends {

@@ -16,7 +16,8 @@ import (
 func (m *machine) settleSystemDisk() error {
 	guard, accepted := &m.facts.Request.Guard, m.vol.state().SystemDisk
 	for _, dir := range m.facts.Dirs {
-		// The answer lapses when the operator gives the directory a disk of its own, which may be unmounted at a later start.
+		// The acceptance ends when the operator gives the directory a disk of its own. Otherwise it would cover a later
+		// start at which that disk is not mounted.
 		if dir.Path == accepted && m.env.isOnSystemDisk(dir) {
 			guard.AcceptedDir = accepted
 		}

@@ -59,7 +59,7 @@ type volumeState struct {
 	Disks int `json:"disks,omitempty"`
 	// Limit is the configured limit of each disk when the node last applied that setting.
 	Limit int64 `json:"limit,omitempty"`
-	// Widen reports that the node has opened a new group, which has yet to become a default group.
+	// Widen reports that the node has created a new group, which has yet to become a default group.
 	Widen bool `json:"widen,omitempty"`
 	// Applied is the digest of the users and buckets that the node has last applied.
 	Applied string `json:"applied,omitempty"`

@@ -31,7 +31,8 @@ import (
 const File = "s3-ca.pem"
 
 const (
-	// purpose differs from all purposes for which a node decrypts a secret on request.
+	// purpose is the sealing purpose of the authority's key. It differs from all purposes for which a node decrypts a
+	// secret on request.
 	purpose = "foci s3 authority"
 
 	// Lifetime is the time for which a gateway's certificate is valid.

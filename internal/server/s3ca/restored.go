@@ -13,9 +13,9 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// The S3 clients of a lost cluster trust that cluster's authority, so a confirmed restore brings the authority back. No request
-// of a client may carry an authority. The command therefore leaves a file beside the cluster key, and a node commits the
-// file's content and deletes the file.
+// The S3 clients of a lost cluster trust that cluster's authority, so a confirmed restore brings the authority back. A
+// client must never be able to supply an authority in a request. The command therefore leaves a file beside the cluster
+// key, and a node commits the file's content and deletes the file.
 
 // maxRestored limits the size of [RestoredFile], in bytes.
 const maxRestored = 1 << 20

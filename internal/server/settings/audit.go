@@ -23,8 +23,8 @@ type Audit struct {
 	// 32MiB.
 	MaxSize Size `toml:"max_size,omitempty"`
 
-	// Keep is how many rotated files are kept, for changes and for denials each. It ranges from 1
-	// to 10000; the default is 4.
+	// Keep is how many rotated files are kept. The log of changes and the log of denials each keep that many. It ranges
+	// from 1 to 10000; the default is 4.
 	Keep int `toml:"keep,omitempty"`
 }
 

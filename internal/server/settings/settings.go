@@ -297,9 +297,9 @@ type Backend struct {
 	// Dir is the backend's directory, relative to the configuration file. It is required.
 	Dir string `toml:"dir"`
 
-	// Group is the backend's group, numbered from 1. Each group holds one replica of all data and
-	// is typically a datacenter, a rack or a node. With 0, the group comes from the layout: it is
-	// that of the node's first backend without a directory. Group does not apply to a disk that is placed automatically.
+	// Group is the backend's group, numbered from 1. Each group holds one replica of all data and is typically a
+	// datacenter, a rack or a node. With 0, the backend takes the group of the node's first backend in the layout that
+	// has no directory. Group does not apply to a disk that is placed automatically.
 	Group foci.Group `toml:"group,omitempty"`
 
 	// IndexDir is the directory for this backend's index, relative to the configuration file. It replaces the setting

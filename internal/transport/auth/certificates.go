@@ -90,8 +90,9 @@ func (c *Certificates) configure(l *certSet) {
 	l.listen.NextProtos = l.dialMember.NextProtos
 }
 
-// memberProtocol is the ALPN name by which a node says that it expects a member of its own cluster. A node with another
-// key learns nothing else about the caller, because the caller ends the handshake before it shows its certificate.
+// memberProtocol is the ALPN name by which a node says that it expects a member of its own cluster. This name is all
+// that a node with another key learns about the caller, because the caller ends the handshake before it shows its
+// certificate.
 const memberProtocol = "foci-member"
 
 // maxChain is the longest certificate chain that a peer may present, including

@@ -60,9 +60,10 @@ func TokenExpiries(what, owner, secret string, stored time.Time) (all []report.E
 	return all
 }
 
-// Expiries describes the stored certificate of this process, and the authorities on which the certificate in use depends.
-// A renewal that could not be stored does not count, because the next process starts from the file. A node's file is left
-// out while it holds the certificate that [Certificates.Ends] describes. The receiver may be nil.
+// Expiries describes the stored certificate of this process, and the authorities on which the certificate in use
+// depends. A renewal that could not be stored does not count, because the next process starts from the file. The result
+// omits a node's certificate file if that file holds the certificate in use, which [Certificates.Ends] describes. The
+// receiver may be nil.
 func (c *Certificates) Expiries() (all []report.Expiry) {
 	if c == nil {
 		return nil

@@ -15,7 +15,8 @@ type Keys struct {
 	log   *slog.Logger
 	read  func() ([]Key, error) // nil if the keys are fixed
 	stamp func() string
-	// succession is the file from which a node learns whose clients it takes over. It is nil if the keys are fixed.
+	// succession is the file that names the former authorities whose clients a node still accepts; see succession.go.
+	// It is nil if the keys are fixed.
 	succession *successionFile
 
 	mu          sync.Mutex

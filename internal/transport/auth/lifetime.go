@@ -11,8 +11,9 @@ const (
 	MaxLifetime = certificateLife
 )
 
-// lifetimeOf returns the time from a certificate's issue to its expiry. The result is not positive for a short-lived
-// certificate from another authority, whose validity does not start clockSkew before its issue.
+// lifetimeOf returns the time from a certificate's issue to its expiry. It assumes that the validity starts clockSkew
+// before the issue. Another authority may not backdate its certificates, so the result is not positive for a
+// short-lived certificate from such an authority.
 func lifetimeOf(c *x509.Certificate) time.Duration { return c.NotAfter.Sub(c.NotBefore) - clockSkew }
 
 // renewalDue reports whether two thirds of a certificate's lifetime have passed.

@@ -14,8 +14,9 @@ import (
 )
 
 // A process refuses the peers on two lists. Its deny file can name any peer. The cluster's revocations apply only to
-// clients, and never to a client that connects with the cluster key. Any administrator can add a revocation, and could
-// otherwise stop the cluster for good, or lock out the only person who can lift the revocation.
+// clients, and never to a client that connects with the cluster key. Any administrator can add a revocation. Without
+// these exceptions, an administrator could stop the cluster for good, or lock out the only person who can lift the
+// revocation.
 //
 // An entry is a line of a deny file in its canonical spelling: "name client/NAME" or "serial HEX".
 

@@ -30,7 +30,8 @@ import (
 //  1. The old authority never authenticates a node, or a client that is exempt from revocations.
 //  2. Only a client with a credential file follows an endorsement. The nodes of the old cluster, which may still run,
 //     therefore never accept a restored copy as a member.
-//  3. A succession ends with its endorsement, when every old credential has expired, or with a rotation of the new key.
+//  3. A succession ends when its endorsement expires, by which time every old credential has expired. A rotation of the
+//     new key also ends it.
 
 // successionLife covers the lifetime of a credential that was issued just before the restore.
 const successionLife = certificateLife + clockSkew
@@ -149,7 +150,7 @@ func (l *certSet) endorsed() tls.Certificate {
 	return own
 }
 
-// isInherited reports whether a succession makes a chain valid that the trusted authorities do not.
+// isInherited reports whether a chain that the trusted authorities reject is valid through a succession.
 func (c *Certificates) isInherited(l *certSet, chain []*x509.Certificate, options x509.VerifyOptions, now time.Time) bool {
 	isIssuedBy := func(authority *x509.Certificate) bool {
 		options.Roots, options.Intermediates = x509.NewCertPool(), nil

@@ -99,7 +99,8 @@ func (n *incarnations) record(node foci.NodeID, inc foci.Incarnation, authentica
 
 // IsClockRefusal reports whether a handshake has failed because two clocks differ by a day or more.
 func IsClockRefusal(err error) bool {
-	// Package auth reports a certificate that has really expired with an error of its own, so this certificate is not valid yet.
+	// Package auth has its own error for a certificate that has really expired. This error therefore means that the
+	// certificate is not valid yet.
 	invalid, isInvalid := errors.AsType[x509.CertificateInvalidError](err)
 	return errors.Is(err, frame.ErrClock) || isInvalid && invalid.Reason == x509.Expired
 }

@@ -2,7 +2,8 @@
 //
 // A [Secret] is derived from the cluster key and from the identity of one running node. Creating a secret therefore
 // needs the key but no request, and the node stores nothing until the secret is used. The identity includes the node's
-// incarnation, so a restart ends all secrets, and the [Host] can remember the used secrets in memory.
+// incarnation, so a restart invalidates all secrets. It is therefore enough for the [Host] to remember the used secrets
+// in memory.
 //
 // The exchange runs on the node's port for other nodes:
 //
