@@ -23,7 +23,7 @@ const (
 	stageRecode = "recode"
 )
 
-// formsTimeout limits how long a backend that does not respond delays a report of progress.
+// formsTimeout limits how long an unresponsive backend can delay a progress report.
 const formsTimeout = time.Second
 
 // formCounts holds the counters of the backends that have responded, by bucket.

@@ -32,7 +32,8 @@ type DefaultErasure struct {
 // group of the cluster. With automatic placement, leave groups empty: a code then needs one disk for each shard, and
 // ErasureOff returns to the default replicas.
 //
-// To change only [GroupOptions.ErasureMinSize], pass the code that the bucket has. Existing objects then convert in the background.
+// To change only [GroupOptions.ErasureMinSize], pass the bucket's current code. Existing objects then convert in the
+// background.
 //
 // A coded bucket converts to another code in place, and needs little free space. Its groups may grow or
 // shrink with the code, but replacing a group needs a conversion to replication first.
@@ -52,13 +53,14 @@ func SetErasure(ctx context.Context, c *client.Client, bucket, code string, grou
 	return requestGroups(ctx, c, &status.GroupsRequest{Bucket: bucket, Target: groups, Erasure: code}, o)
 }
 
-// SetDefaultErasure sets the erasure code and the groups of the buckets that are created
-// from now on. [client.ErasureOff] removes the default. If groups is empty, the default groups are used, unless the code needs
-// every group of the cluster. Existing buckets do not change. A bucket that its first object creates gets the new
-// default once all backends have reported their existing buckets, for which SetDefaultErasure waits a few seconds.
+// SetDefaultErasure sets the erasure code and the groups of the buckets that are created from now on.
+// [client.ErasureOff] removes the default. If groups is empty, the default groups are used, unless the code needs every
+// group of the cluster. Existing buckets do not change. A bucket that is created implicitly, by the put of its first
+// object, gets the new default only once all backends have reported their existing buckets. SetDefaultErasure waits a
+// few seconds for those reports.
 //
-// With automatic placement, leave groups empty. The default replicas then rise until the users and the settings survive
-// as many failures as the code, which needs [GroupOptions.AcceptMoreReplicas].
+// With automatic placement, leave groups empty. The default number of replicas then rises until the stored users and
+// settings survive as many failures as the code does. Such an increase needs [GroupOptions.AcceptMoreReplicas].
 //
 // SetDefaultErasure requires administrator rights and a majority of the keepers. A code with one parity shard needs
 // [GroupOptions.AcceptLowerRedundancy].

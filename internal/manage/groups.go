@@ -28,15 +28,17 @@ type GroupOptions struct {
 	// AcceptLowerRedundancy confirms a change whose result has fewer replicas or survives fewer failures.
 	AcceptLowerRedundancy bool
 	Why                   string // Why is a reason of up to 200 bytes, which is recorded in the layout history.
-	// ErasureMinSize, for [SetErasure], is the size in bytes above which objects are stored as shards. Smaller
-	// objects have a full copy in every group. It ranges from 16 KiB to 256 KiB.
-	// Zero keeps the bucket's size. A file system must use the default.
+	// ErasureMinSize, for [SetErasure], is the size in bytes above which objects are stored as shards. Smaller objects
+	// have a full copy in every group. It ranges from 16 KiB to 256 KiB. Zero keeps the bucket's current setting. A
+	// file system must use the default.
 	ErasureMinSize int64
-	// AcceptMoreReplicas, for [SetDefaultErasure], confirms that the default replicas of an automatic cluster rise.
+	// AcceptMoreReplicas, for [SetDefaultErasure], confirms an increase in the default number of replicas of an
+	// automatic cluster.
 	AcceptMoreReplicas bool
 	// BestTolerance, for [SetReplicas] without a bucket, spreads all data over the present hardware as safely as
-	// possible. The data then moves in the background, and healing changes the number of replicas. Without it,
-	// Foci raises no tolerance that would cost more than a tenth of the usable space.
+	// possible. The data then moves in the background, and healing changes the number of replicas. Without
+	// BestTolerance, Foci does not raise a failure tolerance if doing so would cost more than a tenth of the usable
+	// space.
 	BestTolerance bool
 }
 
@@ -84,8 +86,8 @@ func ChangeGroups(ctx context.Context, c *client.Client, bucket string, groups [
 // DefaultReplicas makes [SetReplicas] return a bucket to the cluster's default replicas.
 const DefaultReplicas = layout.DefaultReplicas
 
-// SetReplicas changes a bucket's number of replicas in a cluster with automatic placement. The bucket needs one disk
-// for each replica, loses its erasure code, and keeps the number when the default changes.
+// SetReplicas changes a bucket's number of replicas in a cluster with automatic placement. The cluster needs one disk
+// for each replica. The bucket loses its erasure code, and keeps its number of replicas when the default changes.
 //
 // An empty bucket name changes the default replicas, which also apply to the users and the settings. If the cluster has
 // too few disks, it adds the remaining replicas as it grows. In all other respects, SetReplicas is like [ChangeGroups].

@@ -50,7 +50,7 @@ type HealingStatus struct {
 
 // PlacementProgress says how much work automatic placement has left.
 type PlacementProgress struct {
-	Epoch foci.Epoch `json:"epoch"` // Epoch belongs to the layout that the keeper has examined.
+	Epoch foci.Epoch `json:"epoch"` // Epoch is the epoch of the layout that the keeper has examined.
 	// Final reports that no data has to move. Otherwise data is moving, or a [HealingWait] gives the reason.
 	Final bool `json:"final"`
 	// BytesLeft estimates the size of the running and the future moves.
@@ -158,7 +158,7 @@ func describeHealing(l *layout.Snapshot, r *status.Healing) *HealingStatus {
 	if p := r.Placement; p != nil {
 		s.Placement = &PlacementProgress{Epoch: r.Epoch, Final: p.Final, BytesLeft: p.BytesLeft}
 	}
-	if s.Enabled { // The forecast may be older than the policy.
+	if s.Enabled { // The keeper may have computed the gaps before healing was turned off.
 		s.GapsPending = r.GapsPending
 		for _, g := range r.Gaps {
 			s.Gaps = append(s.Gaps, HealingGap{Reason: g.Reason, Group: g.Group, Backend: g.Backend, Node: inspect.NodeName(l, g.Node), Why: g.Text, Excess: g.Excess})
@@ -212,9 +212,9 @@ type HealingChange struct {
 	Why       string // Why is recorded in the layout history.
 }
 
-// SetHealing changes the settings of automatic healing, and returns the new settings. Healing also repeats any of its
-// moves that an administrator has canceled. The call needs administrator rights, and may be repeated
-// after any error.
+// SetHealing changes the settings of automatic healing, and returns the new settings. After the call, healing also
+// restarts any of its moves that an administrator has canceled. The call needs administrator rights, and may be
+// repeated after any error.
 func SetHealing(ctx context.Context, c *client.Client, ch HealingChange) (HealingPolicy, error) {
 	q := &status.PolicyRequest{Enabled: ch.Enabled, DiskDelay: ch.DiskDelay, NodeDelay: ch.NodeDelay, Margin: ch.Margin}
 	if err := peer.Of(c).ChangeSetting(ctx, &status.ChangeRequest{Healing: q, Why: cmp.Or(ch.Why, peer.DefaultWhy)}); err != nil {

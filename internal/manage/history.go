@@ -28,7 +28,8 @@ type HistoryPlan struct {
 	Bucket string           `json:"bucket"`
 	From   client.Retention `json:"from"`
 	To     client.Retention `json:"to"`
-	// Inherited reports that the bucket had no history limit. From then has the highest limits of the bucket's nodes.
+	// Inherited reports that the bucket had no history limit of its own. In that case, the field From holds the highest
+	// limits among the bucket's nodes.
 	Inherited bool `json:"inherited"`
 	// Uneven reports that those nodes have different limits. History that has expired on any node is deleted.
 	Uneven bool `json:"uneven"`

@@ -199,7 +199,7 @@ func addProgress(ctx context.Context, c *client.Client, s *LayoutStatus, l *layo
 			r.Stuck, r.Why = true, "the backend's node does not respond: "+p.Error
 		} else if j := slices.IndexFunc(p.Is.Moves, func(r report.MoveReport) bool { return r.Backend == m.To }); j >= 0 {
 			r = p.Is.Moves[j]
-			r.Stuck = r.Stuck && p.Is.Epoch >= l.Epoch // The newer layout may have resolved the cause.
+			r.Stuck = r.Stuck && p.Is.Epoch >= l.Epoch // Ignore Stuck from a node with an older layout, because the newer layout may have resolved the cause.
 		}
 		r.Node, r.Share = p.Name, m.Fraction()
 		s.Moves = append(s.Moves, r)

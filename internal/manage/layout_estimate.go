@@ -27,7 +27,7 @@ func estimate(ctx context.Context, c *client.Client, done *status.Change) *Layou
 			continue
 		}
 		for _, b := range n.Is.Backends {
-			if m := l.MoveTo(b.ID); b.NotReady == "" && (m == nil || m.Birth.IsZero()) { // A refill has not brought all data yet.
+			if m := l.MoveTo(b.ID); b.NotReady == "" && (m == nil || m.Birth.IsZero()) { // Skip a backend that is being refilled, because it lacks some data.
 				working = append(working, b)
 			}
 		}

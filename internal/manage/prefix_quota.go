@@ -13,8 +13,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// PrefixQuota limits all buckets and file systems whose names begin with a prefix, together. A zero limit means no limit.
-// Bytes and objects count as for a bucket's own [client.Quota], which applies too.
+// PrefixQuota limits the combined usage of all buckets and file systems whose names begin with a prefix. A zero limit
+// means no limit. Bytes and objects count as for a bucket's own [client.Quota], which applies too.
 type PrefixQuota struct {
 	Prefix  string `json:"prefix"`
 	Bytes   int64  `json:"bytes"`
@@ -43,7 +43,8 @@ type PrefixQuotaOptions struct {
 	MaxRetentionDays *int64
 	// IfAbsent makes the call fail if the prefix has a quota.
 	IfAbsent bool
-	// AcceptOverlap allows a new prefix that begins with another quota's prefix, or with which another quota's prefix begins.
+	// AcceptOverlap allows a new prefix that overlaps another quota's prefix, which means that one of the two begins
+	// with the other.
 	AcceptOverlap bool
 	// Why is recorded in the layout history.
 	Why string

@@ -39,8 +39,9 @@ type Redundancy struct {
 	// UnavailableBackends counts the bucket's backends that are down, being refilled or out of quorum. Their part of
 	// DiskBytes is extrapolated, and their shards do not count in MissingShards.
 	UnavailableBackends int `json:"unavailable_backends"`
-	// Tolerance is a lower bound. A backend that lacks a shard of the bucket, or has a damaged record, counts as failed.
-	// Except in a file system, Nodes and Disks include the default groups, which store the users and the settings that S3 needs.
+	// Tolerance is a lower bound. A backend that lacks a shard of the bucket, or has a damaged record, counts as
+	// failed. Except in a file system, its fields Nodes and Disks also account for the default groups, which store the
+	// users and the settings that S3 needs.
 	Tolerance report.Tolerance `json:"tolerance"`
 	// ObjectTolerance is like Tolerance for clients other than S3, which reach the objects without the default groups.
 	ObjectTolerance report.Tolerance `json:"object_tolerance"`

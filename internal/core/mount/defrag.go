@@ -22,10 +22,10 @@ type defragmenter struct {
 
 // The limits on the extents of a stripe, as multiples of Geometry.MaxExtents.
 const (
-	// Above the limit softExtentFactor, the mount rewrites the whole stripe. In the default geometry, aligned writes of
-	// 4 KiB cannot exceed this limit.
+	// softExtentFactor sets the limit above which the mount rewrites the whole stripe. In the default geometry, aligned
+	// writes of 4 KiB cannot exceed this limit.
 	softExtentFactor = 4
-	// At the limit hardExtentFactor, writes wait for the rewrite.
+	// hardExtentFactor sets the limit above which writes wait for the rewrite.
 	hardExtentFactor = 8
 )
 

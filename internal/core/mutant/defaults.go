@@ -1,6 +1,7 @@
 package mutant
 
-// These mutants break the rules of the default redundancy; see defaults.go in package layout.
+// These mutants break the rules of the default redundancy; see defaults.go in package layout. A follower is a bucket
+// that shares the layout's default entry for its groups and erasure code.
 const (
 	// ReferencesStay leaves the reference and lock records of a follower on the default groups (invariant 1).
 	ReferencesStay Name = "references-stay"
@@ -12,7 +13,8 @@ const (
 	FollowerLeavesHalfway Name = "follower-leaves-halfway"
 	// CreationLeftBehind starts a conversion of the default while a bucket is being created (invariant 3).
 	CreationLeftBehind Name = "creation-left-behind"
-	// RenewalUnpaused serves names without an entry while the backends are searched for such names (invariant 4).
+	// RenewalUnpaused serves buckets that have no layout entry while the backends are being searched for such buckets
+	// (invariant 4).
 	RenewalUnpaused Name = "renewal-unpaused"
 	// FollowerRenewed lets the followers that have an entry switch to a new default without a conversion (invariant 4).
 	FollowerRenewed Name = "follower-renewed"

@@ -36,7 +36,7 @@ const (
 	WideAckedByFewerCopies Name = "wide-acked-by-fewer-copies"
 	// WideAckedByMinority acknowledges a write during an outage although no quorum has the record.
 	WideAckedByMinority Name = "wide-acked-by-minority"
-	// FullsRuledOutByQuorum concludes from a quorum without full copies that no replica has one.
+	// FullsRuledOutByQuorum concludes that no replica has a full copy because a quorum has none.
 	FullsRuledOutByQuorum Name = "fulls-ruled-out-by-quorum"
 	// ShrunkBesideFewerCopies shrinks a copy during an outage, and leaves only as many full copies as parity shards.
 	ShrunkBesideFewerCopies Name = "shrunk-beside-fewer-copies"
@@ -50,7 +50,8 @@ const (
 const (
 	// RecodedOneByOne lets each replica replace its shard of the old code by itself.
 	RecodedOneByOne Name = "recoded-one-by-one"
-	// RecodedWithFewerCopies replaces the shards beside only as many full copies as parity shards.
+	// RecodedWithFewerCopies replaces the shards while the record has only as many full copies as the code has parity
+	// shards.
 	RecodedWithFewerCopies Name = "recoded-with-fewer-copies"
 	// RecodedOutOfStep begins the next step when the first write of a step is durable.
 	RecodedOutOfStep Name = "recoded-out-of-step"

@@ -41,14 +41,13 @@ const (
 	LogsComparedWhole Name = "logs-compared-whole"
 	// NeverOverdrawn removes the rate limit on clients' route queries and hints.
 	NeverOverdrawn Name = "never-overdrawn"
-	// SeenBelieved accepts a sender's claim to have seen a timestamp as evidence.
+	// SeenBelieved trusts a far-future timestamp merely because the sender claims to have seen it.
 	SeenBelieved Name = "seen-believed"
 	// RepairUnchecked skips validating the timestamp of a repair.
 	RepairUnchecked Name = "repair-unchecked"
 	// ChunkTimeUnchecked skips validating the timestamp of a chunk.
 	ChunkTimeUnchecked Name = "chunk-time-unchecked"
-	// GhostsStay lets a backend keep, after a merge, objects that were removed and destroyed
-	// everywhere else.
+	// GhostsStay lets a merged backend keep objects that were removed and destroyed everywhere else.
 	GhostsStay Name = "ghosts-stay"
 	// EmptyVotes lets a directory that was wiped or restored from an older copy join quorums.
 	EmptyVotes Name = "empty-votes"
@@ -57,8 +56,7 @@ const (
 	SilenceIsNo Name = "silence-is-no"
 	// ArrivingIsLate treats a group as late while its response is still arriving.
 	ArrivingIsLate Name = "arriving-is-late"
-	// NewestMovesOnly treats a replica request as stalled although an older attempt is making
-	// progress.
+	// NewestMovesOnly treats a replica request as stalled although an older attempt is making progress.
 	NewestMovesOnly Name = "newest-moves-only"
 	// QueueIsSilence treats a body as stalled while it is queued on a channel that is making
 	// progress.
@@ -86,7 +84,7 @@ const (
 	HastyReturn Name = "hasty-return"
 	// FirstTable keeps a channel in the route table in which it was dialed.
 	FirstTable Name = "first-table"
-	// FailoverForgets applies a refusal to both copies of a request that was resent over another
+	// FailoverForgets assumes that a refusal covers both transmissions of a request that was resent over another
 	// channel or route table.
 	FailoverForgets Name = "failover-forgets"
 	// EqualShares splits a class's traffic equally among its route tables, regardless of their

@@ -16,13 +16,15 @@ const (
 	RepairTrusted Name = "repair-trusted"
 	// HeaderTrusted does not validate the facts in a version header.
 	HeaderTrusted Name = "header-trusted"
-	// FloorAccepted accepts an erasure of all older versions if its own ID may be erased.
+	// FloorAccepted accepts an erasure that also covers all older versions, and checks only the lock of the version
+	// that it names.
 	FloorAccepted Name = "floor-accepted"
 	// KeepTrusted accepts a Keep fact without looking for its record.
 	KeepTrusted Name = "keep-trusted"
 	// ContentUnchecked lets a version be stored again with other content.
 	ContentUnchecked Name = "content-unchecked"
-	// AdmittedUnnoted admits content for a version without a fingerprint, and does not note it in the lock record.
+	// AdmittedUnnoted admits content for a version that has no fingerprint, and does not note the content in the lock
+	// record.
 	AdmittedUnnoted Name = "admitted-unnoted"
 	// TakenIDAccepted stores a new version although its ID has the lock record of another request.
 	TakenIDAccepted Name = "taken-id-accepted"

@@ -18,8 +18,8 @@ const (
 	// ReadsUnconfirmed lets a read return although a replica refused the write-back because of a
 	// Paxos promise.
 	ReadsUnconfirmed Name = "reads-unconfirmed"
-	// InheritedCounts counts a replica toward a quorum although it received records on which the
-	// old owners disagreed.
+	// InheritedCounts counts a replica toward a quorum although the old owners of its range disagreed on the records
+	// that it took over.
 	InheritedCounts Name = "inherited-counts"
 	// DoubtOutvoted ends a reader's repair without a confirmation if enough replicas in all groups are sure of the content.
 	DoubtOutvoted Name = "doubt-outvoted"
@@ -28,13 +28,14 @@ const (
 	// StrictUnseen makes a plain change skip the check whether the object accepts only
 	// compare-and-set.
 	StrictUnseen Name = "strict-unseen"
-	// HeldByFewer requires one holder too few as proof that every quorum has seen a record.
+	// HeldByFewer concludes that every quorum has seen a record when one replica too few holds the record.
 	HeldByFewer Name = "held-by-fewer"
 	// JudgedAfresh retries a preempted change as if it had never been sent.
 	JudgedAfresh Name = "judged-afresh"
 	// NoUnconfirmed returns a result based on content on which the replicas disagree.
 	NoUnconfirmed Name = "no-unconfirmed"
-	// OwnUnderWay refuses a change while one of the proposer's own records may still take effect.
+	// OwnUnderWay reports a change as refused although a record that the proposer has sent for it may still take
+	// effect.
 	OwnUnderWay Name = "own-under-way"
 	// AppendsUnnamed omits the list of appends from confirmed content.
 	AppendsUnnamed Name = "appends-unnamed"
@@ -75,6 +76,6 @@ const (
 	ForgetAttempts Name = "forget-attempts"
 	// LostUploadUnsent assumes that no copy was applied if the forwarder's own request is lost.
 	LostUploadUnsent Name = "lost-upload-unsent"
-	// ShortSeal makes a range transfer merge the records of one old owner too few.
+	// ShortSeal makes a range transfer merge the records of one fewer old owner than it needs.
 	ShortSeal Name = "short-seal"
 )

@@ -4,7 +4,7 @@ package mutant
 const (
 	// FirstCopyWins serves the first named copy of a disk (invariant 1).
 	FirstCopyWins Name = "first-copy-wins"
-	// LongerLogWins takes the copy with the later log position for the newer copy (invariant 1).
+	// LongerLogWins assumes that the copy with the later log position is the newer copy (invariant 1).
 	LongerLogWins Name = "longer-log-wins"
 	// OmittedCopyIgnored overlooks a copy at a disk's recorded path (invariant 1).
 	OmittedCopyIgnored Name = "omitted-copy-ignored"
@@ -18,7 +18,8 @@ const (
 	UnmountedDiskCreated Name = "unmounted-disk-created"
 	// MissingDiskRecreated gives an empty directory to a disk that is merely absent (invariant 4).
 	MissingDiskRecreated Name = "missing-disk-recreated"
-	// NamesakeForgotten lets a node replace a namesake that it has seen running (invariant 5).
+	// NamesakeForgotten lets a node replace another node of the same name, although it has seen that node running
+	// (invariant 5).
 	NamesakeForgotten Name = "namesake-forgotten"
 	// SurvivalUnchecked gives up a machine without asking whether that machine runs (invariant 6).
 	SurvivalUnchecked Name = "survival-unchecked"

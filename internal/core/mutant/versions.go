@@ -15,7 +15,8 @@ const (
 	FloorForgotten Name = "floor-forgotten"
 	// FloorUnchecked lets a replica store a proposed floor above an inserted version.
 	FloorUnchecked Name = "floor-unchecked"
-	// DeletionsIgnored lets an insertion end at a quorum although a concurrent deletion may state a floor above its ID.
+	// DeletionsIgnored lets an insertion finish once a quorum has responded, although a concurrent deletion may set a
+	// floor above the inserted ID.
 	DeletionsIgnored Name = "deletions-ignored"
 	// LostRepaired makes a repair copy older records that no Keep fact names.
 	LostRepaired Name = "lost-repaired"
@@ -30,6 +31,6 @@ const (
 	LateKeepAccepted Name = "late-keep-accepted"
 	// LateTagAccepted stores new metadata for an old ID of which the replica knows nothing.
 	LateTagAccepted Name = "late-tag-accepted"
-	// LateHistoryAccepted stores repaired history whatever watermark its sender has seen.
+	// LateHistoryAccepted stores repaired history even if its sender has seen a different watermark.
 	LateHistoryAccepted Name = "late-history-accepted"
 )

@@ -27,9 +27,9 @@ var retries = backoff.Policy{First: checkInterval, Max: 10 * time.Minute}
 
 // Migrator upgrades all file systems of a cluster.
 //
-// It checks each file system once even if the bucket is marked, because earlier releases set the flag before they
-// upgraded the file system. After that check, it trusts the flag in the layout, so an idle cluster gets no requests. A
-// restored file system has no flag.
+// It checks each file system once even if the layout flags the bucket as upgraded, because earlier releases set the
+// flag before they upgraded the file system. After that check, it trusts the flag in the layout, so an idle cluster
+// gets no requests. A restored file system has no flag.
 type Migrator struct {
 	client *client.Client
 	log    *slog.Logger
@@ -77,8 +77,9 @@ func (m *Migrator) check(ctx context.Context, now func() time.Time) {
 			// A restore or a removal is unfinished. The bucket has no flag, so the next check examines it again.
 			m.states[name] = state{}
 		case err != nil:
-			// Most file systems need no upgrade, so the outage at the start of a cluster is not worth a warning.
-			// A marked bucket without a superblock gets no warning either, because a restore may still fill the bucket with format 1.
+			// Most file systems need no upgrade, so the outage at the start of a cluster is not worth a warning. A
+			// flagged bucket without a superblock gets no warning either, because a restore may still fill the bucket
+			// with format 1.
 			if s.failures > 0 && foci.KindOf(err) != foci.NoQuorum && !errors.Is(err, volume.ErrNotFormatted) {
 				m.log.Warn("cannot upgrade a file system yet; will retry", "bucket", name, "err", err)
 			}

@@ -16,7 +16,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// freezing holds the options of the upgrade's freezes. Limited protects the node from the bucket's writers.
+// freezing holds the options of the upgrade's freezes. Limited bounds the memory and CPU time that the bucket's objects
+// can make the node use, because clients write those objects.
 var freezing = fscopy.Options{Purpose: "(upgrade)", Limited: true}
 
 // Upgrade gives a file system all properties of a new file system, and reports whether it had format 1. It requires
@@ -87,8 +88,9 @@ func countInodes(ctx context.Context, c *client.Client, bucket string) error {
 		return nil
 	}
 	err = fscopy.CountInodes(ctx, c, bucket, freezing)
-	// Only the mirror may write to its destination. A damaged directory stays unreadable until an administrator repairs
-	// it, and each further attempt would pause the mounts. A file system works without the count.
+	// A file system works without the count, so give up in two cases. A mirror's destination may be written only by the
+	// mirror. A damaged directory stays unreadable until an administrator repairs it, and each further attempt would
+	// pause the mounts.
 	if errors.Is(err, volume.ErrReplica) || foci.KindOf(err) == foci.Corrupt {
 		return nil
 	}

@@ -171,7 +171,7 @@ func (m Migrator) copy(ctx context.Context, e *oldversions.Entry, v *client.Obje
 	return err
 }
 
-// withoutKey removes the object's key, which an old record has in its metadata if the key is long.
+// withoutKey removes the field long_key, in which an old record's metadata holds the object's key if that key is long.
 func withoutKey(meta []byte) []byte {
 	var fields map[string]json.RawMessage
 	if json.Unmarshal(meta, &fields) != nil || fields["long_key"] == nil {

@@ -21,7 +21,8 @@ import (
 // maxMeta is how much metadata fits into a record beside a version's header.
 var maxMeta = foci.MaxMetaLen - len(new(record.Lineage).Append(nil)) - record.VersionHeaderSize
 
-// fullMetadataEntry is the entry of user-defined metadata that names the saved original.
+// fullMetadataEntry is the user-defined metadata entry that names the object in which the unshortened metadata is
+// saved.
 const fullMetadataEntry = "foci-full-metadata"
 
 // fitCurrent makes room for a version's header in the metadata of the current object.
