@@ -22,8 +22,9 @@ func PlacesOf(nodes []inspect.NodeStatus) layout.Places {
 }
 
 // domainNamer returns a function that names a node's failure domain. The domains are the zones if two conditions hold:
-// every node has a zone, and for each count in groupCounts, spreading that many groups over the zones puts no more
-// groups in one domain than spreading them over the machines. Otherwise the domains are the machines.
+// every node with a known machine has a zone, and for each count in groupCounts, spreading that many groups over the
+// zones puts no more groups in one domain than spreading them over the machines. Otherwise the domains are the
+// machines.
 func domainNamer(places layout.Places, nodes []foci.NodeID, groupCounts ...int) func(foci.NodeID) string {
 	machines, zones := map[layout.Domain]bool{}, map[layout.Domain]bool{}
 	useZones := true

@@ -197,7 +197,7 @@ func readLogs(fsys vfs.FS, disk string, numbers []uint64) (logs []startup.Log) {
 		}
 		log := startup.Log{Backend: label.Backend, Birth: label.Birth, Last: startup.Extent(last)}
 		if numbers != nil {
-			synced, _ := segment.SyncedExtents(fsys, segments, label.Backend, numbers) // An incomplete log contains no other log.
+			synced, _ := segment.SyncedExtents(fsys, segments, label.Backend, numbers) // After an error, Synced is nil, so this log never counts as containing a rival's log.
 			for _, e := range synced {
 				log.Synced = append(log.Synced, startup.Extent(e))
 			}

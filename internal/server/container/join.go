@@ -43,8 +43,9 @@ func (n *Node) dial(ctx context.Context, remotes ...string) (*client.Client, err
 // dialFile briefly holds the credential with which a node of a separate authority connects as an administrator.
 const dialFile = "start.credential"
 
-// dialCredential returns the path of an administrator's credential, and a function to call after the file has been read.
-// A new or reinstalled node does not know the revocations yet, so the credential must be one that nobody can have revoked.
+// dialCredential returns the path of an administrator's credential, and a function to call after the file has been
+// read. A new or reinstalled node does not know yet which credentials are revoked, so it needs a credential that cannot
+// be among them.
 func (v *volume) dialCredential() (path string, remove func(), err error) {
 	switch {
 	case v.leavesCredential():

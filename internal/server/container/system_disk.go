@@ -41,8 +41,8 @@ func (m *machine) isFoundedOn(dir *startup.Dir) bool {
 	return startup.Decide(&accepting).Action == startup.Found
 }
 
-// isOnSystemDisk reports whether a directory is temporary or on the disk of the root directory or of the keys, and whether
-// /etc/fstab agrees that the directory belongs there.
+// isOnSystemDisk reports whether a directory is temporary, or shares a disk with the root directory or with the keys.
+// It reports false if /etc/fstab expects another file system to be mounted there.
 func (e *environment) isOnSystemDisk(dir *startup.Dir) bool {
 	p := dir.Place
 	if dir.IsUnreadable || p.IsOwnTmpfs() || p.Temporary() == "" && !p.IsOnRoot && !p.IsWithKeys && !p.SharesKeyDevice {

@@ -165,7 +165,8 @@ func (c *Certificates) isInherited(l *certSet, chain []*x509.Certificate, option
 		}
 		return slices.ContainsFunc(l.successions, func(s succession) bool { return !s.hasEnded(now) && isIssuedBy(s.former) })
 	}
-	// A signed route and a renewed certificate come without the endorsement, so the client remembers it from the handshake.
+	// A signed route and a renewed certificate come without the endorsement, so the client remembers the endorsement
+	// from the handshake.
 	candidates := slices.Clone(chain[1:])
 	if known := c.successor.Load(); known != nil {
 		candidates = append(candidates, known)

@@ -73,8 +73,8 @@ func (e *Endpoint) sendHello(conn net.Conn, hello *Hello) (*Welcome, error) {
 	return w, codec.Unmarshal(contents, w)
 }
 
-// refusal decodes the reason why a peer has refused the hello. A node up to release 0.8.0 refuses another protocol
-// without [wire.CauseProtocol], and without naming the side to upgrade.
+// refusal decodes the reason why a peer has refused the hello. A node of release 0.8.0 or earlier refuses a different
+// protocol without [wire.CauseProtocol], and without naming the side to upgrade.
 func (e *Endpoint) refusal(contents []byte) error {
 	err := frame.DecodeError(foci.NodeID{}, contents)
 	_, isDecoded := errors.AsType[*frame.PeerError](err)

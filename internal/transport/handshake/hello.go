@@ -64,8 +64,9 @@ func (h *Hello) Decode(r *codec.Reader) {
 	}
 }
 
-// readProtocol reads the start of a hello, which is the same in every release, so that any two releases can name
-// their mismatch. The start has the lowest and the highest protocol of the sender. From protocol 11 on, both are equal.
+// readProtocol reads the start of a hello, which is the same in every release, so that any two releases can report a
+// protocol mismatch. The start has the lowest and the highest protocol of the sender. From protocol 11 on, both are
+// equal.
 func readProtocol(r *codec.Reader) uint16 {
 	r.U16()
 	return r.U16()

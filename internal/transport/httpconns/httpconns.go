@@ -35,7 +35,7 @@ func Serve(s *http.Server, l net.Listener, limit int) error {
 		handler.ServeHTTP(w, r)
 	})
 	s.ConnState = limited.track
-	s.DisableGeneralOptionsHandler = true // That handler waits for a body without a timeout.
+	s.DisableGeneralOptionsHandler = true // The built-in handler for OPTIONS * waits for a body without a timeout.
 	return s.Serve(limited)
 }
 

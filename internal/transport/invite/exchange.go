@@ -41,7 +41,7 @@ type response struct {
 	Refusal string `json:"refusal,omitempty"`
 }
 
-// Host is the side of a node that accepts secrets.
+// Host runs the node's side of the exchange, and accepts secrets.
 type Host struct {
 	Issuer
 	Cluster string
@@ -49,7 +49,7 @@ type Host struct {
 	Now     func() time.Time
 
 	mu   sync.Mutex
-	used map[Secret]bool // used holds the secrets that have worked. It is guarded by mu.
+	used map[Secret]bool // used holds the secrets that have been redeemed. It is guarded by mu.
 }
 
 // Serve runs the exchange on an accepted connection, which the caller limits in time and closes. It returns the ID
@@ -98,7 +98,8 @@ func (h *Host) use(s Secret, keys []auth.Key) (refusal string) {
 	now := h.Now()
 	switch {
 	case len(keys) > 1 || derive(keys[0], h.Issuer, s.id) != s:
-		// Otherwise an attacker with the old key could create a secret, and use it to obtain the new key.
+		// Refuse all secrets during a rotation. Otherwise an attacker with the old key could create a secret, and use
+		// it to obtain the new key.
 		return RotationRefusal
 	case h.used[s]:
 		return "the secret has already been used"

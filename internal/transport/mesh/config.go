@@ -129,7 +129,8 @@ type Limits struct {
 const defaultPrincipalConns = 2048
 
 // Scale multiplies a default limit by PrincipalConns/defaultPrincipalConns, but never lowers the limit. Use Scale for
-// resources that even an idle client holds, which would otherwise run out before the connections do.
+// the resources that even an idle client holds. Without scaling, those resources would run out before the connections
+// do.
 func (l Limits) Scale(limit int64) int64 {
 	return max(limit, limit*int64(l.PrincipalConns)/defaultPrincipalConns)
 }

@@ -62,7 +62,7 @@ type Link struct {
 	removed  bool
 
 	located    chan struct{}                // located is closed and replaced when the peer gets a new location.
-	guessFirst map[foci.Table]time.Duration // guessFirst holds the time until which a location is dialled first.
+	guessFirst map[foci.Table]time.Duration // guessFirst holds, for each route table, the time until which a location is dialed before the advertised address.
 }
 
 func newLink(m *Mesh, p Peer) *Link {

@@ -9,7 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// locations holds the IP addresses that dials try beside a peer's DNS name.
+// locations holds the IP addresses at which peers may be reachable. A dial tries these locations in addition to the
+// peer's DNS name.
 type locations struct {
 	mu    sync.Mutex
 	known route.Locations // guarded by mu

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// raceStagger is how long an attempt runs before the next candidate is tried beside it.
+	// raceStagger is how long an attempt runs before the next candidate is tried in parallel.
 	raceStagger = 250 * time.Millisecond
 	// guessTimeout limits the TCP connect to a location. A wrong location therefore delays the
 	// failure of a dial only briefly.
@@ -74,9 +74,9 @@ func (l *Link) openChannel(ctx context.Context, slot link.Slot, addr route.Addre
 	return r.run(ctx)
 }
 
-// names returns the addresses whose locations can stand in for addr, and a channel that is closed when
-// the peer gets a new location. An IP address, such as that of a seed, is as likely to be out of date as
-// the DNS names in its route table.
+// names returns the DNS names whose locations can be dialed instead of addr, and a Go channel that is closed when the
+// peer gets a new location. If addr is an IP address, such as that of a seed, names returns the DNS names in its route
+// table, because addr is as likely to be out of date as those names.
 func (l *Link) names(addr route.Address) (names []route.Address, located <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

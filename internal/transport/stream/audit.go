@@ -23,7 +23,7 @@ func (in *Incoming) auditDenial(reason string) {
 	}
 	e := in.AuditEntry(in.Method.String())
 	e.Reason = reason
-	// The header of a forwarded request belongs to the relay by now.
+	// Do not decode a forwarded request, because the relay has taken ownership of its header.
 	if row := in.Method.Row(); row != nil && in.Method != wire.MethodForward {
 		if m := row.NewRequest(); codec.Unmarshal(in.Header, m) == nil {
 			describe(&e, m)

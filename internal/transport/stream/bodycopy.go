@@ -24,7 +24,8 @@ type CopyTo struct {
 	Ended func(error)
 }
 
-// bodyCopy is a copy request. It is also the Source of the request to the target.
+// bodyCopy is a copy request, which asks the forwarder to send an uploaded body to one target. It is also the Source of
+// the request to the target.
 type bodyCopy struct {
 	forwarder *forwarder
 	in        *Incoming // in is the copy request.
@@ -132,7 +133,7 @@ func (c *bodyCopy) done(reply *Reply, err error) {
 // target that has queued the copy grants single bytes of credit, which count as progress.
 func (c *bodyCopy) watch(now time.Duration) {
 	own, others := c.q.Moved()
-	if c.available() < c.size { // the copy may be waiting for the body, and not for its turn on the channel
+	if c.available() < c.size { // the copy may be waiting for the body, so other traffic on the channel is not progress
 		others = 0
 	}
 	f, ch := c.forwarder, c.in.ch

@@ -307,7 +307,7 @@ func (c *conn) Trim() {
 	if !quiet || !c.idle && !c.parked || c.streams.used > 0 {
 		return
 	}
-	if c.idle && c.Class != foci.Ping { // pings would restart the writer every second
+	if c.idle && c.Class != foci.Ping { // keep the writer of a ping channel, because pings would restart it every second
 		c.idle, c.retire = false, true
 		c.wake.Signal()
 	}

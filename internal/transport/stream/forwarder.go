@@ -28,12 +28,12 @@ import (
 // Invariants:
 //
 //  1. Neither the upload nor a copy ever waits for another copy, because the buffer holds the whole body.
-//  2. A copy starts only after its body is admitted here. An admitted copy at a target therefore
-//     waits only for the client, and never for room at this node.
+//  2. A copy starts only after its body is admitted here. An admitted copy at a target therefore waits only for the
+//     client, and never for memory at this node.
 //  3. The buffer is charged to the requester at all times: first as the request's memory, and then
 //     as a [share.RetainedBody]. Every ticket and every copy request also takes one of the
 //     requester's slots.
-//  4. The reply to a copy request is the target's reply or an error. The forwarder never acknowledges.
+//  4. The reply to a copy request is the target's reply or an error. The forwarder never acknowledges a write itself.
 type forwarder struct {
 	shares *Shares
 
@@ -70,9 +70,9 @@ type upload struct {
 	key      uploadKey
 	since    time.Duration // since is when the ticket was first seen, or when its request was answered.
 	slot     *share.Part   // slot is the requester's share of forwarder.slots.
-	body     *Body         // body is nil before the body's request has come, and after the buffer was released.
-	expected int           // expected is the number of copy requests that were announced, or 0 before the body's request has come.
-	claimed  int           // claimed is the number of copy requests that have come.
+	body     *Body         // body is nil before the body's request has arrived, and after the buffer was released.
+	expected int           // expected is the number of copy requests that were announced, or 0 before the body's request has arrived.
+	claimed  int           // claimed is the number of copy requests that have arrived.
 	complete int           // complete counts the replicas that have the whole body or were sent all of it.
 
 	// copies lists the copies that still need the body. The slice is replaced and never modified, so a
@@ -159,7 +159,7 @@ func (f *forwarder) claim(in *Incoming) (*upload, error) {
 	return u, nil
 }
 
-// begun reports whether the body's own request has come.
+// begun reports whether the body's own request has arrived.
 func (u *upload) begun() bool { return u.expected > 0 }
 
 // beginUpload makes the body of a request available to its copies. It runs on the channel's reader
@@ -288,8 +288,8 @@ func (f *forwarder) settle(u *upload) {
 	}
 }
 
-// retain charges the body of a request that has its response to the requester while copies need it.
-// It closes the upload if no copy needs the body, or if the body does not fit. The caller holds mu.
+// retain keeps a body charged to the requester after the body's request has been answered, for as long as copies need
+// the body. It closes the upload if no copy needs the body, or if the body does not fit. The caller holds mu.
 func (f *forwarder) retain(u *upload) (decisions []share.Decision) {
 	if !u.answered {
 		return nil
@@ -303,7 +303,7 @@ func (f *forwarder) retain(u *upload) (decisions []share.Decision) {
 	if u.closed != nil {
 		return s.intake.Release(nil, latency.Now(), &u.retained)
 	}
-	// Copy requests that have not come are treated as stragglers, because they may never come.
+	// Copy requests that have not arrived are treated as stragglers, because they may never arrive.
 	stragglers := 2*u.complete > u.expected+1 || len(u.copies) == 0
 	decisions, fits := s.intake.Retain(nil, latency.Now(), &u.retained, stragglers)
 	if !fits {
@@ -372,7 +372,7 @@ func (f *forwarder) tick(now time.Duration) {
 			expired = append(expired, u)
 		}
 		for _, c := range u.copies {
-			if !u.answered { // until then, the upload's own timeout applies
+			if !u.answered { // until the upload is answered, only the upload's own timeout applies
 				c.movedAt = now
 			}
 			if c.body != nil {

@@ -26,9 +26,9 @@ type Incoming struct {
 	Header []byte
 	Body   []byte // the complete body, unless Stream returns non-nil
 
-	// Sums holds the CRC32C of each 64 KiB block of a collected body. Each sum was
-	// verified or computed by this process. A block that did not arrive in an uncompressed frame of
-	// its own has sum 0, and Sums is nil if no block did.
+	// Sums holds the CRC32C of each 64 KiB block of a collected body. Each sum was verified or computed by this
+	// process. A block has a sum only if it arrived in an uncompressed frame of its own, and otherwise has 0. Sums is
+	// nil if no block has a sum.
 	Sums []uint32
 
 	// Buffered reports that a relayed request comes from a forwarder, which keeps the whole body in
@@ -52,7 +52,7 @@ type Incoming struct {
 	lent         *buffer.Buffer
 	stream       *Body
 	ticket       *share.Ticket // set by CollectFor
-	leftIntake   atomic.Bool   // leftIntake reports that the ticket has been returned.
+	leftIntake   atomic.Bool   // leftIntake reports that the ticket has been returned to the admission queue.
 	distribution *distribution // set by Distribute
 	answered     atomic.Bool
 	canceled     atomic.Bool

@@ -223,7 +223,7 @@ func (b *Body) commit(n int, v *buffer.Buffer) {
 	if !waits {
 		b.ch.consumed(b, n)
 	}
-	if piped != nil && !unwanted { // before filled, which runs a handler that may take a while
+	if piped != nil && !unwanted { // call piped before filled, which runs a handler that may take a while
 		piped()
 	}
 	if filled != nil {

@@ -62,7 +62,7 @@ type Request struct {
 	Receiver Receiver
 
 	size      int64
-	moves     int           // moves to another channel; owned by the link that sends it
+	moves     int           // number of moves to another channel; owned by the link that sends it
 	since     time.Duration // when the request began to wait for a channel; owned by the link that sends it
 	ended     chan struct{} // Call uses ended instead of Done. The channel is closed when result is set.
 	result    callResult

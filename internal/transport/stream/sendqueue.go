@@ -81,8 +81,8 @@ type sendQueue struct {
 	slow      bool             // the network path is slow, so long messages are sent round-robin
 }
 
-// roundRobinEvery is the interval, in fragments, at which the longest-waiting message
-// gets a turn. This keeps every message moving, so that none appears stalled.
+// roundRobinEvery is the interval, in fragments, at which the longest-waiting message gets a turn. This keeps every
+// message moving, so that none appears stalled.
 const roundRobinEvery = 8
 
 // add queues a message. Its credit must be set.
