@@ -11,7 +11,7 @@ import (
 // cpuTime is the user and system time of a system's processes.
 type cpuTime struct{ servers, mounts time.Duration }
 
-// The suffixes that turn the name of a row into the names of its CPU times in the results.
+// The results store a row's CPU times under the row's name followed by one of these suffixes.
 const (
 	serversCPU = " servers"
 	mountsCPU  = " mounts"
@@ -37,8 +37,8 @@ func (s *server) cpuSoFar(mounts []int) (t cpuTime, err error) {
 	return t, err
 }
 
-// metered runs the n operations of a row, and returns the operations per second. It also notes the CPU time per
-// operation of the servers, the main mount and the other mounts, whose process IDs it takes.
+// metered runs the n operations of a row, and returns the operations per second. It also records the CPU time per
+// operation of the servers, of the main mount, and of any other mounts whose process IDs are passed in.
 func (s *server) metered(row string, n int, work func() error, otherMounts ...int) (float64, error) {
 	mounts := append(otherMounts, s.mounted.PID())
 	before, err := s.cpuSoFar(mounts)

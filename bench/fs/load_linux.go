@@ -36,8 +36,8 @@ type workload struct {
 	onlyFoci      bool
 	// bulk makes Foci use --write-back from this row on, because the row needs very many files and does not time a close.
 	bulk bool
-	// target is the required speedup over the column named in the field against. If against is empty, target is
-	// a bound for the figure itself.
+	// target is the required speedup over the column that the field "against" names. If that field is empty, target is
+	// a limit on the measured value itself.
 	target  float64
 	against string
 	subject string // subject names the column that must meet the target. The default is "foci".

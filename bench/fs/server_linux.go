@@ -110,9 +110,9 @@ func (s *server) open() (err error) {
 	return err
 }
 
-// once runs a workload unless it has run before, and returns its figure. A workload that needs
-// the files of another workload calls once too. Afterwards, once flushes the mount and the local
-// disk, so that the next workload does not pay for this one.
+// once runs a workload unless it has run before, and returns its result. A workload that needs the files of another
+// workload also calls this method. After a run, the method flushes the mount and the local disk, so that the next
+// workload does not pay for this one.
 func (s *server) once(name string, run func(*server) (float64, error)) (float64, error) {
 	if figure, ok := s.done[name]; ok {
 		return figure, nil

@@ -66,7 +66,8 @@ func (r results) figure(w workload, column string) string {
 	return text
 }
 
-// verdict returns the row's target, and whether Foci meets it if the needed figures were measured.
+// verdict returns the row's target. If the needed figures were measured, the result also says whether Foci meets the
+// target.
 func (r results) verdict(w workload) string {
 	ours, reference, factor := r.median(w.name, cmp.Or(w.subject, "foci")), w.target, 1.0
 	text := fmt.Sprint(w.target)

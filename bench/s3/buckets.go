@@ -9,7 +9,8 @@ import (
 
 const (
 	fewBuckets = 100
-	// sampledBuckets is the most buckets whose cost one step measures. It keeps the number of buckets near the step's.
+	// sampledBuckets limits the number of buckets that one step creates to measure their cost. The limit keeps the
+	// total number of buckets close to the number that the step is meant to test.
 	sampledBuckets = 50
 )
 

@@ -19,7 +19,8 @@ import (
 type call struct {
 	name, title string // name selects the row in the flag -rows.
 	callers     int
-	// limit is the most calls that the row can make, if each call uses up a part of a fixture. It is 0 otherwise.
+	// limit is the maximum number of calls for a row whose calls each consume a part of a fixture. It is 0 for other
+	// rows.
 	limit int64
 	needs *fixture
 	do    func(c *callClient, ctx context.Context, i int64) error

@@ -23,7 +23,8 @@ const (
 	albumBucket = "albums"
 	albumCount  = 40
 	photoCount  = 2000
-	// The row that deletes single keys gets the first singleDeletes photos, and the batches get the others.
+	// The row that deletes single keys gets the first singleDeletes photos, and the batch deletes get the remaining
+	// photos.
 	singleDeletes = 800
 	deleteBatch   = 600
 

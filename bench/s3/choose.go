@@ -35,9 +35,9 @@ func loadName(op string, size int) string {
 	return fmt.Sprintf("%s-%dk", op, size>>10)
 }
 
-// chooseSystems returns the columns of a table. The binary of a Foci system is left empty in all,
-// and the system is followed by its counterpart with the binary of -baseline. Peers that are not
-// installed are skipped.
+// chooseSystems returns the columns of a table. In the argument all, an empty binary identifies a Foci system. With
+// -baseline, each Foci system is followed by a second column that uses the baseline binary. Other systems are skipped
+// if they are not installed.
 func (o options) chooseSystems(all []system, foci string) (chosen []system, _ error) {
 	var known []string
 	for _, y := range all {

@@ -101,8 +101,8 @@ func (r *diskRun) settle(ctx context.Context) error {
 	return nil
 }
 
-// stopAndEvict stops the nodes and empties the kernel's caches. If blank is the number of a disk, it also erases that
-// disk.
+// stopAndEvict stops the nodes and empties the kernel's caches. If the argument blank is a disk's index, stopAndEvict
+// also erases that disk.
 func (r *diskRun) stopAndEvict(blank int) error {
 	r.server.terminate()
 	return r.onEachDisk(func(i int) error { return r.disks[i].remount(i == blank) })
@@ -155,7 +155,7 @@ func (r *diskRun) measureTransfer(name string, step func(*diskRow) error) error 
 
 func (r *diskRun) put(ctx context.Context, folder string, content []byte, i int64) error {
 	body := io.NewSectionReader(distinct{content, i}, 0, int64(len(content)))
-	opts := minio.PutObjectOptions{DisableMultipart: true, DisableContentSha256: true} // The CPU must not be the limit.
+	opts := minio.PutObjectOptions{DisableMultipart: true, DisableContentSha256: true} // Hashing could make the CPU the bottleneck.
 	_, err := r.server.PutObject(ctx, bucket, scatteredKey(folder, i), body, body.Size(), opts)
 	return err
 }

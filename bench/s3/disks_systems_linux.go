@@ -21,8 +21,8 @@ type diskStore interface {
 	restart(s *server) error
 	// ready returns nil if node i serves requests.
 	ready(ctx context.Context, s *server, i int) error
-	// rebuilder is called before the disk of node i is erased. The function that it returns rebuilds that disk and waits
-	// for the end. The function is nil if the system cannot rebuild the disk.
+	// rebuilder is called before the disk of node i is erased. It returns a function that rebuilds that disk and waits
+	// until the rebuild has finished. The function is nil if the system cannot rebuild the disk.
 	rebuilder(s *server, i int) (func(context.Context) error, error)
 }
 
@@ -184,7 +184,8 @@ func (garageOnDisks) ready(_ context.Context, s *server, i int) error {
 	return err
 }
 
-// rebuilder needs the metadata on another disk, because a node that has lost its metadata is a new node.
+// rebuilder works only if Garage's metadata is on another disk, because Garage treats a node that has lost its metadata
+// as a new node.
 func (g garageOnDisks) rebuilder(s *server, i int) (func(context.Context) error, error) {
 	if !g.ssd {
 		return nil, nil

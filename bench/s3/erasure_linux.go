@@ -158,8 +158,8 @@ func (r *erasureRun) measureSize(ctx context.Context, size int) (err error) {
 	return nil
 }
 
-// measureDegraded kills the second and third node, and measures the gets again. In Foci, those nodes
-// hold data shards, and none of the three replicas.
+// measureDegraded kills the second and third node, and measures the gets again. In Foci's coded bucket, those nodes
+// hold data shards. In its replicated bucket, they hold none of the three replicas.
 func (r *erasureRun) measureDegraded(ctx context.Context) error {
 	for _, set := range r.sets { // These gets fill the page cache again.
 		if _, _, err := load(patience, set.stored, func(n int64) error { return r.getObject(ctx, set.size, n) }); err != nil {

@@ -87,7 +87,7 @@ type slowImage struct {
 	mu       sync.Mutex // mu guards the fields below, and is held while a request waits.
 	slowdown int        // slowdown multiplies the waits, but not the counted time.
 	model    diskModel
-	free     time.Time // free is when the disk finishes its work.
+	free     time.Time // free is the time at which the disk finishes its current work.
 }
 
 // perform applies a request to the model, and waits until the disk would have finished the request.
@@ -96,7 +96,7 @@ func (d *slowImage) perform(request func()) {
 	defer d.mu.Unlock()
 	before := d.model.work.Busy
 	request()
-	if now := time.Now(); now.Sub(d.free) > time.Millisecond { // A shorter gap is the inaccuracy of the last sleep.
+	if now := time.Now(); now.Sub(d.free) > time.Millisecond { // A shorter gap means that the last sleep overshot, not that the disk was idle.
 		d.free = now
 	}
 	d.free = d.free.Add((d.model.work.Busy - before) * time.Duration(d.slowdown))

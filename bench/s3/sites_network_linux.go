@@ -108,7 +108,7 @@ func wireWithFilter(a, b int) error {
 	}
 	filter := exec.Command("wirefilter", "-d", fmt.Sprint(siteDelay.Milliseconds()))
 	filter.Stdin, filter.Stdout, filter.ExtraFiles = fromA, toA, []*os.File{fromB, toB}
-	filter.Env = append(os.Environ(), "ALTERNATE_STDIN=3", "ALTERNATE_STDOUT=4") // These files lead to the second plug.
+	filter.Env = append(os.Environ(), "ALTERNATE_STDIN=3", "ALTERNATE_STDOUT=4") // These descriptors connect to the second vde_plug.
 	if err := filter.Start(); err != nil {
 		return err
 	}
@@ -127,7 +127,8 @@ func startPlug(name string) (from, to *os.File, _ error) {
 	if err := errors.Join(errFrom, errTo, errIn); err != nil {
 		return nil, nil, err
 	}
-	// The plug and the filter deadlock if each waits to write to the other. The queue holds more than TCP has in flight.
+	// vde_plug and wirefilter would deadlock if each blocked while writing to the other. The queue between them
+	// prevents that, because it holds more data than TCP has in flight.
 	queue := make(chan []byte, 1<<18)
 	go func() {
 		defer close(queue)

@@ -26,7 +26,7 @@ const (
 
 	latencyCallers   = 2
 	saturatedCallers = 16
-	// learningGets is the number of gets after a change that are reported separately from the p99.
+	// learningGets is the number of gets directly after a change. Their latency is reported separately from the p99.
 	learningGets = 6
 	// percentileGets is the number of gets that a p99 needs to differ from the maximum.
 	percentileGets = 200
@@ -188,9 +188,10 @@ func (r *slowDiskRun) latencies(ctx context.Context, set spacedSet) ([]time.Dura
 	})
 }
 
-// saturate gets objects from many callers. It returns two cells of the table: the share of bytes that the disks have read
-// beyond usualBytes for each get, and the throughput. The baseline is not the object size, because the kernel reads ahead.
-// The first pass does not count, because the gateway then spends the hedges that it has saved up.
+// saturate gets objects from many callers. It returns two cells of the table: the share by which the disks' reads
+// exceed usualBytes per get, and the throughput. The baseline is usualBytes instead of the object size, because the
+// kernel reads ahead. The first pass does not count, because during that pass the gateway spends the hedge budget that
+// it has accumulated.
 func (r *slowDiskRun) saturate(ctx context.Context, set spacedSet, usualBytes float64) (string, error) {
 	slowDown := func(factor int) error { return r.onEachDisk(func(i int) error { return r.disks[i].slowDown(factor) }) }
 	var gets []time.Duration

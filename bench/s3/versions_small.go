@@ -43,8 +43,8 @@ func (s *server) getSmall(ctx context.Context, b, key string) error {
 	return err
 }
 
-// alternate measures side 0 and side 1 in each round, and swaps their order from round to round. It
-// returns the medians of the ratio of side 0 to side 1, of side 0 and of side 1.
+// alternate measures side 0 and side 1 in each round, and swaps their order from round to round. It returns three
+// medians: the ratio of side 0 to side 1, the value of side 0, and the value of side 1.
 func alternate(measure func(side, round int) (float64, error)) (medians []float64, err error) {
 	syscall.Sync() // flush the dirty pages of earlier loads so that they do not slow this load
 	var results [][]float64

@@ -1,6 +1,6 @@
-// Package explorer searches for faults of whole servers. It uses a seed to generate a cluster and a "life", which is a
-// sequence of client requests, operator commands and hardware faults. The servers are the real ones, and run in simulated
-// time on simulated disks. The checks know only what clients and commands have reported.
+// Package explorer searches for bugs in whole servers. It uses a seed to generate a cluster and a "life", which is a
+// sequence of client requests, operator commands and hardware faults. The servers are the real ones, and run in
+// simulated time on simulated disks. The checks use only the results that clients and commands have reported.
 //
 // A life has these phases:
 //

@@ -23,7 +23,7 @@ import (
 
 // These constants size the attacks on each node's memory.
 const (
-	conns        = 16   // conns is the number of connections of announceBodies and of hoardReplies.
+	conns        = 16   // conns is the number of connections that announceBodies and hoardReplies each open.
 	headers      = 100  // headers is the number of bodies that each connection announces.
 	fetches      = 12   // fetches is the number of replies that each connection leaves unread.
 	keptChannels = 1000 // keptChannels limits takeConnections. A slow machine opens fewer channels.

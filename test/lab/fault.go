@@ -53,8 +53,8 @@ func (l *Lab) CutOneWay(sender, receiver *Host) *Fault {
 	return l.addFault(map[*Host][]string{receiver: from(sender, "drop")})
 }
 
-// CutDials drops all connections that dialler opens or has opened to listener, like a firewall
-// that allows only outbound connections. Connections that listener opens still work.
+// CutDials drops all existing and future connections from dialler to listener, like a firewall that allows only
+// outbound connections. Connections that listener opens still work.
 func (l *Lab) CutDials(dialler, listener *Host) *Fault {
 	l.t.Helper()
 	return l.addFault(map[*Host][]string{listener: from(dialler, "ct direction original meta l4proto tcp drop")})

@@ -54,7 +54,7 @@ func New(t testing.TB) *Lab {
 // pace sets the pause after each call of the loads, including those that are running.
 func (l *Lab) pace(pause time.Duration) { l.callPause.Store(int64(pause)) }
 
-// steady keeps the loads at their pace even while the test is not waiting for their progress.
+// steady turns throttling off, so the loads keep their pace even while the test is not waiting for their progress.
 func (l *Lab) steady() { l.throttled.Store(false) }
 
 // pauseCaller pauses between two calls of a load. It is safe for concurrent use. A throttled pause ends
@@ -159,8 +159,8 @@ func (l *Lab) Eventually(timeout time.Duration, what string, check func() error)
 	return testwait.Until(l.t, patient(timeout), what, check)
 }
 
-// patient returns the time limit of a wait. Only the full scenarios have a machine to themselves, so only they check
-// times. A short scenario checks that the event happens, with a limit that only a hang can reach.
+// patient returns the time limit of a wait. Only the full scenarios run on an otherwise idle machine, so only they
+// check times. A short scenario checks that the event happens, with a limit that only a hang can reach.
 func patient(limit time.Duration) time.Duration {
 	if Full() {
 		return limit

@@ -26,8 +26,8 @@ func (h *Host) Link(n *Network) Link {
 // Limit limits the link to a rate in megabits per second, in each direction.
 func (k Link) Limit(megabits int) {
 	k.host.lab.t.Helper()
-	// The kernel passes packets of up to 64 KiB between namespaces. A smaller bucket would split them,
-	// which costs CPU time.
+	// The kernel passes packets of up to 64 KiB between namespaces. A smaller token bucket would split them, which
+	// costs CPU time.
 	const burst = 80 << 10
 	k.host.lab.tc(append([]string{"-n", k.host.ns}, tokenBucket(k.port.inner, megabits, burst)...)...)
 	k.host.lab.tc(tokenBucket(k.port.outer, megabits, burst)...)

@@ -178,9 +178,9 @@ func (c *Cluster) NothingKept(before map[string]Size) {
 	c.noGoroutinesLeaked(before)
 }
 
-// noGoroutinesLeaked waits until no node has substantially more goroutines than before. The goroutines of
-// a repair end with that repair. A channel opens on first use and stays open, so the reader and the
-// writer of a new channel are no leak, unless there are more channels than the links can have.
+// noGoroutinesLeaked waits until no node has substantially more goroutines than before. The goroutines of a repair end
+// with that repair. A channel opens on first use and stays open, so a new channel's reader and writer goroutines do not
+// count as a leak, unless there are more channels than the links allow.
 func (c *Cluster) noGoroutinesLeaked(before map[string]Size) {
 	c.lab.t.Helper()
 	const tolerance, perChannel, channelsPerLink = 20, 2, 13

@@ -43,7 +43,7 @@ func (h *Host) start(program string, args ...string) *Process {
 	}
 	defer log.Close()
 	p.cmd = h.command(program, args...)
-	p.cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=100") // Size.Live is derived from the heap's goal, so the pace must be fixed.
+	p.cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=100") // Size.Live is derived from the heap's goal, so GOGC must be fixed.
 	p.cmd.Dir, p.cmd.Stderr = h.dir, log
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	stdout, err := p.cmd.StdoutPipe()

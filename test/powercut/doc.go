@@ -13,12 +13,13 @@
 //  2. Cut. A cut is a position in the list, and applies to all disks at once. A disk keeps the writes before its last flush.
 //     Each sector or page that was written later survives at random. The test uses only cuts that lose at least one sector.
 //  3. Check. The test mounts the resulting disks and starts the nodes, but runs no command that could repair anything.
-//     Each item must have its last acknowledged value or the value of a later attempt, and listings must agree. The cluster
-//     must then accept new writes, complete the interrupted uploads, and finish its moves. Every group must still have the
-//     objects that it had before the scenario. Finally, a scrub and foci fs check must find no damage. After half of the cuts,
-//     the replicated buckets are first read while one node is still off, so that a write on a single replica does not suffice.
+//     Each item must have its last acknowledged value or the value of a later attempt, and listings must agree. The
+//     cluster must then accept new writes, complete the interrupted uploads, and finish its moves. Every group must
+//     still have the objects that it had before the scenario. Finally, a scrub and foci fs check must find no damage.
+//     After half of the cuts, the replicated buckets are first read while one node is still off, so that the check
+//     fails if a write survived on only one replica.
 //
-// The test checks up to 25 cuts of one recording, because the list shows which changes were acknowledged at each position.
+// The list shows which changes were acknowledged at each position, so one recording can serve for up to 25 cuts.
 //
 // A negative control shows that the check can fail: when the disks ignore flushes, the check must find wrong items.
 //

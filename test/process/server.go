@@ -23,8 +23,8 @@ func Serve(binary, config string, stderr io.Writer, timeout time.Duration, args 
 	return Start(serveCommand(binary, config, append([]string{"--json"}, args...)), stderr, timeout)
 }
 
-// serveCommand gives the server its own configuration directory. A server with a list of disks saves a context there, and
-// in a shared directory, the commands of a later test on the same port would use that context's credential.
+// serveCommand gives the server its own configuration directory. A server with a list of disks saves a context there.
+// If the directory were shared, the commands of a later test on the same port would use that context's credential.
 func serveCommand(binary, config string, args []string) *exec.Cmd {
 	cmd := exec.Command(binary, append([]string{"serve", "--config", config}, args...)...)
 	home := config + ".home"

@@ -3,8 +3,8 @@
 // of the timers that fire.
 //
 // The clock stops while a goroutine waits for something outside the bubble, such as a socket, a process or a
-// [sync.Mutex]. If that wait needs the clock to end, the test hangs. In the goroutine dump of the timeout, look for a
-// goroutine of the bubble that is not marked "durable".
+// [sync.Mutex]. If that wait can end only after the clock advances, the test hangs. In the goroutine dump of the
+// timeout, look for a goroutine of the bubble that is not marked "durable".
 package bubble
 
 import (

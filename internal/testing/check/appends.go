@@ -11,8 +11,8 @@ import (
 // A get returns only values that were written before it returned and did not definitely fail.
 // It returns each value once, and only appends follow the base value.
 //
-// Once an append is acknowledged or seen by a get, every later get includes it, unless the put
-// or remove that the later get saw may have followed the append.
+// Once an append is acknowledged or seen by a get, every later get includes it, unless that get saw a put or remove
+// that may have followed the append.
 //
 // All gets agree on one order of values.
 func Appends(h []Op) error {

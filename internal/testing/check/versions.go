@@ -27,8 +27,7 @@ const (
 
 var versionActionNames = [...]string{"add", "import", "extend", "read", "list", "find", "delete", "tag"}
 
-// AnyNull is the Name of a deletion that selects the null version, if it is unknown which version
-// that was.
+// AnyNull is the Name of a deletion of the null version when the caller does not know which write created that version.
 const AnyNull = "null"
 
 // Version is one version as a reader saw it.
@@ -48,8 +47,8 @@ type VersionOp struct {
 	Outcome      Outcome // Outcome is Failed for a refused change.
 	Name         string  // Name is the version that the operation adds or selects.
 	Value        string  // Value is the base value that is written or read, or "" if there is none.
-	// Null reports that the added version is a null version. If no response showed whether it is,
-	// Null reports that it may be one.
+	// Null reports that the added version is a null version, or that it may be a null version and no response has
+	// settled the question.
 	Null bool
 	// Vanishes reports that an added version is not listed, like a remove in an unversioned bucket.
 	Vanishes bool
@@ -198,8 +197,8 @@ func (c *versionCheck) checkResult(r *VersionOp) error {
 	return nil
 }
 
-// mayBeGone reports whether an operation that began by the given time may have deleted or
-// replaced the version that a added.
+// mayBeGone reports whether the version that operation a added may have been deleted or replaced by an operation that
+// began by the given time.
 func (c *versionCheck) mayBeGone(a *VersionOp, by int64) bool {
 	return slices.ContainsFunc(c.ops, func(o *VersionOp) bool {
 		switch {

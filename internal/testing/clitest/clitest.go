@@ -90,7 +90,7 @@ func Run(t *testing.T, args ...string) (int, string, string) {
 	return cli.Run(t.Context(), App(t, &stdout, &stderr), args), stdout.String(), stderr.String()
 }
 
-// These constants set the pause of [Until] after each failed check. The pause is the time waited so far divided by
+// These constants set how long [Until] pauses after each failed check. The pause is the time waited so far divided by
 // pauseDivisor, and at least shortestPause. [testwait.Until] then waits at least as long again. The pauses are long
 // because a command connects to every node, which costs as much CPU time as several simulated seconds.
 const (

@@ -2,7 +2,8 @@
 // counts to show that a task does not seek once for each record.
 //
 // Opening a file costs a seek, and so does a read or a write that does not continue the previous one. The model reads
-// ahead only on request, as Pebble asks for when it scans tables, and has no other cache. The model does not delay any call.
+// ahead only if the caller requests it, as Pebble does when it scans tables. The model has no other cache. The model
+// does not delay any call.
 //
 // The package starts no goroutines. FS.mu guards the counts, and may be locked under file.mu.
 package diskcost

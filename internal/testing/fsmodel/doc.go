@@ -1,5 +1,5 @@
-// Package fsmodel is a plain in-memory POSIX file system. It is the reference against which package
-// fssim checks the real one, so it shares no code with it and has no pages, leases or journal.
+// Package fsmodel is a plain in-memory POSIX file system. Package fssim checks the real file system against this model,
+// so the model shares no code with the real file system and has no pages, leases or journal.
 //
 // Operations address files by inode number. The caller chooses the number of each new inode and
 // supplies the time. An operation that fails changes nothing, and returns an errno that POSIX

@@ -83,8 +83,8 @@ func New(perm, uid, gid uint32, now Time) *FS {
 // Clone returns an independent copy.
 func (fs *FS) Clone() *FS { return &FS{inodes: maps.Clone(fs.inodes)} }
 
-// Inode returns an inode, or nil if the number is unknown. The same pointer in two states means
-// that no operation changed the inode between them.
+// Inode returns an inode, or nil if the number is unknown. If two states return the same pointer, no operation changed
+// the inode between those states.
 func (fs *FS) Inode(ino Ino) *Inode { return fs.inodes[ino] }
 
 // Numbers returns the numbers of all inodes in ascending order, including those without a name.

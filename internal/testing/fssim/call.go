@@ -17,7 +17,7 @@ var errInterrupted = errors.New("interrupted")
 type worker struct {
 	*process
 	host    *host
-	patient bool      // patient reports that the worker's calls are always fresh and never interrupted.
+	patient bool      // patient reports that the worker's calls always have call.fresh set, and are never interrupted.
 	handles []*handle // handles lists the files that the worker has open.
 }
 
@@ -67,8 +67,8 @@ func (c *call) on(h *handle) *call {
 	return c
 }
 
-// do repeats attempt until it returns something other than [mount.ErrWait], or until the call is
-// interrupted. The attempt must check its own result, because the model moves on afterwards.
+// do repeats attempt until it returns something other than [mount.ErrWait], or until the call is interrupted. The
+// attempt must check its own result, because other calls can change the model as soon as the attempt returns.
 func (c *call) do(attempt func() error) error {
 	h := c.host
 	c.attempt = attempt

@@ -6,7 +6,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// noteCarried follows the data in a slot that has just been committed.
+// noteCarried records the file data that a newly committed journal slot carries.
 func (s *sim) noteCarried(slot *fsformat.Slot) {
 	for _, change := range slot.Changes {
 		s.counts.Patches += len(change.Patches)
@@ -57,8 +57,8 @@ func (w *worker) transact() {
 	}
 }
 
-// checkCarriedStored fails if a page is stored before a carried block that it refers to. A crash at that moment would
-// lose the block, because a recovery skips the slots that the page includes.
+// checkCarriedStored fails if a page is stored while it refers to a block that exists only in the journal. A crash at
+// that moment would lose the block, because a recovery skips the slots that have already been applied to the page.
 func (s *sim) checkCarriedStored(key string, data []byte) {
 	id, _ := fsformat.ParsePageKey(key)
 	p, _ := fsformat.DecodePage(id, data)

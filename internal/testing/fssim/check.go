@@ -24,7 +24,7 @@ var modelErrnos = map[error]error{
 	mount.EOPNOTSUPP: fsmodel.EOPNOTSUPP, mount.EPERM: fsmodel.EPERM, mount.ESTALE: fsmodel.ESTALE,
 }
 
-// errDiffers means that a call succeeds in the model, but with another value.
+// errDiffers means that a call succeeds in the model, but returns a different value there.
 var errDiffers = errors.New("another value")
 
 // same returns errDiffers unless equal is true.
@@ -35,16 +35,16 @@ func same(equal bool) error {
 	return errDiffers
 }
 
-// zombie reports whether the host still uses a session that has ended, because its clock stood
-// still. The results of such a host are not checked, but its changes must never reach the store. The
-// results of a reordered host are not checked either.
+// zombie reports whether the host still uses a session that has ended, because its clock stood still. The results of
+// such a host are not checked, but its changes must never reach the store. zombie also returns true if host.reordered
+// is set, because the results of such a host cannot be checked either.
 func (c *call) zombie() bool {
 	c.session, _ = c.host.machine.Position()
 	return c.host.reordered || c.host.unnoticed > 0 && c.history.session(c.session).ended
 }
 
-// changed checks the result of a changing call, and returns it. If the call succeeded, changed
-// applies it to the model. The items are what the call names.
+// changed checks and returns the result of a call that modifies the file system. If the call succeeded, changed applies
+// the call to the model. The items are the inodes and names on which the call operates.
 func (c *call) changed(err error, apply func(*fsmodel.FS) error, items ...item) error {
 	if err == mount.ErrWait {
 		return err
@@ -110,9 +110,9 @@ func withoutChange(fs *fsmodel.FS, apply func(*fsmodel.FS) error) error {
 	return same(after.Changed(fs) == nil)
 }
 
-// saw checks the result of a reading call, and returns it. The callback named result repeats the call in a
-// state of the model, and returns errDiffers if that gives another value. The first item is what the
-// call reads.
+// saw checks and returns the result of a read-only call. The result callback repeats the call on one state of the
+// model, and returns errDiffers if the model gives a different value. The first item is the inode or name that the call
+// reads.
 func (c *call) saw(err error, result func(*fsmodel.FS) error, items ...item) error {
 	if err == mount.ErrWait {
 		return err
@@ -158,7 +158,7 @@ func (c *call) sawSince(first int, err error, result func(*fsmodel.FS) error, it
 	return err
 }
 
-// explains reports whether some state, from the index first on, gives the result want.
+// explains reports whether the result callback returns want for any state whose index is at least first.
 func (c *call) explains(first int, want error, result func(*fsmodel.FS) error) bool {
 	for _, s := range slices.Backward(c.history.states[first:]) {
 		if result(s.fs) == want || slices.ContainsFunc(s.stored, func(fs *fsmodel.FS) bool { return result(fs) == want }) {
@@ -168,7 +168,8 @@ func (c *call) explains(first int, want error, result func(*fsmodel.FS) error) b
 	return false
 }
 
-// excused reports whether an error has a cause that the model does not know.
+// excused reports whether an error has a legitimate cause that the model does not represent, such as a full store or a
+// lost session.
 func (c *call) excused(err error, items []item) bool {
 	switch err {
 	case mount.ENOSPC, mount.EDQUOT:
@@ -178,7 +179,8 @@ func (c *call) excused(err error, items []item) bool {
 	case mount.ESTALE, mount.ENOENT:
 		return slices.ContainsFunc(items, func(it item) bool { return c.mayBeGone(it.ino) })
 	case mount.EPERM:
-		// The number of a directory is enough to refuse a link, even if the directory was lost.
+		// The inode number alone shows that a link's target is a directory, so the mount refuses the link even if the
+		// directory was lost.
 		return items[1].ino.IsDir()
 	}
 	return false

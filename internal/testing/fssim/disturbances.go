@@ -10,7 +10,8 @@ import (
 )
 
 // A disturbance is a single problem that the file system must absorb: no session may be lost, and no call may fail
-// without a cause. The storm cannot check that, because its faults excuse such results.
+// without a cause. The phase with random faults (see sim.storm) cannot check these properties, because those faults can
+// legitimately cause such results.
 
 // checkDisturbance runs one disturbance on a new file system of format 2.
 func (s *sim) checkDisturbance() {
@@ -98,7 +99,8 @@ func (s *sim) killBesideBystander() {
 	})
 }
 
-// slowBesideBystander keeps a mount busy whose every write takes longer than the first attempt of a freeze.
+// slowBesideBystander keeps one mount busy, and makes each of its writes take longer than the first attempt of a
+// freeze.
 func (s *sim) slowBesideBystander() {
 	s.trace("disturbance: one of two mounts is slow")
 	s.super.TTL = 10 * time.Second // The slow heartbeats must arrive in time.

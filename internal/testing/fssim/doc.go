@@ -13,21 +13,23 @@
 //  4. A new mount reads the whole tree, and then deletes it. Each snapshot must still equal the model
 //     at the time of its freeze, and is then removed. No block or page may remain.
 //  5. The backup is restored into an empty store, and must equal the model at the time of the freeze.
-//  6. Some runs expose a new file system to one disturbance, which must cost no session and block no other host: a
-//     silent, dead or slow mount during a snapshot, an exhausted quota, or a coded store that is freeing space.
+//  6. Some runs expose a new file system to one disturbance, which must not end a session or block another host. The
+//     disturbance is a silent, dead or slow mount during a snapshot, an exhausted quota, or a coded store that is
+//     freeing space.
 //
 // The checks rest on three rules:
 //
-//   - A changing call takes effect in the attempt that succeeds. It is applied to the model at that
-//     instant, and must succeed there too.
-//   - Any other result must match a state of the model in the call's window. The window ends with the
-//     call. It starts with the call, or earlier by as much as the guarantees allow a cache to lag.
-//   - When the store shows that a session has ended, the changes in its uncommitted slots are removed
-//     from the model. All other changes must still succeed without them, and no Sync may have covered them.
+//   - A call that modifies the file system takes effect in the attempt that succeeds. The call is applied to the model
+//     at that instant, and must succeed there too.
+//   - Any other result must match a state of the model in the call's window. The window ends when the call returns. It
+//     starts when the call begins, or earlier by the staleness that the guarantees allow for a cache.
+//   - When the store shows that a session has ended, the changes in its uncommitted slots are removed from the model.
+//     All other changes must still succeed without the removed changes, and no successful Sync may have covered a
+//     removed change.
 //
-// On a full store, an unlink may be committed before earlier changes. That unlink must succeed without those
-// changes, and must leave a name to every file that was not deleted. Readers may see the resulting tree, as the
-// tests in overtake_test.go of package mount show.
+// On a full store, an unlink may be committed before earlier changes. That unlink must succeed without those changes,
+// and every file that was not deleted must still have a name. Readers may see the resulting tree, as the tests in
+// overtake_test.go of package mount show.
 //
 // Workers are coroutines, and only one of them runs at a time. There are no locks.
 package fssim

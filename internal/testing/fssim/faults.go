@@ -14,7 +14,8 @@ type shortage struct {
 	until   time.Duration
 	status  mount.Status
 	refuses map[mount.Priority]bool
-	// temporary reports that the hosts know that the store is freeing space. Such a shortage also works outside the storm.
+	// temporary reports that the hosts know that the store is freeing space. Such a shortage also applies outside the
+	// phase with random faults.
 	temporary bool
 }
 
@@ -146,8 +147,8 @@ func (s *sim) fillReserve(*host) {
 	s.trace("the reserve is full: %+v", s.full)
 }
 
-// limitSpace tells the machine how much space is left, unless errno is 0. When the shortage is over,
-// it lifts the limit, as the periodic reports of a real shell do.
+// limitSpace reports the remaining space to the machine, unless errno is 0. When the shortage is over, limitSpace lifts
+// the limit, as the periodic reports of a real shell do.
 func (h *host) limitSpace(avail int64, errno mount.Errno) {
 	set := func(avail int64) {
 		h.machine.SetSpace(mount.SpaceReport{Free: avail, Full: errno})

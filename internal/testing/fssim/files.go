@@ -121,7 +121,8 @@ func (c *call) sawLink(l link, valid bool) {
 	}, item{l.Dir, l.Name})
 }
 
-// revalidated records that the host must no longer see an inode as it was before the call.
+// revalidated records that the host has revalidated an inode, so later calls must not see a state from before this call
+// began.
 func (c *call) revalidated(attr mount.Attr) {
 	it := item{ino: attr.Ino}
 	c.host.floors[it] = max(c.host.floors[it], c.first)
@@ -237,11 +238,11 @@ func (w *worker) readAt(h *handle, off, length int64) {
 	})
 }
 
-// directSize is the length of the part of a file that the inode's own page describes.
+// directSize returns how many bytes at the start of a file have their extents in the inode's own page.
 func (s *sim) directSize() int64 { return int64(s.super.DirectStripes) * int64(s.super.StripeSize) }
 
-// sawMapped checks the data of a read beyond directSize. Those stripes are in other pages than the
-// inode, so each may match a different state if another host writes during the read's window.
+// sawMapped checks the data of a read beyond directSize. The extents of those stripes are not in the inode's page, so
+// each stripe may match a different state if another host writes during the read's window.
 func (c *call) sawMapped(off int64, data []byte) {
 	size, end := int64(c.super.StripeSize), off+int64(len(data))
 	for from := max(off, c.directSize()); from < end; from += size - from%size {
@@ -303,7 +304,7 @@ func (w *worker) seek() {
 	c.do(func() error {
 		got, err := c.Seek(h.Handle, off, hole)
 		if (err == nil || err == mount.ENXIO) && c.racesWithWriter() {
-			return err // The result may combine several states, as that of a read may.
+			return err // Like the result of a read, the result may combine several states.
 		}
 		return c.saw(err, func(fs *fsmodel.FS) error {
 			rest, missing := fs.Read(fsmodel.Ino(h.ino), off, 1<<30)

@@ -12,12 +12,12 @@ import (
 	"github.com/foci-store/foci/internal/testing/fsmodel"
 )
 
-// state is the model from some moment on.
+// state is one state of the model, with the time at which it became current.
 type state struct {
 	at time.Duration
 	fs *fsmodel.FS
-	// stored holds the states that overtaking unlinks have produced in the store meanwhile. A read that began
-	// before the stalled mount took its lease may see them.
+	// stored holds the additional states that the store had during this state, because unlinks were committed ahead of
+	// stalled changes. A read that began before the stalled mount took its lease may see those states.
 	stored []*fsmodel.FS
 }
 
@@ -38,9 +38,9 @@ type change struct {
 
 func (c *change) pending() bool { return !c.committed && !c.lost }
 
-// session is what the store has shown about a session.
+// session is the state of a mount's session, as derived from the objects in the store.
 type session struct {
-	committed uint64 // committed is the highest slot that was stored before the end.
+	committed uint64 // committed is the highest slot that was stored before the session ended.
 	ended     bool   // ended reports that the journal was sealed, or that the session became void.
 	void      bool   // void reports that the session was recovered or closed.
 }
@@ -94,7 +94,7 @@ func (h *history) add(c *change, after *fsmodel.FS) {
 	h.states = append(h.states, state{at: h.sim.Now, fs: after})
 }
 
-// stored follows the journals and the sessions in the store.
+// stored updates the history after a change of a journal or a session in the store.
 func (h *history) stored(key string, o *object) {
 	if key == fsformat.CatalogKey {
 		h.noteCatalog(o.data)

@@ -36,15 +36,16 @@ type host struct {
 	paused     bool
 	deferred   []func()      // deferred holds the work that waits for the end of a pause.
 	unnoticed  time.Duration // unnoticed sums the pauses during which the monotonic clock stood still.
-	short      bool          // short reports that the machine has been short of space.
+	short      bool          // short reports that the machine has run short of space at some time.
 	stalled    bool          // stalled reports that the machine holds data for which the store has no space.
-	// reordered reports that a read-only host may have seen an unlink without earlier changes. The model has no such state.
+	// reordered reports that a read-only host may have seen an unlink without the changes that preceded it. The model
+	// has no such state.
 	reordered bool
 
 	losses  int            // losses counts the sessions that the machine has reported as lost.
 	known   []link         // known lists the inodes whose numbers the machine has returned.
 	handles []*handle      // handles lists the open files.
-	written map[ino]int    // written holds the value of losses at the first change of each inode.
+	written map[ino]int    // written maps each inode to the value that the field losses had when the host first changed the inode.
 	floors  map[item]int   // floors holds, for each item, the oldest state that the host may still see.
 	trusted []trustedName  // trusted lists the names that a kernel would have cached.
 	stamps  map[ino]cached // stamps holds the content that a kernel would have cached.

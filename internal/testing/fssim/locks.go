@@ -34,7 +34,8 @@ func (w *worker) setLock() {
 	}
 	l, wait := w.randomLock(h, mount.ReadLock, mount.WriteLock, mount.Unlock), w.Chance(0.3)
 	if unlock := l; l.Flock && wait {
-		// A flock that conflicts drops the owner's old flock, and a waiting call does not show when.
+		// A flock call that meets a conflict drops the owner's old flock. A waiting call does not reveal when that
+		// happens, so drop the old flock explicitly first.
 		if unlock.Type = mount.Unlock; w.lock(h, unlock, false) != nil {
 			return
 		}

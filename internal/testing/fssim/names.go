@@ -122,7 +122,7 @@ func (c *call) noteKept(it item) func() {
 			return
 		}
 		for _, h := range c.host.handles {
-			// A handle that outlived a session may have failed, and then keeps nothing.
+			// A handle that outlived a session may have failed, and then does not keep the file alive.
 			if h.ino == ino(target) && h.losses == c.host.losses {
 				h.keeper, _ = c.host.machine.Position()
 			}
@@ -226,8 +226,8 @@ func (c *call) mayBeIncomplete(it item) bool {
 
 func (w *worker) list() { w.listDirectory(w.directory()) }
 
-// listDirectory reads a directory in several calls. Each entry that it returns must have existed at
-// some time, and it must return each name that existed all the time exactly once.
+// listDirectory reads a directory in several calls. Each listed entry must have existed at some time during the
+// listing. Each name that existed throughout must be listed exactly once.
 func (w *worker) listDirectory(dir ino) (all []mount.DirEntry) {
 	first, after, zombie := -1, uint64(0), false
 	for done := false; !done; {
@@ -269,7 +269,7 @@ func (c *call) sawEntry(dir ino, e mount.DirEntry, after uint64, earlier []mount
 	}, item{dir, e.Name})
 }
 
-// checkListed fails if a listing lacks a name that exists in all states from the index first on.
+// checkListed fails if a listing lacks a name that exists in every state whose index is at least first.
 func (c *call) checkListed(dir ino, first int, listed []mount.DirEntry) {
 	d := c.history.current().Inode(fsmodel.Ino(dir))
 	if d == nil {

@@ -22,7 +22,7 @@ const (
 	stuckTTLs = 12
 	// silenceTTLs is how long a snapshot waits for a silent mount, in TTLs. It must be well below stuckTTLs.
 	silenceTTLs = 5
-	// maxEvents ends a run in which the machines are busy without end.
+	// maxEvents limits the events of a run, so that a run ends even if the machines loop forever.
 	maxEvents = 2_000_000
 )
 
@@ -42,7 +42,7 @@ type sim struct {
 	snapshots []*snapshot
 	sent      uint64 // sent counts requests.
 	owners    uint64 // owners counts lock owners.
-	crossed   bool   // crossed reports that the run has had its crossing moves.
+	crossed   bool   // crossed reports that crossMoves has been started.
 	watched   bool   // watched reports that renameWatched has run.
 	neighbors bool   // neighbors reports that writeNeighbors has run.
 

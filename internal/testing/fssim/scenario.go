@@ -15,7 +15,7 @@ type scenario struct {
 
 	writers, readers int // These are the numbers of writable and read-only hosts.
 	workersPerHost   int
-	operations       []operation // An operation is listed once for each unit of its weight.
+	operations       []operation // An operation with weight n is listed n times.
 	budget           int         // budget is the number of operations in the first two phases.
 	names            []string
 	maxFileSize      int64
@@ -32,7 +32,7 @@ type scenario struct {
 	ambushPrefix   string
 	lossRate       float64 // lossRate is the share of requests with an unknown outcome.
 	slowRate       float64 // slowRate is the share of messages that take up to one TTL.
-	confirmRate    float64 // confirmRate is the share of swaps after which the version changes again.
+	confirmRate    float64 // confirmRate is the share of CAS requests after which the object's version changes again.
 	interruptRate  float64
 	maxSkew        time.Duration
 }

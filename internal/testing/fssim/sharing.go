@@ -39,8 +39,8 @@ func (w *worker) renameWatched() {
 	}
 }
 
-// writeNeighbors creates two files together, and lets two hosts write one each until the files move apart. A fault
-// may follow while the move is only in the journal.
+// writeNeighbors creates two files together, and lets two hosts write one each until the files move to separate pages.
+// A fault may follow while that move is recorded only in the journal.
 func (w *worker) writeNeighbors() {
 	other := pick(w.sim, w.hosts)
 	if w.neighbors || w.host.ReadOnly || other == w.host || other.ReadOnly || other.Snapshot != 0 {

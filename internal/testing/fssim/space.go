@@ -31,7 +31,7 @@ func (c *call) checkClosed() {
 	}
 }
 
-// postpone moves the changes of a stalled slot to the next one.
+// postpone moves the changes of a stalled slot to the next slot.
 func (h *history) postpone(e mount.Event) {
 	for _, c := range h.changes {
 		if c.session == e.Session && c.slot == e.Slot {

@@ -19,7 +19,7 @@ type trustedName struct {
 // trust checks and records the name that a lookup has found, if the host may cache the name.
 func (c *call) trust(it item, a mount.Attr) {
 	h := c.host
-	if a.NameValid == 0 || h.unnoticed > 0 || h.MaxStale > 0 { // With MaxStale, the lookup has checked the name.
+	if a.NameValid == 0 || h.unnoticed > 0 || h.MaxStale > 0 { // With MaxStale, the check of the lookup already covers the name.
 		return
 	}
 	if found, _ := c.history.current().Lookup(fsmodel.Ino(it.ino), it.name); ino(found) != a.Ino {

@@ -172,7 +172,7 @@ var layers = []layer{
 	{"test", 29},
 }
 
-// sideways lists the imports that are allowed within one height, each with its reason.
+// sideways lists the imports that are allowed between packages of the same height, each with its reason.
 var sideways = map[string]string{
 	"internal/base/keyring -> internal/base/files":               "people edit the master key file",
 	"internal/core/quorum -> internal/core/object":               "an object's history decides a void",

@@ -39,7 +39,7 @@ func ManualLinks(m *Module) []Finding {
 		for i, line := range m.prose(page) {
 			for _, link := range anyLink.FindAllStringSubmatch(line, -1) {
 				target, _, _ := strings.Cut(link[1], "#")
-				// A URL of the repository contains the folder too.
+				// Contains also catches a full URL that points into the ADR folder.
 				if strings.Contains(resolveLink(page, target)+"/", Decisions) {
 					out = append(out, Finding{page, i + 1, "links to the ADR " + link[1] + ": give the reason itself"})
 				}

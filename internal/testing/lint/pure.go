@@ -13,8 +13,8 @@ var impure = []string{
 	"net", "os", "sync", "math/rand", "crypto/rand", "syscall", "io/ioutil", "log", "plugin", "unsafe", "testing",
 }
 
-// pureFunctions is a package whose results depend only on their arguments, although it has pools and goroutines that end
-// before a call returns. Its test TestPayloadIsTheSameOnAnyNumberOfCPUs shows that.
+// pureFunctions names a package that counts as pure, although it has pools, and goroutines that end before a call
+// returns. Its results depend only on its arguments, as TestPayloadIsTheSameOnAnyNumberOfCPUs shows.
 const pureFunctions = "internal/protocol/compress"
 
 // sharedPackages lists the packages that every state machine may import.

@@ -91,7 +91,8 @@ func (p *pipe) read(b []byte) (int, error) {
 			p.wait(&p.reader, time.Time{})
 			continue
 		}
-		// A full pipe is readable at once. Its writer may hold a sync.Mutex, as in crypto/tls, and must not wait for the clock.
+		// A full pipe is readable without latency. Its blocked writer may hold a sync.Mutex, as in crypto/tls. A
+		// goroutine that waits for that mutex stops the simulated clock, so the latency would never pass.
 		if n := p.data.Len(); n > 0 && n < window && time.Now().Before(p.arrival) {
 			p.wait(&p.reader, p.arrival)
 			continue
@@ -122,7 +123,7 @@ func (p *pipe) write(b []byte) (n int, err error) {
 		if err := p.writer.check(); err != nil {
 			return n, err
 		}
-		if p.isCut { // The window does not apply, because a writer that holds a sync.Mutex would stop the clock.
+		if p.isCut { // Ignore the window, because a blocked writer that holds a sync.Mutex would stop the simulated clock.
 			p.data.Write(b[n:])
 			return len(b), nil
 		}

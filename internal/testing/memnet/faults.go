@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// A dial across a partition is repeated as often as these constants say, and then times out.
+// These constants set how a dial across a partition is retried before it times out.
 const (
 	synAttempts = 120
 	synInterval = time.Second
@@ -17,7 +17,7 @@ const (
 
 var errCut = errors.New("the hosts are partitioned")
 
-// Partition stops all traffic between the addresses for which cut reports true in either order, and resumes all other
+// Partition stops all traffic between two addresses a and b if cut(a, b) or cut(b, a) is true, and resumes all other
 // traffic. As in TCP, a partitioned connection stays open, and delivers its data when the partition ends. The result of
 // cut must never change.
 func (h *Host) Partition(cut func(a, b netip.Addr) bool) {

@@ -41,7 +41,7 @@ func sendHalf(w http.ResponseWriter, r *Request) {
 	_ = http.NewResponseController(w).Flush()           // The client may have gone.
 }
 
-// Hang holds a request until the client gives up or the rule is removed. In the second case the request goes on.
+// Hang holds a request until the client gives up or the rule is removed. If the rule is removed, the request continues.
 func Hang(_ http.ResponseWriter, r *Request) bool { return r.wait(nil) }
 
 // Slow delays a request.

@@ -10,8 +10,8 @@ import (
 // EmptyPages returns a fault that puts an empty, truncated page in front of every page of a listing. Inject it with
 // On(List, ListVersions).
 //
-// The proxy cannot change a signed request. It therefore fetches the real page at once, and keeps that page for the
-// request that names the empty page's marker.
+// The proxy cannot change a signed request. It therefore fetches the real page at once, and returns that page later,
+// when the client continues the listing from the empty page's marker.
 func EmptyPages() Fault {
 	var mu sync.Mutex
 	var count int

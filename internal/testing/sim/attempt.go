@@ -19,8 +19,8 @@ type envelope struct {
 	from *client
 	msg  codec.Message
 	to   *node // the owner; any other node that receives the request relays it
-	// ticket is set on the body of an upload and on its copy requests. copied marks a copy on its way
-	// from the forwarder to the owner.
+	// ticket is set on the request that carries a forwarded payload, and on its copy requests. copied marks a copy on
+	// its way from the forwarder to the owner.
 	ticket ticket
 	copied bool
 }

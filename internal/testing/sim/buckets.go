@@ -14,9 +14,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
-// The other runs have one bucket and simulate every message. A run of [RunBuckets] has several buckets, which are created,
-// written, removed and created again while the default redundancy changes. Only the production editors change its layout. In
-// return, its requests are atomic, and a backend does the work of a stage in one step. Backends and clients learn of layouts late.
+// All other kinds of run have one bucket and simulate every message. A run of [RunBuckets] has several buckets, which
+// are created, written, removed and created again while the default redundancy changes. Only the production editors
+// change its layout. To keep the run simple, its requests are atomic, and a backend does the work of a stage in one
+// step. Backends and clients learn of layouts late.
 
 const (
 	bucketGroups = 6   // bucketGroups is the number of groups, each of which has one backend.
@@ -83,7 +84,8 @@ func RunBuckets(seed uint64, counts *BucketCounts) error {
 	return nil
 }
 
-// start draws the first layout. A default code without the shared entry is the layout of an earlier release.
+// start draws the first layout. A layout that has a default code but no shared default entry stands for the layout of
+// an earlier release.
 func (r *bucketRun) start() {
 	l := &production.Layout{Cluster: "buckets"}
 	l.Epoch, l.DefaultGroups = 1, []foci.Group{1, 2, 3}
@@ -157,7 +159,8 @@ func (b *bucketBackend) adopt(l *production.Snapshot) {
 	})
 }
 
-// reach returns the backends of some groups, after a request of the newest layout has made them adopt that layout.
+// reach returns the backends of some groups. It first makes them adopt the newest layout, as a request under that
+// layout would.
 func (r *bucketRun) reach(groups []foci.Group) (all []*bucketBackend) {
 	for _, g := range groups {
 		r.backends[g-1].adopt(r.layout)
@@ -175,7 +178,8 @@ func (r *bucketRun) learn() {
 	}
 }
 
-// write puts or removes a bucket's object. A put also writes a reference record, which must stay readable as long as the object.
+// write puts or removes a bucket's object. A put also writes a reference record, which must stay readable for as long
+// as the object exists.
 func (r *bucketRun) write() {
 	bucket := r.drawName()
 	r.version++

@@ -13,7 +13,7 @@ import (
 // This file has the layout changes of [RunBuckets]: the operator's commands, the backends' work and the keepers' decisions.
 
 // commit makes the result of an edit the newest layout, unless the editor has refused it. Only the buckets for which
-// mayMove returns true may get another placement. A nil mayMove stands for no bucket.
+// mayMove returns true may get another placement. If mayMove is nil, no bucket may move.
 func (r *bucketRun) commit(what string, edited *production.Layout, err error, mayMove func(bucket string) bool) bool {
 	if err != nil {
 		return false
@@ -42,7 +42,7 @@ func (r *bucketRun) changeBucket() {
 	case 0:
 		next, err := l.EditBuckets().SetBucket(&production.BucketChange{Name: name, Versioning: record.VersioningEnabled})
 		r.commit("versioning of "+name, next, err, nil)
-	case 1, 2: // The bucket may have got an object since the caller's check.
+	case 1, 2: // The bucket may have received an object since the caller's check.
 		next, err := l.EditBuckets().RemoveBucket(name)
 		if r.commit("removal of "+name, next, err, nil) {
 			r.counts.Removed++
@@ -181,7 +181,8 @@ func (r *bucketRun) convert(worker *bucketBackend, entry string) {
 	}
 }
 
-// decideCreation finishes or undoes a pending creation. It waits for a while, so that other changes meet the creation.
+// decideCreation finishes or undoes a pending creation. It often postpones the decision, so that other changes overlap
+// with the creation.
 func (r *bucketRun) decideCreation() {
 	for _, name := range r.layout.CreatingBuckets() {
 		if r.IntN(2) == 0 {

@@ -201,7 +201,7 @@ func (c *client) next() {
 	if c.faultsEnded || c.journal {
 		return
 	}
-	if c.regroups && c.Chance(0.1) { // a layout whose quorums need a dead group would never be reported as stale
+	if c.regroups && c.Chance(0.1) { // if the client's layout needs a dead group for its quorums, no replica would report that layout as stale
 		c.adoptNewest()
 	}
 	if c.shares {

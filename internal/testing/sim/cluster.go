@@ -42,7 +42,7 @@ type cluster struct {
 	history            []check.Op
 	destroyedUpTo      map[foci.ID]foci.Version // newest version that was destroyed with a tombstone
 	destroyedTombstone map[foci.ID]foci.Version // newest tombstone that was destroyed
-	destroyedUnder     map[foci.ID]foci.Epoch   // destroyedUnder holds the epoch since which the owners that destroyed that tombstone had the range.
+	destroyedUnder     map[foci.ID]foci.Epoch   // destroyedUnder holds the epoch at which the owners that destroyed that tombstone took over the range.
 	faultsEnded        bool                     // faults have ended
 	keepersDownUntil   time.Duration            // the layout keepers accept no change before this time
 	busyRate           float64                  // share of requests that a node refuses
@@ -123,7 +123,7 @@ func newCluster(seed uint64, v Mutant) *cluster {
 	if feeds {
 		c.following = newMirror()
 	}
-	if heals || places { // These runs need the same rules as changes of groups, such as a new start of a move whose sources change.
+	if heals || places { // These runs need the same rules as changes of groups, such as restarting a move when its sources change.
 		c.healing = &healingRun{cluster: c, changesGroups: regroups && !c.codes, groupBytes: groupBytes, byID: map[foci.BackendID]*drive{}}
 		c.regroups, c.ambush = true, nil
 		c.healing.subject = bucket
@@ -200,7 +200,7 @@ func (c *cluster) addNode() *node {
 	return n
 }
 
-// beginAt records the first layout of a new directory.
+// beginAt sets the epoch at which a new directory starts.
 func (n *node) beginAt(e foci.Epoch) { n.epoch, n.disk.epoch, n.disk.logged = e, e, e }
 
 // drawRates picks how often messages, requests and fsyncs fail or are slow.

@@ -44,8 +44,8 @@ const (
 	chunkPrefix = "chunk "
 )
 
-// codedWorkload returns the workload of a coded run. It has the chunks, and two objects whose records are coded too. Every
-// third run changes the objects by compare-and-set.
+// codedWorkload returns the workload of a coded run. The workload consists of chunks, and of two objects whose records
+// are coded too. Every third run changes the objects by compare-and-set.
 func codedWorkload(seed uint64) *workload {
 	w := &workload{codes: true, keys: []string{"mixed", "brief"}, actions: map[string][]check.Action{
 		"mixed": {check.Put, check.Append, check.Append, check.Get, check.Get},
@@ -79,7 +79,7 @@ type CodeCounts struct {
 	Encoded, Replicated         int // conversions to a code; conversions back to full copies
 	CodedMoves, CodedRefills    int // range moves and refills that finished in a coded bucket
 	EarlyShrinks                int // full copies of a wide code that shrank although a position lacked the record
-	Resized, SmallExpansions    int // changes of the minimum size; shards replaced by full copies because of that size
+	Resized, SmallExpansions    int // changes of the minimum size; shards replaced by full copies because of such a change
 }
 
 // coding is the erasure coding in a layout, like layout.Erasure in production.
@@ -87,8 +87,9 @@ type coding struct {
 	scheme *erasure.Scheme // scheme is nil if the bucket is replicated.
 	since  foci.Epoch      // since is the epoch at which the scheme's state began.
 	done   [topGroup + 1][ranges]bool
-	// canceledKeep is the number of groups that a canceled change was going to keep, or 0. Some groups have already left, so the
-	// bucket tolerates only as many failures as a bucket of that size, until the other groups have expanded their shards.
+	// canceledKeep is the number of groups that a canceled change was going to keep, or 0. Some groups have already
+	// left, so the bucket tolerates only as many failures as a bucket with canceledKeep groups. That limit applies
+	// until the other groups have expanded their shards.
 	canceledKeep int
 }
 

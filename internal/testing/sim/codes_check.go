@@ -80,7 +80,8 @@ func (c *cluster) codedTolerance(groups int) int {
 	return (groups - 1) / 2
 }
 
-// spare returns how many more groups may fail before a record is lost. A replica with a newer base counts as a full copy.
+// spare returns how many more groups may fail without the loss of a record. A replica with a newer base counts as a
+// full copy.
 func (c *cluster) spare(k recordKey) int {
 	l, fulls, ofShards := c.layouts[c.epoch], 0, 0
 	var positions []record.Shard
@@ -111,7 +112,7 @@ func (c *cluster) isWrong(r *record.Record) bool {
 		return false
 	}
 	ch := c.chunkOf(r)
-	if (c.coding.isWide || c.coding.recodes) && ch.losses != c.Emptied+c.PutBack { // A wide code has no full copy to spare for a refill that trusts the shards.
+	if (c.coding.isWide || c.coding.recodes) && ch.losses != c.Emptied+c.PutBack { // A wide code has no spare full copy, so a refill must trust the shards.
 		return false
 	}
 	return int(r.Shard.Position) == ch.flipped && !ch.flawed && ch.switches == c.Switches && !bytes.Equal(r.Payload, erasure.Derive(&ch.Record, r.Shard).Payload)
@@ -132,7 +133,8 @@ func (n *node) checkForms(batch []*pending) {
 	}
 }
 
-// checkRebuilt checks a node that is about to report the end of a move or stage. No shard that the node has pulled as a stub may be missing.
+// checkRebuilt checks a node that is about to report the end of a move or stage. No record that the node has pulled as
+// a stub may still be missing its shard.
 func (n *node) checkRebuilt(tokenRange int) {
 	for _, k := range n.coding.needed {
 		if r, _ := n.disk.log(k.id).Get(k.version); rangeOf(k.id) == tokenRange && n.pulledStubs[k] && r.Shard.Form == record.FormMissing && !n.isGarbage(&r) {

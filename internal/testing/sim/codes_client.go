@@ -49,7 +49,7 @@ func (c *client) actOnChunks() bool {
 		switch ch := all[c.Rand.IntN(len(all))]; {
 		case k == 13 && c.Chance(0.7) && c.layouts[c.cluster.epoch].regroup == nil:
 			c.freeChunk(ch)
-		case k == 14 && !ch.freed: // The client repeats a write whose response it has missed.
+		case k == 14 && !ch.freed: // The client repeats a write because it did not get the response.
 			c.writeChunk(ch)
 		case ch.acked:
 			c.running = 1

@@ -17,7 +17,7 @@ import (
 
 // queued is a record in the queue of a node's coder. A crash empties the queue.
 type queued struct {
-	since      foci.Epoch   // since is the epoch at which the state of the coding began.
+	since      foci.Epoch   // since is the epoch at which the bucket's coding entered its state.
 	form       record.Shard // form is the form that the last attempt found.
 	due, delay time.Duration
 	running    bool
@@ -130,7 +130,8 @@ func (n *node) readLog(s coded.Subject, sums bool, then func(*erasure.Census)) {
 	})
 }
 
-// convert takes a census and carries out the action. The then callback learns whether the record needs no further attempt.
+// convert takes a census and carries out the action. It passes true to the callback if the record needs no further
+// attempt.
 func (n *node) convert(v conversion, then func(_ erasure.Action, ok bool)) {
 	subject := n.ownClient().subjectOf(&v.rec)
 	if v.former != nil && v.former.up {
@@ -242,8 +243,8 @@ func (n *node) reform(v *conversion, rec record.Record, count *int, done func(ok
 	}))
 }
 
-// rebuildShards mirrors coder.Coder.Complete. It retries until no record of a token range blocks the end of a move, or of a
-// stage if m is nil. After that, it runs the callback then. It gives up when the callback current returns false.
+// rebuildShards mirrors coder.Coder.Complete. It retries until no record of a token range blocks the end of a move, or
+// of a stage if m is nil. After that, it calls then(). It gives up as soon as current() returns false.
 func (n *node) rebuildShards(tokenRange int, g foci.Group, m *move, current func() bool, then func()) {
 	if !n.codes || m == nil && n.mutant == StageWithStubs {
 		then()

@@ -49,9 +49,10 @@ func (p *pull) overtakeMove(r *record.Record) {
 	p.After(time.Millisecond, cl.proc.During(func() { cl.writeChunk(ch) }))
 }
 
-// loseCopy is called when a wide code has acknowledged a chunk with full copies. It often crashes one holder of those copies,
-// which may lose its disk. For a longer time, it stops either the other holders, so that a census finds a quorum without a full copy,
-// or the owners that lack the chunk, so that the lost copy is still needed.
+// loseCopy is called when a wide code has acknowledged a chunk with full copies. It often crashes one holder of those
+// copies, which may lose its disk. It also stops one of two sets of nodes for a longer time. Stopping the other holders
+// makes a census find a quorum without a full copy. Stopping the owners that lack the chunk means that the lost copy is
+// still needed.
 func (c *cluster) loseCopy(ch *chunk) {
 	if !c.coding.isWide && !c.coding.recodes || c.faultsEnded || c.healing != nil || c.Chance(0.6) {
 		return

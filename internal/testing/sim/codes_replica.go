@@ -161,8 +161,9 @@ func (n *node) tryDecode(r *record.Record, w coded.Want, a quorum.Answer, reply 
 	})
 }
 
-// forPull converts pulled records to the forms that the receiver needs, as coder.Coder.ForPull does on the source. The source's
-// group is from, and the receiver's group is to. The callback then runs afterwards, unless the node crashes.
+// forPull converts pulled records to the forms that the receiver needs, as coder.Coder.ForPull does on the source. The
+// arguments from and to are the groups of the source and the receiver. The callback runs after the conversion, unless
+// the node crashes.
 func (n *node) forPull(records []record.Record, from, to foci.Group, then func()) {
 	if !n.codes || len(records) == 0 {
 		then()

@@ -32,7 +32,7 @@ type candidate struct {
 	key    string
 }
 
-// suspect makes the collectors consider the claim that a manifest record needs.
+// suspect adds the claim that a manifest record needs to the claims that the collectors try to remove.
 func (c *cluster) suspect(manifest *record.Record) {
 	h, _ := record.DecodeManifestList(manifest.Payload) // the record is valid
 	if claim := (candidate{int(h[0].Upload[0]) - 1, manifest.Name.Key}); !slices.Contains(c.uploads.candidates, claim) {
@@ -100,7 +100,7 @@ func (n *node) referenced(m *wire.Referenced) quorum.Answer {
 	return quorum.Answer{Msg: &wire.ReferencedReply{Epoch: m.Epoch, Base: n.disk.replicaState(m.Object).Base, Referenced: n.disk.keeps(m.Object, m.Upload)}}
 }
 
-// keeps reports whether a kept record of an object names an upload, if all history has expired.
+// keeps reports whether an object would still have a record that names an upload after all of its history has expired.
 func (s *store) keeps(id foci.ID, upload foci.UploadID) bool {
 	name, base := uploadName(upload), s.log(id).ReplicaState().Base
 	return slices.ContainsFunc(s.log(id).From(foci.Version{}), func(r record.Record) bool {

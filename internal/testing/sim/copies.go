@@ -92,14 +92,14 @@ func (c *client) actOnCopies() {
 	}
 }
 
-// mayUpload spreads the uploads over the run.
+// mayUpload reports whether a client may start another upload. It paces the uploads so that they are spread over the
+// run.
 func (c *cluster) mayUpload() bool {
 	n := len(c.uploads.origins)
 	return n < maxUploads && (n-len(c.uploads.freedAt) < 2 || len(c.versions.ops) > n*versionOps/maxUploads)
 }
 
-// readManifest reads an object's current record. It passes nil to the then callback unless that record
-// is a manifest record.
+// readManifest reads an object's current record. It passes nil to the callback unless that record is a manifest record.
 func (c *client) readManifest(key string, then func(*record.Record)) {
 	end, cfg := c.beginVersionOp(check.VersionOp{Key: key, Action: check.ReadCurrent}), c.config(foci.Quorum)
 	r := quorum.NewRead(cfg, objectID(key), wire.MaxInline)

@@ -2,10 +2,10 @@
 // machines (core/operation, core/path, core/link and core/object) on a simulated network
 // (sim/engine), in simulated processes (sim/simmesh) with simulated disks.
 //
-// [Run] executes one seed in three steps. Clients first run random operations while faults are
-// injected. Then all faults are healed and the remaining work drains. Finally, package check
-// validates the clients' history against the documented guarantees, and simmesh validates the
-// guarantees of links. Before that, every object must be readable through every quorum.
+// [Run] executes one seed in three steps. Clients first run random operations while faults are injected. Then all
+// faults are healed and the remaining work drains. Finally, package check validates the clients' history against the
+// documented guarantees, and simmesh validates the guarantees of links. Before those checks, every object must be
+// readable through every quorum.
 //
 // # Faults
 //
@@ -34,8 +34,8 @@
 // collectors free them (core/claims). These runs have no links or relays, which makes them
 // several times faster.
 //
-// From seed [Slots] on, a run is one short race between the owner of a file system's journal, who writes under
-// guessed versions, and two clients that seal the journal.
+// From seed [Slots] on, a run is one short race between the owner of a file system's journal and two clients that seal
+// the journal. The owner writes under guessed versions.
 //
 // # Changes of groups
 //
@@ -73,15 +73,16 @@
 // Each decision of the leader is checked against the true state of the hardware. After the faults, some disks stay down,
 // and healing must restore the redundancy wherever there is room. Then all hardware returns, and must be taken back.
 //
-// The objects occupy only two tokens of the ring. The rest of a move takes a random time, and needs enough working sources.
-// These runs do not cover versions or shared uploads.
+// The objects occupy only two tokens of the ring. Moving the rest of the ring is modeled only as a random delay, which
+// needs enough working sources. These runs do not cover versions or shared uploads.
 //
 // # Automatic placement
 //
-// Adding [Places] to a seed gives a run with healing in which core/placement places the data. The cluster begins with one or
-// more hosts, often in zones, and with disks of mixed sizes. The backends of a disk fail, fill up and return together, and
-// one of them may lose its directory. The operator adds hosts and disks, removes disks, changes the bucket's redundancy, and
-// switches the placement in both directions. Some clusters begin as manual clusters, half of them with a pinned bucket.
+// Adding [Places] to a seed gives a run with healing in which core/placement places the data. The cluster begins with
+// one or more hosts, often in zones, and with disks of mixed sizes. The backends of a disk fail, fill up and return
+// together, and a single backend may lose its directory. The operator adds hosts and disks, removes disks, changes the
+// bucket's redundancy, and switches the placement in both directions. Some clusters begin as manual clusters, half of
+// them with a pinned bucket.
 //
 // After the faults, the placement must become final with full redundancy, and must then stay as it is. These runs do not cover
 // limits, index SSDs, several nodes on a machine, or the removal of a node. The planner's own tests check the usable space.
@@ -96,10 +97,10 @@
 //
 // # Mirrors
 //
-// Adding [Feeds] to a seed runs the same workload, without links or relays, while one client mirrors the bucket (core/feed and
-// core/jobwindow). Logs are compacted, the runner pauses or is replaced while it still writes, and the destination is down or
-// refuses a key. Whenever the runner reports a lag, the destination must have every record that a quorum acknowledged earlier.
-// In the end, the destination must equal the source.
+// Adding [Feeds] to a seed runs the same workload, without links or relays, while one client mirrors the bucket
+// (core/feed and core/jobwindow). Logs are compacted, the runner pauses or is replaced while it still writes, and the
+// destination is down or refuses a key. Whenever the runner reports a lag, the destination must have every record that
+// a quorum acknowledged longer ago than that lag. In the end, the destination must equal the source.
 //
 // # Listings
 //
@@ -109,9 +110,9 @@
 //
 // # Leftover records
 //
-// Adding [Reclaims] to a seed with versions or copies lets collectors destroy erasures and remove dead reference records without
-// any grace period. Replicas receive some writes again up to three seconds later, and destroyed chunks return. Lock records are
-// simulated in core/objectlock.
+// Adding [Reclaims] to a seed with versions or copies lets collectors destroy erasures and remove dead reference
+// records without any grace period. Replicas receive some writes again up to three seconds later, and delayed writes
+// bring destroyed chunks back. Lock records are simulated in core/objectlock.
 //
 // # Quotas
 //

@@ -80,7 +80,7 @@ func (n *node) finishInquiry(m wire.Aimed, q *object.Inquiry, reply func(quorum.
 	then(version.Evidence{Held: held})
 }
 
-// pingBound is the uncertainty of a peer's clock as measured by pings.
+// pingBound is the uncertainty with which pings measure a peer's clock.
 const pingBound = 10 * time.Millisecond
 
 // clockSkew returns an error if the node's clock differs from the clocks of most owners, which

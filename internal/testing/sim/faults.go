@@ -191,9 +191,9 @@ func (c *cluster) cutOff(pairs []pair, inward, outward bool, maxDuration time.Du
 	c.After(c.Between(50*time.Millisecond, maxDuration), func() { set(false) })
 }
 
-// destroyTombstones destroys a tombstone, at a different time on each replica. Every group must first
-// hold the tombstone, nothing newer, and the same voids. Otherwise a replica that lacks a void
-// could expose the voided version after the other replicas have destroyed the void.
+// destroyTombstones destroys a tombstone, at a different time on each replica. Every group must first hold the
+// tombstone and the same voids, and no newer record. Otherwise a replica that lacks a void could expose the voided
+// version after the other replicas have destroyed the void.
 func (c *cluster) destroyTombstones() {
 	if c.faultsEnded {
 		return
@@ -255,10 +255,10 @@ func (c *cluster) destroyTombstone(key string) {
 	}
 }
 
-// mayDestroy reports whether a node may agree to destroy a tombstone, and then destroy it.
-// ownersEpoch is the epoch at which the range's owners last changed. The node must refuse while it
-// knows of a transfer of the range. The new owner pulls from one source after another, so the new
-// owner would keep the removed records if the tombstone were destroyed between two pulls.
+// mayDestroy reports whether a node may agree to the destruction of a tombstone, and later carry it out. ownersEpoch is
+// the epoch at which the range's owners last changed. The node must refuse while it knows of a transfer of the range.
+// The new owner pulls from one source after another, so the new owner would keep the removed records if the tombstone
+// were destroyed between two pulls.
 func (n *node) mayDestroy(tokenRange int, ownersEpoch foci.Epoch) bool {
 	l := n.layouts[n.epoch]
 	return n.up && !n.directoryLost() && l.changedAt[tokenRange][0] == ownersEpoch && (!l.moving(tokenRange) || n.mutant == DestroyMoving) &&

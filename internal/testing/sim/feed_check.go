@@ -14,7 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/testing/check"
 )
 
-// feedOracle holds what the checks of a mirror need to know.
+// feedOracle holds the facts against which a mirror is checked.
 type feedOracle struct {
 	startedAt time.Duration // startedAt is when the feed started.
 	acks      map[ackKey][]foci.Group
@@ -219,7 +219,7 @@ func (c *cluster) logLength() (sum wire.LogPosition) {
 	return sum
 }
 
-// catchUp runs the mirror until its lag has passed the present.
+// catchUp runs the mirror until it reports that it has delivered all changes up to the time of this call.
 func (c *cluster) catchUp() error {
 	m := c.following
 	m.catchingUp = true

@@ -24,7 +24,7 @@ type segmentLog struct {
 // logEntry is a record, or a watermark if record is nil.
 type logEntry struct {
 	at      wire.LogPosition
-	arrival wire.LogPosition // For a watermark, arrival is that of the destroyed tombstone.
+	arrival wire.LogPosition // For a watermark, arrival is the arrival position of the destroyed tombstone.
 	record  *record.Record
 }
 

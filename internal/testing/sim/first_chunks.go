@@ -34,14 +34,16 @@ func (c *client) beginUpload(key string) foci.Version {
 
 func (c *cluster) firstChunkOf(id foci.UploadID) *firstChunk { return &c.uploads.firsts[id[0]-1] }
 
-// beginAdmission notes that an admission is running. The caller calls the result when the admission ends.
+// beginAdmission notes that an admission is running. The caller must call the returned function when the admission
+// ends.
 func (c *cluster) beginAdmission(id foci.UploadID) (ended func()) {
 	run, first := &admissionRun{c.Now + 3*time.Second}, c.firstChunkOf(id)
 	first.admissions = append(first.admissions, run)
 	return func() { run.endsBy = c.Now }
 }
 
-// emptyFirstChunk frees the first chunk of a dead upload. That may take long, so the check of the chunk does not hide other faults.
+// emptyFirstChunk frees the first chunk of a dead upload. It often does so after a long delay, because otherwise the
+// check of the first chunk would hide bugs in the other rules.
 func (c *cluster) emptyFirstChunk(u claims.Upload) {
 	empty := func() { c.firstChunkOf(u.ID).isEmptied = true }
 	if c.reclaiming != nil && c.Chance(0.7) {

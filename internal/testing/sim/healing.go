@@ -62,7 +62,7 @@ type HealingCounts struct {
 	Retirements, RebuildsEnded     int // retirements that began; rebuilds that ended because the disk worked again
 	BlanksRefilled, TakenBack      int // blank disks refilled in place; actions that took vacant disks back
 	CopiesAbandoned, MergesMoved   int // targets that lost their move before its switch; targets that lost it afterwards
-	FullTargets, SwitchesHeld      int // targets that lost their move because they were full; actions that held moves
+	FullTargets, SwitchesHeld      int // targets that lost their move because they were full; actions that paused moves
 	KeepersReplaced, Expired       int // keepers that healing replaced; maintenance entries that expired
 	AmidMoves, AmidRegroups        int // rebuilds that began during an operator's move; rebuilds that began during a change of groups
 	AmidConversions, CodedRebuilds int // rebuilds that began during a conversion; rebuilds that began in a coded bucket
@@ -79,9 +79,9 @@ type HealingCounts struct {
 
 // healingRun holds the state of a run with healing.
 //
-// The run keeps a layout of the production type, which only the production editors change. The objects of each simulated
-// token range are placed at one token of that layout's ring, so each production layout determines a simulated layout. A
-// simulated node stands for one backend, and a [host] stands for a production node.
+// The run keeps a layout of the production type, which only the production editors change. All objects of a simulated
+// token range are placed at a single token of the production ring, so a simulated layout can be derived from each
+// production layout. A simulated node stands for one backend, and a [host] stands for a production node.
 type healingRun struct {
 	*cluster
 	changesGroups bool           // changesGroups reports that the operator changes the groups of the replicated bucket.
@@ -125,7 +125,7 @@ func (h *healingRun) begin() {
 	}
 	h.poll()
 	calm := 500 * time.Millisecond
-	if h.Chance(0.1) { // A disk needs most of a run to be rebuilt and taken back twice.
+	if h.Chance(0.1) { // Delay the other faults, because rebuilding a disk and taking it back twice takes most of a run.
 		h.unreliable, calm = h.drives[h.Rand.IntN(len(h.drives))], healingTime
 		h.relapse(h.unreliable)
 	}

@@ -10,8 +10,9 @@ import (
 	"github.com/foci-store/foci/internal/core/healing"
 )
 
-// verdict checks one decision of the leader against the invariants in docs/internals/healing.md. A report may be outdated,
-// so the leader may rely on anything that was true in one sample of the window, and must respect everything that was true in all.
+// verdict checks one decision of the leader against the invariants in docs/internals/healing.md. The leader's reports
+// may be outdated, so the checks use a window of recent samples. The leader may rely on any fact that was true in at
+// least one of those samples, and must respect every fact that was true in all of them.
 type verdict struct {
 	*healingRun
 	healplan.Decision
@@ -103,7 +104,7 @@ func (v *verdict) checkNoLoss() {
 	}
 	for _, d := range v.drives {
 		b := v.before.full.Backend(d.backend)
-		if b == nil || b.IsExtra() || b.IsMain() && len(b.Points) == 0 && !v.isPlanned(b.Group) { // After a switch back, a disk without ranges leaves.
+		if b == nil || b.IsExtra() || b.IsMain() && len(b.Points) == 0 && !v.isPlanned(b.Group) { // After a switch back to manual placement, a disk without ranges leaves the layout.
 			continue
 		}
 		if v.after.generations[d.at] == notListed && !v.Next.IsVacant(d.backend) && !d.wasRemoved {
@@ -137,7 +138,8 @@ func (v *verdict) checkSources() {
 	}
 }
 
-// checkHolders checks invariant 3. Only the end of a move may relieve a disk of a token while the disk still has its data.
+// checkHolders checks invariant 3. While a disk still has its data, it must remain responsible for each of its tokens
+// until a move of that token has finished.
 func (v *verdict) checkHolders() {
 	for _, token := range slices.Concat(v.before.cuts, v.after.cuts) {
 		for g := range v.before.full.Ring.Groups() {
@@ -229,7 +231,7 @@ func (v *verdict) endsQuorum(g foci.Group, token uint64) bool {
 // checkQuorumKept checks invariant 6 for the moves that the action begins.
 func (v *verdict) checkQuorumKept() {
 	for _, g := range v.gains {
-		isOperators := !g.move.Healing && g.move.Switched == 0 // Healing has only given the operator's removal another target.
+		isOperators := !g.move.Healing && g.move.Switched == 0 // The move belongs to an operator's removal, and healing has only changed its target.
 		if !isOperators && !g.move.Held && v.endsQuorum(g.move.Group, g.token) {
 			v.reject("invariant 6", "token %016x has no quorum without group %d", g.token, g.move.Group)
 			return
@@ -237,8 +239,9 @@ func (v *verdict) checkQuorumKept() {
 	}
 }
 
-// checkSwitchesHeld checks invariants 4 and 6 for the running moves. The leader must act as long as a move that may switch
-// would end a quorum, and must act or explain itself while a move fills its target beyond the margin.
+// checkSwitchesHeld checks invariants 4 and 6 for the running moves. The leader must act if a move is free to switch
+// and the switch would cost a token its quorum. If a move fills its target beyond the margin, the leader must either
+// act or give a reason for waiting.
 func (v *verdict) checkSwitchesHeld() {
 	for i := range v.before.full.Moves {
 		m := &v.before.full.Moves[i]
@@ -292,8 +295,8 @@ func (v *verdict) checkMaintenanceLasts() {
 	}
 }
 
-// checkPatience checks that an action that begins moves respects the operator and the delays, and that the data of a
-// flapping disk does not move back and forth.
+// checkPatience checks an action that begins moves. The action must respect the operator's commands and the delays.
+// checkPatience also checks that the data of a flapping disk does not move back and forth.
 func (v *verdict) checkPatience() {
 	for _, id := range v.Action.Backends {
 		d := v.driveOf(id)
@@ -351,7 +354,7 @@ type tally struct{ bad, good time.Duration }
 // longestPoll is the most that one poll can add to a keeper's timer. A clock may run fast, and a keeper may have paused.
 const longestPoll = pollPeriod * 6 / 5
 
-// add counts one poll. The series ends when all keepers have certainly seen a long recovery.
+// add counts one poll. The series of failures ends once every keeper has certainly seen the disk work for a long time.
 func (t *tally) add(isBad, isObserved bool) {
 	switch {
 	case isBad:

@@ -25,7 +25,7 @@ type host struct {
 	drives []*drive
 	up     bool
 	side   int        // side is the host's side of a partition, and 0 if there is none.
-	epoch  foci.Epoch // epoch belongs to the newest layout that the host knows.
+	epoch  foci.Epoch // epoch is the epoch of the newest layout that the host knows.
 	faults int        // faults counts the host's failures, so that an earlier timer does not end a later failure.
 
 	maintainedUntil time.Duration // maintainedUntil is the earliest time at which the host's maintenance may expire.
@@ -85,7 +85,7 @@ type drive struct {
 	driveHistory
 }
 
-// backgroundWork is the copying of the ring's other tokens, which have no simulated objects, in one stage of a move.
+// backgroundWork models the time that one stage of a move needs to copy the tokens that have no simulated objects.
 type backgroundWork struct {
 	began, switched foci.Epoch
 	from, until     time.Duration
@@ -162,7 +162,7 @@ func (d *drive) erase() {
 	clear(d.hints.stored)
 }
 
-// follow does what a node does for one backend under its layout.
+// follow applies the host's layout to one backend, as a production node does.
 func (d *drive) follow() {
 	if d.dead || d.host.epoch < d.since {
 		return
@@ -279,7 +279,7 @@ func (d *drive) hasRegrouped(tokenRange int) bool {
 func (d *drive) hasCopied(l *layout, m *production.Move) bool {
 	if d.work.began != m.Began || d.work.switched != m.Switched {
 		duration := d.Between(time.Millisecond, 300*time.Millisecond)
-		if d.faultsEnded || d.healing.placing != nil && d.Chance(0.7) { // The planner needs many moves in a row.
+		if d.faultsEnded || d.healing.placing != nil && d.Chance(0.7) { // Be quick, because the planner needs many moves in a row.
 			duration /= 10
 		}
 		d.work = backgroundWork{began: m.Began, switched: m.Switched, from: d.Now, until: d.Now + duration}

@@ -140,8 +140,8 @@ func (h *healingRun) relapse(d *drive) {
 	h.later(h.UpTo(pollPeriod), func() { h.detach(d, h.Between(2*diskDelay, 4*diskDelay)) })
 }
 
-// destroy breaks a disk for good, and reports whether it did. Unlike the other faults, the losses stay within the
-// bucket's tolerance. A blank disk often arrives later.
+// destroy breaks a disk for good, and reports whether it did. Other faults may exceed the bucket's tolerance, but these
+// permanent losses never do. A blank disk often arrives later.
 func (h *healingRun) destroy(d *drive) bool {
 	if d.dead || !h.mayLose(d) {
 		return false

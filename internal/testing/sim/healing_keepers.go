@@ -173,8 +173,8 @@ func (h *healingRun) step(k *host) {
 // window returns the samples on which a decision may be based.
 func (h *healingRun) window() []sample { return h.samples[max(0, len(h.samples)-1-maxLag):] }
 
-// observe returns what a keeper knows, and reports whether any of that is outdated. The sizes of the backends are never
-// outdated, because a simulated move takes less time than a lost report.
+// observe returns a keeper's view of the cluster, and reports whether any part of that view is outdated. The sizes of
+// the backends are never outdated, because a simulated move takes less time than a lost report.
 func (h *healingRun) observe(keeper *host, l *layout) (o *healplan.Observation, isStale bool) {
 	o = &healplan.Observation{
 		Up: make(map[foci.NodeID]bool, len(h.hosts)), Disks: make(map[foci.BackendID]healing.Disk, len(h.drives)), Places: h.places,
@@ -277,7 +277,7 @@ func (h *healingRun) noteProgress(d *drive, before *layout, isRescue bool) {
 		h.disturb(d, 0.25)
 	default:
 		h.Moves++
-		if !h.isPlanned(d.group) { // A planned disk has returned before its first move.
+		if !h.isPlanned(d.group) { // A planned disk is taken back without ranges, so its return precedes its first move.
 			d.returnedAt = h.Now
 		}
 		if d.hasReturned && (d == h.unreliable || h.Chance(0.2)) {

@@ -248,8 +248,8 @@ func onRing(a production.TokenRange) ring.Range {
 	return ring.Range{From: uint64(a.From), To: uint64(a.End)}
 }
 
-// commit makes the result of an edit the newest layout, unless the edit has failed, the layout has changed since, or the
-// keepers have no quorum. It reports whether it did.
+// commit makes the result of an edit the newest layout, and reports whether it did. It does nothing if the edit has
+// failed, the layout has changed since the edit, or the keepers have no quorum.
 func (h *healingRun) commit(edited *production.Layout, what string, who fmt.Stringer) bool {
 	if edited == nil || edited.Epoch != h.epoch+1 || !h.acceptsChanges() {
 		return false
@@ -275,7 +275,8 @@ func (h *healingRun) acceptsChanges() bool {
 	return h.leader != nil && h.Now >= h.keepersDownUntil && h.stage != recovered
 }
 
-// propose commits an edit after a delay, if the proposing host can still reach the leader. The then callback receives the outcome.
+// propose commits an edit after a delay, if the proposing host can still reach the leader. The callback receives the
+// outcome.
 func (h *healingRun) propose(from *host, edited *production.Layout, what string, who fmt.Stringer, then func(committed bool)) {
 	h.After(h.UpTo(10*time.Millisecond), func() {
 		then(h.leader != nil && h.leader.side == from.side && h.commit(edited, what, who))

@@ -15,12 +15,12 @@ import (
 type recoveryStage int
 
 const (
-	unattended recoveryStage = iota // Some disks and one host may stay down, and nobody helps.
+	unattended recoveryStage = iota // Some disks and one host may stay down, and no operator intervenes.
 	repaired                        // All hosts run, and blank disks replace the disks that healing has given up.
 	recovered                       // Healing has stopped, and the other checks of the run follow.
 )
 
-// recover checks that healing is live once the faults have ended:
+// recover checks the liveness of healing once the faults have ended:
 //
 //  1. While some disks stay down, healing restores full redundancy wherever there is room, and all other changes finish.
 //  2. When all hardware works again, healing refills the blank disks and takes the other disks back.
@@ -248,7 +248,7 @@ func (h *healingRun) isComplete() bool {
 	})
 }
 
-// mayStayVacant reports whether a return could violate invariant 1 or 6.
+// mayStayVacant reports whether a drive may stay vacant, because taking it back could violate invariant 1 or 6.
 func (h *healingRun) mayStayVacant(d *drive) bool {
 	if h.placing != nil { // The disk of a pinned bucket may share its zone or its host with another group.
 		return !h.isPlanned(d.group) && h.leader != nil &&

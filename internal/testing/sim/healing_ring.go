@@ -149,9 +149,9 @@ func (h *healingRun) hasQuorumWithout(l *layout, g foci.Group, token uint64, wor
 	return serves(l.full.GroupsOf(""), 0) && serves(l.set, l.dataShards())
 }
 
-// toleratedHosts returns how many hosts may fail, so that every token keeps the given number of a set's replicas. If isFinal
-// is set, the result assumes that all moves have finished. The tokens that the abandoned drive is merging count for their
-// old owners, which have the data. The abandoned argument may be nil.
+// toleratedHosts returns how many hosts may fail, while every token still keeps the given number of replicas in a set
+// of groups. If isFinal is set, the result assumes that all moves have finished. The tokens that the abandoned drive is
+// merging count for their old owners, which have the data. The abandoned argument may be nil.
 func (h *healingRun) toleratedHosts(l *layout, set []foci.Group, needed int, isFinal bool, abandoned *drive) int {
 	least := len(set)
 	for _, token := range l.cuts {
@@ -182,8 +182,9 @@ type gain struct {
 	move  *production.Move
 }
 
-// continues reports whether move m keeps the progress of the old move to the same backend. A planned merge switches again
-// when it gains tokens. Its earlier tokens start over only if the target has lost its data.
+// continues reports whether move m keeps the progress of the old move to the same backend. In a planned group, a move
+// that is merging switches again when it gains tokens. The move's earlier tokens start over only if the target has lost
+// its data.
 func continues(before, after *production.Snapshot, old, m *production.Move) bool {
 	if old.Switched == m.Switched {
 		return true

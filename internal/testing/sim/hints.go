@@ -87,7 +87,8 @@ func (k *hintService) deliver() {
 	}
 	h := all[k.Rand.IntN(len(all))]
 	own := k.layouts[k.cluster.epoch].groupOf(k.node.at, rangeOf(h.id))
-	// The object may have moved away, a group may have left, or the node may have become the owner that missed the object.
+	// The object may have moved away, a group may have left, or the node itself may have become the owner in the hinted
+	// group.
 	if !slices.Contains(k.members(), own) || !slices.Contains(k.members(), h.missed) || h.missed == own {
 		if k.mutant != HintsLeft {
 			delete(k.stored, h)

@@ -82,8 +82,9 @@ func (s *versionState) noteFloor(m *wire.Store) {
 	}
 }
 
-// racedInsertions returns a deletion of unknown outcome for each inserted version that the floor of an outbid record may erase.
-// The floor of a deletion may erase only a version whose insertion was not acknowledged.
+// racedInsertions finds the inserted versions that the floor of an outbid record may erase. For each of those versions,
+// it returns a deletion with an unknown outcome. The floor of a deletion may erase only a version whose insertion was
+// not acknowledged.
 func (s *versionState) racedInsertions() (all []check.VersionOp) {
 	for _, o := range s.ops {
 		id, ok := s.inserted[o.Name]
@@ -96,8 +97,9 @@ func (s *versionState) racedInsertions() (all []check.VersionOp) {
 	return all
 }
 
-// checkAge fails if a request would bring back a versioned record, a Keep fact or a floor that every owner has destroyed with its tombstone.
-// Insertions assume that no operation takes that long. In production, such an operation would take a day by default.
+// checkAge returns an error if a request would bring back a versioned record, a Keep fact or a floor after every owner
+// has destroyed it together with the object's tombstone. Insertions assume that no operation takes that long. In
+// production, such an operation would take a day by default.
 func (c *cluster) checkAge(m *wire.Store) error {
 	r, about := &m.Record, foci.Version{}
 	switch { // the record is valid

@@ -145,8 +145,8 @@ func (n *node) checkNoResurrection(batch []*pending) {
 	}
 }
 
-// checkEpochOrder checks a batch that is about to become durable. No record after an epoch record
-// may come from a client that addressed the earlier owners.
+// checkEpochOrder checks a batch that is about to become durable. A record that follows an epoch record must not come
+// from a client whose layout still had the earlier owners.
 func (n *node) checkEpochOrder(batch []*pending) {
 	if !invariant.On {
 		return

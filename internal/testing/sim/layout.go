@@ -169,7 +169,8 @@ func (c *cluster) applyTo(from foci.Epoch, f change) bool {
 	c.layouts[c.epoch] = next
 	next.checkMoves()
 	c.checkDecodable(foci.ID{})
-	// Most layouts of a change of groups only record progress, which concerns only the workers.
+	// Most layouts of a change of groups only record progress, which matters only to the nodes that have work in the
+	// stage.
 	progress := next.regroup != nil && next.regrouped < c.epoch && next.changedAt == c.layouts[from].changedAt && slices.Equal(next.moves, c.layouts[from].moves)
 	if c.regroups {
 		c.notifyWorkers()
@@ -278,7 +279,7 @@ func (c *cluster) rebalance() {
 // range is already being copied, beginMove starts nothing, and cancels that transfer if
 // cancelIfCopying is set.
 func (c *cluster) beginMove(tokenRange int, group foci.Group, first int, cancelIfCopying bool) {
-	if c.healing != nil { // The operator of these runs begins the moves.
+	if c.healing != nil { // In a run with healing, the simulated operator begins the moves.
 		return
 	}
 	c.apply(func(next *layout, e foci.Epoch) bool {

@@ -36,7 +36,7 @@ type ListCounts struct {
 	Listings, Unlistable int // listings that succeeded; listings that failed
 	Omissions, Partials  int // responses without tombstones; responses of merging backends
 	Refetched, Disputed  int // pages that needed another attempt; keys that needed a read
-	HalfRemoved          int // keys whose owners had a tombstone, an older put and no record when a listing began
+	HalfRemoved          int // keys for which, when a listing began, one owner had a tombstone, one an older put, and one no record
 }
 
 // listed is the workload of the runs with listings. Its keys are sorted. It has no gets, which would repair the replicas.
@@ -208,8 +208,8 @@ func (c *cluster) inSyncStates(key string) (states []record.ReplicaState) {
 	return states
 }
 
-// writesOf returns the newest write of a key that was acknowledged before the listing began. It also returns the
-// actions of that write and of the writes that may have replaced it.
+// writesOf returns the newest write of a key that was acknowledged before the listing began. It also returns the action
+// of that write, and the actions of the writes that may have replaced it.
 func (l *lister) writesOf(key string) (acked check.Op, possible map[check.Action]bool) {
 	acked.Action = check.Remove
 	for _, o := range l.history {

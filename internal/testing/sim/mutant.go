@@ -120,7 +120,7 @@ const (
 	// Mutants of shared uploads, for runs from seed [Copies] on.
 
 	HeadUnadmitted  Mutant = "head-unadmitted"  // a manifest record is stored without a claim
-	FlightUnnoticed Mutant = "flight-unnoticed" // a replica denies a reference while it is admitting a manifest record
+	FlightUnnoticed Mutant = "flight-unnoticed" // a replica reports an upload as unreferenced while it is admitting a manifest record
 	QuorumAsked     Mutant = "quorum-asked"     // a claim is removed after asking only a quorum
 	DeadClaimed     Mutant = "dead-claimed"     // a dead reference record accepts a claim
 	ClosingAdmits   Mutant = "closing-admits"   // a manifest record is stored under a claim that a collector is removing
@@ -133,7 +133,7 @@ const (
 	StepWhileUnsettled    Mutant = "step-while-unsettled"    // a redirected change takes any step from an unsettled set
 	RefillFromCurrent     Mutant = "refill-from-current"     // refills and range moves merge only from an unsettled set
 	HeldByHalf            Mutant = "held-by-half"            // clients ignore that the set is unsettled
-	MergeIgnoresPromises  Mutant = "merge-ignores-promises"  // a serving backend stores merged records without distrusting them
+	MergeIgnoresPromises  Mutant = "merge-ignores-promises"  // a serving backend stores merged records without marking them as in doubt
 	RegroupPromisesLeft   Mutant = "regroup-promises-left"   // the stage Inherit omits the promises
 	RegroupDoubtsLeft     Mutant = "regroup-doubts-left"     // the stage Inherit marks no content as in doubt
 	HistoryTrusted        Mutant = "history-trusted"         // the stage Inherit trusts content that a source has only as history
@@ -175,7 +175,7 @@ const (
 
 	// Mutants of refills, for runs from seed [Refills] on.
 
-	DoubtOutvoted Mutant = "doubt-outvoted" // a node confirms nothing for a reader if enough replicas in all groups are sure
+	DoubtOutvoted Mutant = "doubt-outvoted" // a node skips a reader's confirmation if, counting all groups, enough replicas have no doubt
 
 	// Mutants of forwarding, for runs from seed [Forwards] on.
 
@@ -345,8 +345,8 @@ var inCore = map[Mutant][]mutant.Name{
 	TornCensusTrusted:        {mutant.TornCensusTrusted},
 	MergedAsMissing:          {mutant.MergedAsMissing},
 
-	// The states that these two reads resolve do not describe the holders' logs, so
-	// their listings cannot be verified.
+	// With these two mutants, the state that a read resolves does not match the replicas' logs, so the verification of
+	// the listed records must be off too.
 	NewestOnly:  {mutant.NewestOnly, mutant.UnverifiedListing},
 	NoWriteBack: {mutant.NoWriteBack, mutant.UnverifiedListing},
 }

@@ -181,8 +181,8 @@ func (n *node) dispatch(m codec.Message, reply func(quorum.Answer)) {
 	}
 }
 
-// queue stores a record. While the record's token range is moving, queue often delays the
-// write so that the layout can change in the meantime. It also delays proposed floors, so that insertions overtake them.
+// queue stores a record. While the record's token range is moving, queue often delays the write so that the layout can
+// change in the meantime. It also delays records that propose a floor, so that insertions overtake those records.
 func (n *node) queue(m *wire.Store, reply func(quorum.Answer)) {
 	overtaken := n.inserts && !versionset.ProposedFloor(m).IsZero()
 	if !overtaken && (!n.layouts[n.cluster.epoch].moving(rangeOf(m.Record.ID)) || n.Chance(0.5)) {

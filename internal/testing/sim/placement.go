@@ -190,7 +190,7 @@ func (p *placementRun) drawCodeFor(disks int) record.Code {
 
 // begin checks the first layout, and starts the operator.
 func (p *placementRun) begin() {
-	p.churns, p.hasFollower = p.Chance(0.03), p.Chance(0.1) // Each decider runs the planner, which takes much of the time.
+	p.churns, p.hasFollower = p.Chance(0.03), p.Chance(0.1) // Both are rare, because each decider runs the planner, which is slow.
 	p.noteLayout(p.newest(), p.newest())
 	p.later(p.UpTo(time.Second), p.operate)
 }

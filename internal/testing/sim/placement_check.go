@@ -35,14 +35,15 @@ func (l *layout) demands() []demand {
 	return append([]demand{quorumOf(defaults), quorumOf(l.set), {l.set, l.neededGroups()}, {defaults, 1}}, l.contentDemands()...)
 }
 
-// toleranceOf lets the domain with the most replicas fail, until fewer replicas than needed are left.
+// toleranceOf counts the failures that the replicas survive. It repeatedly fails the domain with the most replicas,
+// until fewer replicas than needed are left.
 func (p *placementRun) toleranceOf(replicas []*drive, needed int) (t tolerance) {
 	var domains [topGroup][len(t)]int
 	for i, d := range replicas {
 		domains[i] = [...]int{p.zoneOf(d.host), d.host.index, int(d.main().at)}
 	}
 	for level := range t {
-		counts := make([]int, len(replicas), topGroup) // The first replica of a domain counts for all of them.
+		counts := make([]int, len(replicas), topGroup) // A domain's count is stored at the index of its first replica.
 		for i := range replicas {
 			counts[slices.IndexFunc(domains[:], func(d [len(t)]int) bool { return d[level] == domains[i][level] })]++
 		}
@@ -170,7 +171,8 @@ func (p *placementRun) checkFinal() {
 	}
 }
 
-// canExceed reports whether a token's tolerance at a level is above a limit, or would be after one move that lowers nothing.
+// canExceed reports whether a token's tolerance at a level is above a limit, or would be after one move that lowers no
+// other tolerance.
 func (p *placementRun) canExceed(l *layout, q demand, token uint64, level, limit int) bool {
 	if p.toleranceAt(l, q, token, anyOwner)[level] > limit {
 		return true

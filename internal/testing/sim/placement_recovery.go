@@ -11,7 +11,8 @@ import (
 // recover is like [healingRun.recover]. The operator first deletes most data, so that every disk has room.
 //
 //  1. While a disk or a host stays down, healing restores full redundancy if enough disks are left.
-//  2. When all hardware works again, the placement becomes final. Once the operator accepts the cost, it has the best tolerance.
+//  2. When all hardware works again, the placement becomes final. Once the operator accepts the cost, the placement has
+//     the best tolerance.
 //  3. Nothing moves afterwards, despite small disturbances.
 func (p *placementRun) recover() error {
 	p.groupBytes /= 20
@@ -98,14 +99,15 @@ func (p *placementRun) isRetiring(d *drive) bool {
 	return v != nil && v.State == production.Draining && v.Retired
 }
 
-// isEmptying reports whether a planned backend has yet to leave, or to be kept.
+// isEmptying reports whether a planned backend is still in the layout, and is being removed or drained.
 func (p *placementRun) isEmptying(d *drive) bool {
 	l := p.newest()
 	return l.generations[d.at] != notListed && p.isPlanned(d.group) && (d.wasRemoved || isIn(l.full, d, production.Draining))
 }
 
-// help does what only an operator can do. It switches to automatic placement. If healing asks for hardware, it adds one
-// disk beside each disk that must leave. It adds a second disk later, because the planner may use the first for a higher tolerance.
+// help takes the steps that need an operator. It switches to automatic placement. If healing asks for hardware, it adds
+// one disk beside each disk that must leave. It adds a second disk later, because the planner may use the first for a
+// higher tolerance.
 func (p *placementRun) help() {
 	if !p.isAutomatic {
 		for _, d := range p.drives { // The switch waits for a change of groups, which may need a refill.

@@ -66,8 +66,8 @@ func (p *pull) fetchPromises() {
 	})
 }
 
-// inheritDoubts ends a pull. In a change of groups, the old owner may have come to doubt a record during the pull,
-// so the doubts are fetched again.
+// inheritDoubts ends a pull. In a change of groups, the old owner may have marked a record as in doubt during the pull,
+// so inheritDoubts fetches the doubts again.
 func (p *pull) inheritDoubts() {
 	if !p.regroups || !p.swaps {
 		p.pulledAll()

@@ -68,7 +68,8 @@ func (c *cluster) stateOf(id foci.ID, g foci.Group) *wire.QueryReply {
 	return reply
 }
 
-// agreeWithoutDoubt reports whether the owners in some groups have the same content, and whether all are sure of it.
+// agreeWithoutDoubt reports whether the owners in some groups have the same content, and none of them has marked it as
+// in doubt.
 func (c *cluster) agreeWithoutDoubt(id foci.ID, groups []foci.Group) bool {
 	first := &c.stateOf(id, groups[0]).ReplicaState
 	return !slices.ContainsFunc(groups, func(g foci.Group) bool {

@@ -32,8 +32,9 @@ type ReclaimCounts struct {
 type reclaimRun struct {
 	*cluster
 	statesNoFloors bool // Deletions state no floors, as in a bucket with object lock.
-	// chunksReturn selects which of the two proofs of an admission is tested. If it is set, delayed writes bring destroyed chunks
-	// back. Otherwise some nodes have no fence, as if their uploads never expired.
+	// chunksReturn selects which of an admission's two proofs the run tests. Both proofs show that an upload's chunks
+	// exist. If it is set, delayed writes bring destroyed chunks back. Otherwise some nodes have no fence, as if their
+	// uploads never expired.
 	chunksReturn bool
 	erased       map[foci.Version]bool // erased holds the IDs whose erasure some replica has destroyed.
 }
@@ -195,8 +196,8 @@ func (n *node) repeatLater(m *wire.Store) {
 	}
 }
 
-// checkInsertion fails for the insertion of a version whose erasure was destroyed. Such an insertion is valid, and stores the
-// version anew. The checker knows only one life of each ID.
+// checkInsertion refuses the insertion of a version whose erasure was destroyed. Such an insertion is valid, and would
+// store the version anew. The checker, however, cannot model an ID that is deleted and then exists again.
 func (c *cluster) checkInsertion(m *wire.Store) error {
 	r := &m.Record
 	if c.reclaiming == nil || m.Repair || !r.Op.HoldsVersion() {
@@ -218,7 +219,7 @@ func (m *mover) isOldVersion(r *record.Record) bool {
 }
 
 // eraseImplied erases the deleted versions that the remaining headers of an object would list on another replica. A
-// node has the same result, because it erases such versions instead of dropping their Keep facts.
+// production node reaches the same result, because it erases such versions instead of dropping their Keep facts.
 func (m *mover) eraseImplied(id foci.ID) {
 	set := m.disk.versionSet(id)
 	for _, r := range m.disk.from(id, foci.Version{}) {

@@ -124,7 +124,8 @@ func (l *layout) contentDemands() []demand {
 	return all
 }
 
-// checkUnneeded checks a census on which a node bases its decisions. The census must not write off a needed chunk.
+// checkUnneeded checks a census on which a node bases its decisions. The census must not classify a needed chunk as
+// unneeded.
 func (n *node) checkUnneeded(s *coded.Subject, c *erasure.Census, wasNeeded bool) {
 	if !wasNeeded || !c.Scheme.HasTwoCodes() || !slices.Contains(n.coding.needed, recordKey{s.ID, s.Version}) {
 		return

@@ -24,7 +24,7 @@ type RegroupCounts struct {
 	MovedUnsettled           int // range moves that finished while the set was unsettled
 	RefilledUnsettled        int // refills that finished while the set was unsettled
 	Swept                    int // objects that a former member dropped
-	Distrusted, Proven       int // refused records that a merge distrusted; refused records that a quorum acknowledged
+	Distrusted, Proven       int // refused records that a merge marked as in doubt; refused records that a quorum acknowledged
 	Doubted                  int // objects that the stage Inherit marked as in doubt
 }
 
@@ -33,7 +33,8 @@ type regroupState struct {
 	dead   []foci.Group       // dead lists the group whose nodes do not restart, if there is one.
 	left   [topGroup + 1]bool // left reports, by group, whether the group has ever left.
 	stages int                // stages counts the stages that have begun.
-	// pauseAt is the value of stages from which an ambush keeps the current stage from ending, or 0.
+	// pauseAt is 0 unless an ambush will pause the change. Once the field stages reaches pauseAt, the current stage
+	// cannot end.
 	pauseAt   int
 	pauseWork bool           // pauseWork reports that the work of the paused stage does not begin either.
 	ambush    *regroupAmbush // ambush is the running ambush, or nil.

@@ -70,7 +70,8 @@ func (c *cluster) runRegroupAmbushes() {
 // now returns a step that calls f and does not wait.
 func now(f func()) step { return step{begin: f} }
 
-// operation returns a step that runs an operation until it ends, or until the given list holds one of its messages.
+// operation returns a step that runs an operation until it ends, or until one of its messages is held in the given
+// list.
 func (a *regroupAmbush) operation(cl *client, what check.Action, held *[]func()) step {
 	ended := false
 	return step{200 * time.Millisecond, func() {

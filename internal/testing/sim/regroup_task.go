@@ -28,8 +28,8 @@ type regroupTask struct {
 	isDone           bool // isDone reports that only the proposal remains.
 }
 
-// startRegroupTasks starts the work that the node has in the current stage. Some tasks start late, so that
-// clients and faults meet every stage.
+// startRegroupTasks starts the work that the node has in the current stage. Some tasks start late, so that client
+// operations and faults overlap with every stage.
 func (n *node) startRegroupTasks() {
 	l := n.layouts[n.epoch]
 	for tokenRange, running := range n.tasks {
@@ -190,7 +190,7 @@ func (t *regroupTask) inherit() {
 	})
 }
 
-// inheritState durably adopts the source's handoff state, and passes the source's promise to the then callback.
+// inheritState durably adopts the source's handoff state, and passes the source's promise to the callback.
 func (t *regroupTask) inheritState(doubtsOnly bool, then func(promised foci.Version)) {
 	var state wire.HandoffState
 	t.askSource(func(source *store) {

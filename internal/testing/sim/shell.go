@@ -186,7 +186,8 @@ func (s *shell) replan(o *operation.Operation) {
 	s.do(s.machine.Replan(nil, s.Now, o, p))
 }
 
-// ended records a write that a replica has acknowledged, or whose replica request was reported to have had no effect.
+// ended records the outcome of a write's replica request, if the replica acknowledged the request or the request was
+// reported to have had no effect.
 func (s *shell) ended(asked codec.Message, o txn.Outcome) {
 	switch m, ok := asked.(*wire.Store); {
 	case ok && o.Err == nil:

@@ -33,7 +33,7 @@ const versionOps = 90
 
 // versionState holds what a run records about versions.
 type versionState struct {
-	ops      []check.VersionOp             // the operations that cluster.history does not have
+	ops      []check.VersionOp             // the operations on versions, which are not in cluster.history
 	writes   map[int]*write                // by index in cluster.history
 	names    map[uint64]string             // by nonce: the operation that drew the nonce
 	payloads map[foci.Version]string       // the content of every versioned record

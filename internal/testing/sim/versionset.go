@@ -165,10 +165,10 @@ func (w *workload) objectKeys() []string {
 // differsFrom compacts an object, and describes how its records then differ from the listed
 // versions. It returns "" if there is exactly one record for each version.
 //
-// A record that never became a version may remain if it was imported, or if the replica has none of
-// the [record.MaxDone] changes that followed it.
+// A record that never became a version may remain if it was imported, or if the replica has missed all of the next
+// [record.MaxDone] changes.
 func (n *node) differsFrom(id foci.ID, listed []check.Version) string {
-	for before := -1; before != n.Reclaimed; { // dropping one record may show that another has lost too
+	for before := -1; before != n.Reclaimed; { // dropping one record may show that another record has also lost to a ballot
 		before = n.Reclaimed
 		n.compactVersions(id)
 	}
@@ -258,7 +258,7 @@ func (c *cluster) overlapsRemove(a *check.Op) bool {
 	})
 }
 
-// extension describes an append, which changed the version in header h if it is not zero.
+// extension describes an append. If the header h is not zero, it names the version that the append changed.
 func (c *cluster) extension(o check.VersionOp, h *record.VersionHeader) check.VersionOp {
 	o.Action, o.Name = check.ExtendVersion, ""
 	if content, ok := c.versions.payloads[h.Written]; ok {

@@ -93,7 +93,7 @@ func CompareVersions(s VersionStore, id foci.ID, log []record.Record) error {
 		v := log[i].Version
 		requests = append(requests, wire.VersionSet{Only: v}, wire.VersionSet{Before: v, Limit: 3})
 	}
-	for _, m := range requests { // With the object's name, a store may use other rows.
+	for _, m := range requests { // A store may read different index rows if the request has the object's name.
 		if len(log) > 0 && m.Only.IsZero() {
 			m.Scope = wire.ObjectScope(log[0].Name)
 			requests = append(requests, m)

@@ -30,9 +30,9 @@ func Parallel() {
 	}
 }
 
-// Size returns its argument full if FOCI_FULL is set, as in the nightly run, and its argument usual otherwise. Use
-// Size for a number of repetitions or an amount of data. The usual size must still reach every case that the test
-// checks.
+// Size chooses between the usual and the full size. It returns the full size if FOCI_FULL is set, as in the nightly
+// run. Use Size for a number of repetitions or an amount of data. The usual size must still reach every case that the
+// test checks.
 func Size[T any](usual, full T) T {
 	if isFull() {
 		return full

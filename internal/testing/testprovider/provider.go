@@ -101,7 +101,7 @@ func Group(group, role string) openid.Rule {
 	return openid.Rule{Role: role, Claims: []openid.Match{{Claim: "groups", Value: group}}}
 }
 
-// GroupOverage returns the claims that Microsoft Entra sends instead of too many groups.
+// GroupOverage returns the claims that Microsoft Entra sends in place of the groups when a person has too many groups.
 func GroupOverage() Claims {
 	return Claims{"_claim_names": Claims{"groups": "src1"}, "_claim_sources": Claims{"src1": Claims{"endpoint": "https://graph.example/groups"}}}
 }
@@ -135,8 +135,8 @@ func (p *Provider) KeyRequests() (n int) {
 	return n
 }
 
-// Authorize plays a browser whose person logs in at authURL, and returns the callback's URL. The ID token has the
-// given claims; see [Provider.Token].
+// Authorize simulates a person who logs in at authURL with a browser, and returns the callback's URL. The ID token has
+// the given claims; see [Provider.Token].
 func (p *Provider) Authorize(t testing.TB, authURL string, c Claims) *url.URL {
 	t.Helper()
 	return p.AuthorizeWith(t, authURL, func(nonce string) string { return p.Token(with(Claims{"nonce": nonce}, c)) })

@@ -11,7 +11,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 )
 
-// with returns the claims of base, replaced by the claims of more.
+// with merges two sets of claims. A claim in more overrides the same claim in base.
 func with(base, more Claims) Claims {
 	all := Claims{}
 	maps.Copy(all, base)

@@ -127,7 +127,7 @@ func (f *diskFS) Create(path string, c pebblevfs.DiskWriteCategory) (vfs.File, e
 }
 
 func (f *diskFS) OpenReadWrite(path string, c pebblevfs.DiskWriteCategory, o ...vfs.OpenOption) (vfs.File, error) {
-	if filepath.Base(path) == diskwatch.ProbeFile { // An idle disk syncs this file every two seconds, but its size stays.
+	if filepath.Base(path) == diskwatch.ProbeFile { // The node syncs this file every two seconds even on an idle disk, but the file's size never changes.
 		return f.FS.OpenReadWrite(path, c, o...)
 	}
 	return f.diskOf(path).watch(f.FS.OpenReadWrite(path, c, o...))

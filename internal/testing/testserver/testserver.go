@@ -2,8 +2,8 @@
 // machine, and with --join on the others. The servers have automatic placement, the default settings and timers, the S3
 // gateway, the console with its API, and the jobs. Each machine has its own address, host name, home directory and disks.
 //
-// A package that package server imports cannot use testserver, because the imports would form a cycle. Test such a
-// package with package testcluster.
+// The dependencies of package server cannot use testserver, because the imports would form a cycle. Test such a package
+// with package testcluster.
 //
 // A [Cluster] is not safe for concurrent use. Set FOCI_TEST_LOG to see the servers' logs.
 package testserver
@@ -181,8 +181,8 @@ func (c *Cluster) Stop(i int) error {
 		return nil
 	}
 	c.Servers[i], c.Nodes[i] = nil, nil
-	// A restart takes no simulated time. Without this pause, the end of an idle TLS connection would still be on its way, and an
-	// S3 client would send its next request over that connection.
+	// A restart takes no simulated time. Without this pause, the close of an idle TLS connection would not have reached
+	// the client yet, and an S3 client would send its next request over that connection.
 	defer time.Sleep(2 * bubble.Latency)
 	return s.Close()
 }

@@ -2,11 +2,12 @@
 //
 // TestReleases runs only if FOCI_RELEASES is set. It has three kinds of scenarios:
 //
-//   - The build opens every archive and restores every recorded backup. The test compares all data, and then adds to it.
-//     Only FOCI_RELEASES=all adds to every archive.
+//   - This tree's build opens every archive and restores every recorded backup. The test compares all data, and then
+//     writes more data. It writes to every archive only with FOCI_RELEASES=all.
 //   - The build migrates some archives while a node is down, while the disks are full, and with a kill at each step.
-//   - The last release runs beside the build. The test upgrades a cluster under load, and the two clusters of a mirror. It
-//     also checks that the programs of both releases refuse each other, and that the release refuses migrated data.
+//   - The last release runs beside the build. The test upgrades a cluster under load, and also upgrades the two
+//     clusters of a mirror. It also checks that the programs of both releases refuse each other, and that the release
+//     refuses migrated data.
 //
 // TestArchitectures runs only if FOCI_QEMU names an emulator for arm64. It builds this tree for
 // amd64 and for arm64, and checks that each build opens the data of the other.
@@ -25,8 +26,8 @@
 //	level3        the codes, snapshots, mirrors and roles of 0.5.0; later releases have them in the other kinds
 //	unfinalized-  the data of 0.4.0 or the server of 0.7.0, upgraded to 0.8.0 but never finalized
 //
-// Each release records itself. Run this command as root in a checkout of the release's commit, and add the two new files to
-// the main branch:
+// Each release creates its own archives. Run this command as root in a checkout of the release's commit, and add the
+// two new files to the main branch:
 //
 //	go test ./test/lab/upgrade -run TestRecord -record -timeout 30m
 //

@@ -104,8 +104,8 @@ func (c *conn) dropAtServer() {
 	c.Background(c.delay(), c.to.During(func() { c.to.inbound(c.l.p, -1) }))
 }
 
-// inbound tells p's link to the process from that an incoming connection was opened (change is 1)
-// or closed (change is -1).
+// inbound reports that an incoming connection was opened (change is 1) or closed (change is -1). The report goes to p's
+// link to the process that dialed, which the argument from identifies.
 func (p *Process) inbound(from *Process, change int) {
 	l := p.Link(from.At)
 	if l == nil {

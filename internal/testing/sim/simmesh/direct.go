@@ -36,7 +36,7 @@ func (p *Process) sendDirect(to engine.Endpoint, q *Request) {
 	send()
 }
 
-// announce tells p and the other running processes at once which of them can reach each other.
+// announce immediately reports to p, and to the other running processes, which peers they can reach.
 func (p *Process) announce() {
 	for _, o := range p.procs {
 		if o == p || !o.alive {

@@ -28,7 +28,7 @@ var (
 type Request struct {
 	Class   foci.Class
 	Payload any       // passed to Serve; nil for a probe
-	Avoid   link.Conn // the channel to use only if there is no other
+	Avoid   link.Conn // a channel that is used only if no other channel is usable
 	Fixed   bool      // the link must not send the request twice
 	Hold    func(send func())
 	// Accepted is called whenever a channel takes the request; it may be nil.
@@ -146,8 +146,8 @@ func (q *Request) linkRequest() link.Request {
 	return link.Request{Ref: q, Class: q.Class, Fixed: q.Fixed, Moves: q.moves, Since: q.since}
 }
 
-// pick returns a random usable channel, and q.Avoid only if there is no other. If the channel
-// is busy, pick also asks the state machine to open another.
+// pick returns a random usable channel. It returns q.Avoid only if no other channel is usable. If the channel is busy,
+// pick also asks the state machine to open another.
 func (l *Link) pick(q *Request) *conn {
 	var open []*conn
 	var avoided *conn
