@@ -26,9 +26,9 @@ type abandoned struct {
 	running chan struct{} // running is a semaphore.
 }
 
-// abandon frees the chunks of a failed write to n. No manifest record references the chunks in unlisted, so abandon
-// frees them directly. A replica may hold a manifest record for the chunks in listed, so abandon releases those chunks
-// through the claims protocol, which frees a chunk only if no object uses it.
+// abandon frees the chunks of a failed write to n. The unlisted argument has chunks that no manifest record references,
+// so abandon frees them directly. The listed argument has chunks for which a replica may hold a manifest record. Those
+// chunks are released through the claims protocol, which frees a chunk only if no object uses it.
 func (s *Session) abandon(n foci.Name, unlisted, listed []record.Manifest) {
 	isEmpty := func(m record.Manifest) bool { return m.Size == 0 }
 	unlisted, listed = slices.DeleteFunc(unlisted, isEmpty), slices.DeleteFunc(listed, isEmpty)
@@ -68,9 +68,10 @@ func (c *Client) retryInBackground(task func(context.Context) error) {
 	}()
 }
 
-// Abandon gives up an upload like [Upload.Abort], but frees the parts in the background, and retries for an hour. It may
-// follow a Complete whose outcome is unknown: either the object keeps its content, or the completion never takes effect.
-// After such a Complete, only a node client can free the parts. After a successful Complete, Abandon does nothing.
+// Abandon gives up an upload like [Upload.Abort], but frees the parts in the background, and retries for an hour.
+// Abandon may be called after a Complete whose outcome is unknown. In that case, either the object keeps its content,
+// or the completion never takes effect. After such a Complete, only a node client can free the parts. After a
+// successful Complete, Abandon does nothing.
 //
 // Abandon knows only about calls of Complete on u. Do not call it if another process may have completed the parts or may
 // still do so, because the object would lose its content.
@@ -93,7 +94,8 @@ func (u *Upload) Abandon() {
 	}
 }
 
-// abandonNamed releases the chunks in own that belong to a manifest record that has lost its compare-and-set.
+// abandonNamed cleans up after a manifest record has lost its compare-and-set. It releases the record's chunks that are
+// in the own argument.
 func (u *Upload) abandonNamed(own []record.Manifest) {
 	u.s.abandon(u.name, nil, slices.DeleteFunc(slices.Clone(own), func(m record.Manifest) bool {
 		return !slices.ContainsFunc(u.named, func(named record.Manifest) bool { return named.Upload == m.Upload })

@@ -17,7 +17,8 @@ const (
 	awaitRetryDelay = time.Second           // awaitRetryDelay is the delay before a failed wait is retried.
 )
 
-// readablePolls spaces the reads that wait for a reported version.
+// readablePolls sets the delay between reads while Await waits for a version that a replica has reported to become
+// readable.
 var readablePolls = backoff.Policy{First: time.Millisecond, Max: awaitRetryDelay}
 
 // Await waits until an object has a transaction that is newer than the known version, and returns

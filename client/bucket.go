@@ -29,8 +29,8 @@ type Bucket struct {
 	// Creating reports whether the bucket's groups or history limit are still being set up. Until then,
 	// the bucket cannot be read or written.
 	Creating bool `json:"creating,omitempty"`
-	// Unknown is the error that kept [Session.Buckets] from checking whether the bucket has
-	// objects, or from reading its versioning state. If it is empty, the bucket exists.
+	// Unknown is set if [Session.Buckets] could not check whether the bucket has objects, or could not read its
+	// versioning state. It holds the error. If Unknown is empty, the bucket exists.
 	Unknown string `json:"unknown,omitempty"`
 
 	Versioning Versioning `json:"versioning,omitempty"`
@@ -66,20 +66,22 @@ type Retention struct {
 // BucketOptions are the options for creating a bucket. To change them later, use
 // [Client.SetBucket] or the command foci bucket set.
 type BucketOptions struct {
-	Groups    []foci.Group // Groups defaults to the default groups, or to the former groups of a removed bucket.
+	Groups    []foci.Group // Groups defaults to the cluster's default groups. If a bucket of this name was removed, the default is that bucket's groups.
 	Retention *Retention   // Retention is the history limit, and defaults to each node's configuration.
 	// Replicas is the number of replicas in a cluster with automatic placement. It cannot be combined with Groups or an
 	// erasure code.
 	Replicas int
 	// Erasure is an erasure code such as "4+2", which needs one group for each shard, or [ErasureOff] for replication.
 	// If Erasure is empty, the bucket gets the code of a removed bucket with the same name, or else the cluster's
-	// default code (see foci help redundancy). Neither code applies if Groups differs from the groups of that code.
-	// Groups may be empty if the code needs every group of the cluster, or if the cluster has automatic placement.
+	// default code (see foci help redundancy). Such an inherited or default code is used only if Groups does not differ
+	// from the code's groups. Groups may be empty if the code needs every group of the cluster, or if the cluster has
+	// automatic placement.
 	Erasure string
-	// ErasureMinSize is the size in bytes above which the code applies to objects, from 16 KiB to 256 KiB.
-	// It defaults to 256 KiB (16 KiB with a wide code such as 8+2).
+	// ErasureMinSize is the object size in bytes above which objects are erasure-coded. It must be between 16 KiB and
+	// 256 KiB. It defaults to 256 KiB (16 KiB with a wide code such as 8+2).
 	ErasureMinSize int64
-	// AcceptLowerRedundancy confirms a code with one parity shard, which loses data when two disks fail.
+	// AcceptLowerRedundancy must be set to use a code with one parity shard. Such a code loses data when two disks
+	// fail.
 	AcceptLowerRedundancy bool
 	// Compression says which writes are compressed. It defaults to [Client.DefaultCompression].
 	Compression Compression
@@ -207,15 +209,15 @@ const layoutAttemptTimeout = 5 * time.Second
 // Why and FileSystem. It fails with Invalid if the bucket has objects, versions or delete markers, and with Busy
 // while an S3 access log is being delivered to the bucket.
 //
-// RemoveBucket also removes the bucket's S3 settings, such as its policy, and aborts its open
-// multipart uploads, whose parts the nodes free by age. It clears the versioning state, the quota and the compression. If the bucket had S3 settings,
-// RemoveBucket waits one second, so that the settings expire from the gateways' caches.
-// It removes nothing before the layout has changed. An interrupted call leaves an empty S3 bucket
-// and can be repeated.
+// RemoveBucket also removes the bucket's S3 settings, such as its policy, and aborts its open multipart uploads. The
+// nodes free the parts of those uploads when the parts expire. It clears the versioning state, the quota and the
+// compression. If the bucket had S3 settings, RemoveBucket waits one second, so that the settings expire from the
+// gateways' caches. It removes nothing before the layout has changed. An interrupted call leaves an empty S3 bucket and
+// can be repeated.
 //
-// An object that is put later creates the bucket again. The name keeps its groups, history limit and erasure code until
-// it has neither objects nor tombstones. If that redundancy is not the default, such a put fails with Invalid until the
-// bucket has been created again.
+// A later put to the same bucket name creates the bucket again. The cluster remembers the removed bucket's groups,
+// history limit and erasure code until no objects or tombstones remain under that name. If that redundancy is not the
+// default, such a put fails with Invalid until the bucket has been created again.
 func (c *Client) RemoveBucket(ctx context.Context, name string, o BucketOptions) error {
 	if err := foci.ValidateBucket(name); err != nil {
 		return err
@@ -260,7 +262,7 @@ func (c *Client) removeS3Bucket(ctx context.Context, q *status.BucketRequest, o 
 		return nil
 	}
 	if !listed && !records.hasSettings() && !records.hasUploads() {
-		return records.removeMarker(ctx) // The removal is conditional, so the snapshot needs no confirmation.
+		return records.removeMarker(ctx) // The removal is conditional, so there is no need to check that the snapshot is still current.
 	}
 	if err := records.confirm(ctx); err != nil {
 		return err

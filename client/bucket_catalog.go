@@ -138,7 +138,7 @@ func (s *Session) markerTime(ctx context.Context, name string) (time.Time, error
 	case foci.KindOf(err) != foci.Denied:
 		return time.Time{}, err
 	}
-	// The client is not an administrator, so use the markers that nodes report with bucket names.
+	// Only an administrator can read the marker directly. Other clients get it from the nodes' listing of bucket names.
 	for startAfter := name[:len(name)-1]; ; {
 		page, err := s.reportedBuckets(ctx, name, startAfter)
 		if err != nil || page.next == "" || page.next >= name {
@@ -161,7 +161,7 @@ func (s *Session) hasContent(ctx context.Context, name string) (bool, error) {
 }
 
 // hasObjects reports whether a bucket has objects. A listing may have to skip very many removed keys before it finds an
-// object, so hasObjects first tries the key that it found last.
+// object, so hasObjects first checks the key that its previous call found.
 func (s *Session) hasObjects(ctx context.Context, name string) (bool, error) {
 	if key, known := s.client.seenKeys.byBucket.Load(name); known {
 		if _, err := s.Stat(ctx, foci.Name{Bucket: name, Key: key.(string)}); err == nil {

@@ -11,15 +11,15 @@ import (
 	"github.com/foci-store/foci/internal/protocol/reserved"
 )
 
-// withoutDeliveries calls remove while it blocks the delivery of access logs to an empty bucket.
-// [reserved.RemovalClaims] describes the protocol.
+// withoutDeliveries blocks the delivery of access logs to an empty bucket, and calls the remove function while
+// deliveries are blocked. [reserved.RemovalClaims] describes the protocol.
 func (c *Client) withoutDeliveries(ctx context.Context, bucket string, remove func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, reserved.ClaimTime)
 	defer cancel()
 	s := c.Session(SessionOptions{})
 	claim := reserved.Name(reserved.RemovalClaims, bucket+"/"+rand.Text())
 	_, err := s.Put(ctx, claim, strings.NewReader(""), 0, PutOptions{})
-	if err != nil && !errors.Is(err, foci.ErrNoSpace) { // A full disk refuses the claim, but must not prevent a deletion.
+	if err != nil && !errors.Is(err, foci.ErrNoSpace) { // A full disk refuses the claim, but that must not prevent the removal of the bucket.
 		return err
 	}
 	if err = c.requireNoDelivery(ctx, bucket); err == nil {

@@ -45,15 +45,15 @@ func (c *Client) mayBeReuse(l *layout.Snapshot, bucket string) bool {
 	return !isKnown || epoch != l.Epoch
 }
 
-// needsReuseCheck reports whether an asynchronous write of new content must wait for [Session.checkReuse]. A blocking write
-// has made that check before it read its content.
+// needsReuseCheck reports whether an asynchronous write of new content must wait for [Session.checkReuse]. A
+// synchronous write need not wait, because it runs that check before it reads its content.
 func (m *mutation) needsReuseCheck() bool {
 	isAsync, hasContent := m.future != &m.syncFuture, m.rec.Op == record.OpPut || m.rec.Op == record.OpAppend
 	return isAsync && hasContent && !m.reuseChecked && m.rec.Version.IsZero() && m.s.client.mayBeReuse(m.s.client.layout.Load(), m.rec.Name.Bucket)
 }
 
-// startAfterReuseCheck runs [Session.checkReuse], and then starts or fails the mutation. The mutation keeps the front of its key's
-// queue meanwhile, so that later writes to the key stay behind it.
+// startAfterReuseCheck runs [Session.checkReuse], and then starts or fails the mutation. The mutation stays at the
+// front of its key's write queue meanwhile, so that later writes to the key stay behind it.
 func (m *mutation) startAfterReuseCheck() {
 	ctx, cancel := context.WithCancelCause(m.ctx)
 	defer cancel(nil)

@@ -30,9 +30,8 @@ type s3Records struct {
 // maxClearedUploads limits the uploads in one snapshot, and thus its memory.
 const maxClearedUploads = 100_000
 
-// readS3Records takes a snapshot of a bucket's S3 records. It reads the marker first, because a
-// removal deletes the marker last: a caller that finds no marker then finds no settings of that bucket
-// either.
+// readS3Records takes a snapshot of a bucket's S3 records. It reads the marker first, because the removal of a bucket
+// deletes the marker last. If the marker is gone, the removed bucket's settings are therefore gone too.
 func (s *Session) readS3Records(ctx context.Context, bucket string) (*s3Records, error) {
 	r := &s3Records{s: s, bucket: bucket}
 	var err error
@@ -226,10 +225,9 @@ func (r *s3Records) awaitGateways(ctx context.Context) error {
 	}
 }
 
-// clearLeftovers removes the settings and uploads that an earlier bucket of this name left behind.
-// RemoveBucket of release 0.3.0 leaves such records. A bucket that still exists for S3 keeps its
-// records. The check callback runs before anything is removed, and must fail if the layout would
-// refuse the new bucket.
+// clearLeftovers removes the settings and uploads that an earlier bucket of this name left behind. RemoveBucket of
+// release 0.3.0 leaves such records. A bucket that still exists for S3 keeps its records. The function passed as check
+// runs before anything is removed. It must fail if the layout would refuse the new bucket.
 func (r *s3Records) clearLeftovers(ctx context.Context, check func() error) error {
 	if !r.hasVersions && !r.hasUploads() && !r.hasSettings() {
 		return nil

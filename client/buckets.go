@@ -56,7 +56,7 @@ func (s *Session) MatchingBuckets(ctx context.Context, patterns []string, after 
 	}
 }
 
-// disjointPatterns sorts the patterns. It drops each pattern that is included in another pattern, or that can match no
+// disjointPatterns sorts the patterns. It drops a pattern if another pattern already covers it, or if it can match no
 // bucket after startAfter.
 func disjointPatterns(patterns []string, startAfter string) (kept []string) {
 	isInvalid := func(r rune) bool { return r < '-' || r > 'z' }
@@ -79,7 +79,7 @@ func disjointPatterns(patterns []string, startAfter string) (kept []string) {
 	return kept
 }
 
-// bucketPage holds the names in one range that may belong to existing buckets.
+// bucketPage holds the candidate bucket names in one range of names. Some of the candidates may not exist.
 type bucketPage struct {
 	names    []string
 	next     string               // next is the last name of the range, or "" if the range is open-ended.
@@ -93,8 +93,8 @@ type bucketPage struct {
 // bucketsAtOnce is the number of buckets that a listing of buckets examines concurrently.
 const bucketsAtOnce = 16
 
-// nextBuckets returns a page for the prefix or the names at the start of patterns. It also returns the number of patterns
-// that the page covers.
+// nextBuckets returns a page for the first elements of patterns, which are either one prefix or a run of exact names.
+// It also returns the number of patterns that the page covers.
 func (s *Session) nextBuckets(ctx context.Context, patterns []string, startAfter string) (page bucketPage, used int, err error) {
 	for used < min(len(patterns), wire.MaxBuckets) && !strings.HasSuffix(patterns[used], "*") {
 		used++
@@ -237,7 +237,7 @@ func withNewestLayout[T any](ctx context.Context, s *Session, l *layout.Snapshot
 	}
 }
 
-// creationTimes merges the replicas' states of markers. The newest state of each marker counts.
+// creationTimes merges the bucket markers that the replicas have reported. For each marker, the newest state wins.
 func creationTimes(markers []wire.BucketMarker) map[string]time.Time {
 	newest := make(map[string]foci.Version)
 	times := make(map[string]time.Time)
@@ -270,8 +270,9 @@ func (s *Session) bucketsOn(ctx context.Context, q *wire.Buckets, rule *ring.Quo
 	return reply, nil
 }
 
-// dropEmpty removes a name from the page if the bucket could exist only through its objects, and the usage counters show
-// no objects. Such names mostly belong to removed buckets, whose listings would have to skip every removed key.
+// dropEmpty removes the names of empty implicit buckets from the page. An implicit bucket exists only while it has
+// objects, and dropEmpty checks for objects in the usage counters. Such names mostly belong to removed buckets, whose
+// listings would have to skip every removed key.
 func (s *Session) dropEmpty(ctx context.Context, l *layout.Snapshot, page *bucketPage) {
 	byGroups := map[string][]string{}
 	for _, name := range page.names {
@@ -302,7 +303,7 @@ func (s *Session) quorumCounters(ctx context.Context, l *layout.Snapshot, names 
 	counters, err := peer.AskOwners(ctx, rule, false, func(ctx context.Context, o ring.Member, _ ring.Coverage) ([]wire.BucketUsage, error) {
 		target := wire.Target{Epoch: l.Epoch, Group: o.Group, Backend: o.Backend}
 		m, err := call(ctx, &wire.Usage{Target: target, Buckets: names})
-		if foci.KindOf(err) == foci.Denied { // Without names, the node reports only the buckets on which the client has a right.
+		if foci.KindOf(err) == foci.Denied { // If the request names no buckets, the node reports only the buckets on which the client has a right.
 			m, err = call(ctx, &wire.Usage{Target: target})
 		}
 		if err != nil {

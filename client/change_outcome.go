@@ -12,8 +12,9 @@ import (
 
 // ChangeOutcome describes what has become of a [Change].
 type ChangeOutcome struct {
-	// Applied reports whether the change took effect. It is false for a side effect of another change, and true if the cluster can
-	// no longer tell. In an unversioned bucket it is also true if a later change took effect.
+	// Applied reports whether the change took effect. It is false if the change was only a side effect of another
+	// change. It is true if the cluster no longer has the information to decide. In an unversioned bucket it is also
+	// true if a later change took effect.
 	Applied bool
 	// Versioned reports that the bucket's versioning is enabled or suspended.
 	Versioned bool
@@ -23,19 +24,20 @@ type ChangeOutcome struct {
 	// Version describes the affected version. Unless Exists is set, only its Key and ID are known.
 	Version ObjectVersion
 	// Newest is the newest write of the object that took effect, or zero if the cluster has no record of the object.
-	// Unlike [Info.Version], it stays the same when a compare-and-set only confirms the object's state.
+	// Unlike [Info.Version], it stays the same when a compare-and-set stores the object's existing state again without
+	// changing it.
 	Newest foci.Version
-	// Earlier lists up to 16 writes that preceded Newest, oldest first. It is empty if Newest was a put or a
-	// remove without a condition in an unversioned bucket.
+	// Earlier lists up to 16 writes that preceded Newest, oldest first. In an unversioned bucket, it is empty if Newest
+	// was an unconditional put or remove.
 	Earlier []foci.Version
-	// Writer is the writer of the affected version, or of the remove that left an unversioned object without content.
-	// It is set only with SessionOptions.Writers.
+	// Writer identifies who wrote the affected version. If an unversioned object was removed, it identifies who removed
+	// the object. It is set only with SessionOptions.Writers.
 	Writer foci.Writer
 }
 
 // StatChange reads from a quorum whether a change that a [ChangeFeed] reported took effect. Unlike
-// [Session.StatVersion], it can tell a version that has been deleted since from a write that failed.
-// It needs the right to read the bucket.
+// [Session.StatVersion], it distinguishes a write that failed from a version that was written and later deleted. It
+// needs the right to read the bucket.
 func (s *Session) StatChange(ctx context.Context, bucket string, change Change) (ChangeOutcome, error) {
 	n := foci.Name{Bucket: bucket, Key: change.Key}
 	sel, err := change.VersionID.selector()

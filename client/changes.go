@@ -18,9 +18,9 @@ type ChangeKind uint8
 
 // The kinds of changes.
 const (
-	// ChangePut is a put, a copy or an append. In a versioned bucket it is a new version with content.
-	// In other buckets it also covers new metadata. A replica that cannot tell whether a noncurrent version is new
-	// reports that version's new metadata as a put too.
+	// ChangePut is a put, a copy or an append. In a versioned bucket it is a new version with content. In other buckets
+	// it also covers new metadata. New metadata on a noncurrent version is reported as a put too, if the replica cannot
+	// tell whether the version itself is new.
 	ChangePut ChangeKind = iota + 1
 	// ChangeRemove left the object without content. In a versioned bucket, no version is left.
 	ChangeRemove
@@ -82,9 +82,9 @@ type ChangeBatch struct {
 	Changes []Change
 	// Cursor resumes the feed after this batch. Save it only after handling this batch and all earlier batches.
 	Cursor ChangeCursor
-	// Through is a time on this process's clock. Except for gaps, this batch and the earlier batches hold every change
-	// that began after the feed's start and that a quorum acknowledged before Through. Through stops advancing while a
-	// token range has no quorum.
+	// Through is a time on this process's clock. If a change began after the feed's start and a quorum acknowledged it
+	// before Through, then it is in this batch or an earlier batch, unless a gap was reported. Through stops advancing
+	// while a token range has no quorum.
 	Through time.Time
 	// Gap reports that the cluster has lost a part of the history since the previous batch, for example because
 	// it has destroyed tombstones that the feed had not read. List the prefix to find the missed changes.
@@ -107,7 +107,7 @@ const (
 	feedRoundTimeout = 10 * time.Second
 )
 
-// feedPolls spaces the rounds of a feed that has caught up.
+// feedPolls sets the delay between polling rounds once a feed has caught up.
 var feedPolls = backoff.Policy{First: 50 * time.Millisecond, Max: 500 * time.Millisecond}
 
 // Changes starts or resumes a change feed for a bucket. It requires the right to read the bucket.

@@ -21,7 +21,7 @@ const (
 	chunksPerRound = 16
 
 	// maxUnqueuedChunk is the size up to which an upload's first chunk skips the queue in a coded bucket. The queue
-	// counts chunks, not bytes, so it would allow too few concurrent small puts.
+	// counts chunks, not bytes, so queueing small chunks would limit the concurrency of small puts too much.
 	maxUnqueuedChunk = 1 << 20
 )
 

@@ -97,14 +97,14 @@ type clientState struct {
 	abandoned  abandoned
 
 	callbacks callbacks
-	readers   callbacks     // readers runs the reads of GetAsync whose content did not arrive inline.
+	readers   callbacks     // readers is a worker pool for the reads of GetAsync whose content did not arrive inline.
 	uploads   chan struct{} // uploads is a semaphore for PutAsync calls that read large content.
 
 	// reservesFrom is the time, on the peer's clock, from which uploads may reserve their manifest records; see upload_reserve.go.
 	reservesFrom atomic.Int64
 
 	seenKeys seenKeys
-	// reused maps the name of a removed bucket to the epoch at which the bucket was found to exist again.
+	// reused is a map from the name of a removed bucket to the epoch at which the bucket was found to exist again.
 	reused sync.Map
 }
 

@@ -13,9 +13,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// This file writes and reads the chunks of buckets with erasure coding. An outdated layout costs only time: if the
-// client writes full copies, the replicas turn them into shards, and if it asks for full content, they decode the
-// shards.
+// This file writes and reads the chunks of buckets with erasure coding. A client with an outdated layout is slower but
+// still correct. If it writes full copies, the replicas turn them into shards. If it asks for full content, the
+// replicas decode the shards.
 
 // isCoding reports whether the object's bucket stores new chunks as shards.
 func (s *Session) isCoding(n foci.Name) bool {
@@ -73,7 +73,7 @@ func (s *Session) codedPayloadOf(ctx context.Context, n foci.Name, c paging.Chun
 	}
 }
 
-// readCoded returns the wanted range of a chunk as consecutive slices, whose buffers belong to bodies.
+// readCoded returns the wanted range of a chunk as consecutive slices, whose buffers are owned by the bodies argument.
 func (s *Session) readCoded(ctx context.Context, n foci.Name, c paging.Chunk, want coded.Want, bodies *peer.Bodies) (content [][]byte, err error) {
 	p, id := s.client.peer, foci.ChunkID(n.Bucket, c.Upload, c.Index)
 	if ctx.Err() != nil {

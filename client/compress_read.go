@@ -10,11 +10,12 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// payloadFetcher returns n bytes of a record's payload. The bytes belong to bodies, on which the caller holds a reference.
+// payloadFetcher returns n bytes of a record's payload. The bytes are owned by the bodies argument, on which the caller
+// holds a reference.
 type payloadFetcher func(offset, n uint32, bodies *peer.Bodies) ([]byte, error)
 
 // expand fetches the missing bytes of a compressed range, and returns the range's content. It takes over the caller's
-// reference on start, which owns the bytes of r.Start and may be nil.
+// reference on the start argument, which owns the bytes of r.Start and may be nil.
 func expand(r *paging.Compressed, start *peer.Bodies, fetch payloadFetcher) part {
 	defer start.Release()
 	fetched := new(peer.Bodies)
@@ -55,7 +56,7 @@ func fetchNeeded(r *paging.Compressed, fetch payloadFetcher, bodies *peer.Bodies
 	return nil
 }
 
-// payloadOf returns a fetcher that asks one group after the other for the payload of a compressed record.
+// payloadOf returns a fetcher for the payload of a compressed record. The fetcher tries the groups one at a time.
 func (s *Session) payloadOf(ctx context.Context, n foci.Name, id foci.ID, scope wire.Scope, r *paging.Compressed) payloadFetcher {
 	return func(offset, length uint32, bodies *peer.Bodies) ([]byte, error) {
 		_, body, err := s.fetchIn(ctx, n, r.Request(id, offset, length), scope, bodies)

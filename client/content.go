@@ -14,12 +14,11 @@ import (
 	"github.com/foci-store/foci/internal/core/quorum"
 )
 
-// content reads a range of a resolved object. It carries out the steps of a
-// [paging.Reader] and fetches a few chunks ahead. One goroutine may read it while
-// another closes it.
+// content is a reader for a range of an object whose version has already been looked up. It carries out the steps of a
+// [paging.Reader] and fetches a few chunks ahead. One goroutine may read it while another closes it.
 //
-// content owns the buffers that it has fetched. It releases each buffer when the next
-// one is read, at the end, and when it is closed.
+// The reader owns the buffers that it has fetched. It releases each buffer when the next one is read, at the end, and
+// when it is closed.
 type content struct {
 	s      *Session
 	ctx    context.Context
@@ -33,8 +32,8 @@ type content struct {
 	pages *paging.Reader
 	// inlineData holds the unread bytes that came with the version query.
 	inlineData []byte
-	// lastListed lets the readers of an Object share the span of the object's log that was listed last.
-	// It may be nil.
+	// lastListed caches the most recently listed span of the object's log, which all readers of an Object share. It may
+	// be nil.
 	lastListed *atomic.Pointer[paging.Listed]
 	// buffers holds the pooled buffer that the pages or inlineData field refers to. It is nil if that
 	// buffer is not pooled.
@@ -51,7 +50,7 @@ type content struct {
 	// disks.
 	borrowed *borrowedParts
 
-	reading sync.Mutex // reading is held while a part is read.
+	reading sync.Mutex // reading is the lock that is held while a part is read.
 }
 
 // readAheadWindow is how many parts of a download are fetched at a time. The limit keeps a process well
@@ -59,10 +58,10 @@ type content struct {
 // that no table is idle.
 const readAheadWindow = 2
 
-// begin prepares to read length bytes from offset, and completes the object's info. Unless the
-// content came with the version query, begin lists the object's log first, so a changed or
-// destroyed object is noticed before any byte is returned. The content reader takes over the
-// caller's reference on inline, which holds the bytes that came with the version query.
+// begin prepares to read length bytes from offset, and completes the object's info. Unless the content came with the
+// version query, begin lists the object's log first, so a changed or destroyed object is noticed before any byte is
+// returned. The content reader takes over the caller's reference on the inline argument, which holds the bytes that
+// came with the version query.
 func (c *content) begin(ctx context.Context, info *Info, inline *peer.Bodies, offset, length int64) error {
 	f := &c.found
 	c.buffers = inline

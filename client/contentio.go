@@ -21,7 +21,7 @@ type pendingPart struct {
 	detach func() bool
 }
 
-// fetched returns a part that needs no fetching.
+// fetched wraps bytes that are already in memory as a completed part.
 func fetched(p part) pendingPart {
 	ready := make(chan part, 1)
 	ready <- p

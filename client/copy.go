@@ -43,10 +43,9 @@ func (s *Session) Copy(ctx context.Context, to, from foci.Name, o CopyOptions) (
 // do not affect the other. If the source is deleted during the call, CopyTo either makes a complete
 // copy or fails with NotFound.
 //
-// The copy's encryption comes from the first of these that sets one: the options, the session, the target
-// bucket's default, and the source. The copy shares only chunks that have that encryption. A copy of SSE-C
-// content keeps the customer's key, and CopyTo fails with Invalid if it would have to add or remove such a
-// key.
+// The copy uses the first encryption setting that it finds, in this order: the options, the session, the target
+// bucket's default, and the source. The copy shares only chunks that have that encryption. A copy of SSE-C content
+// keeps the customer's key, and CopyTo fails with Invalid if it would have to add or remove such a key.
 func (o *Object) CopyTo(ctx context.Context, to foci.Name, options PutOptions) (Result, error) {
 	c := change{op: record.OpPut, name: to, size: o.info.Size, condition: options.condition()}
 	if err := c.check(); err != nil {
@@ -102,8 +101,8 @@ func (s *Session) sharing() *Session {
 	return &next
 }
 
-// sharingRefused reports whether a manifest record with shared chunks was certainly not stored, because too many keys
-// share the chunks or the chunks are being freed. Copying the content instead may then succeed.
+// sharingRefused reports whether the replicas definitely rejected a manifest record with shared chunks. They do so if
+// too many keys share the chunks, or if the chunks are being freed. Copying the content instead may then succeed.
 func sharingRefused(err error) bool {
 	if kind := foci.KindOf(err); err == nil || kind == foci.OutcomeUnknown || kind == foci.PreconditionFailed || errors.Is(err, foci.ErrQuotaExceeded) {
 		return false
@@ -111,16 +110,17 @@ func sharingRefused(err error) bool {
 	return errors.Is(err, foci.TooLarge) || errors.Is(err, foci.Conflict) || errors.Is(err, foci.Invalid) || errors.Is(err, foci.Gone)
 }
 
-// maxSharedParts limits how many parts of the source one [Part] shares, and so the length of its text form.
+// maxSharedParts limits how many parts of the source one [Part] shares, which also limits the length of the Part's text
+// encoding.
 const maxSharedParts = 64
 
 // CopyPart stores length bytes of an open object, starting at off, as the part with the given
 // number. A negative length selects the rest of the object. CopyPart fails as [Upload.Part] does, and
 // with Invalid if the range is outside the object.
 //
-// A node client, such as the S3 gateway, copies nothing if the source is in the same bucket and the
-// range consists of up to 64 of its complete parts. The new part then shares their chunks, and keeps
-// them even if the source is deleted before Complete.
+// A node client, such as the S3 gateway, copies nothing if the source is in the same bucket and the range consists of
+// at most 64 complete parts of the source. The new part then shares their chunks, and keeps them even if the source is
+// deleted before Complete.
 //
 // If neither the session nor the bucket specifies encryption, the part keeps its source's encryption.
 func (u *Upload) CopyPart(ctx context.Context, number int, from *Object, off, length int64) (Part, error) {

@@ -12,8 +12,8 @@
 //
 // # Clients and sessions
 //
-// Call [Dial] once, and share the [Client] between all goroutines. Dial returns a transport client, to which no node
-// connects back. [Join] returns a node client, which is a member of the cluster's mesh but stores nothing.
+// Call [Dial] once, and share the [Client] between all goroutines. Dial returns a transport client, which only makes
+// outgoing connections. [Join] returns a node client, which is a member of the cluster's mesh but stores nothing.
 // [Config.Tables] selects the networks that a client uses.
 //
 // Operations run in a [Session], which applies its writes to one key in call order. [SessionOptions] set how many
@@ -75,8 +75,7 @@ package client
 // logs. Package peer runs the operations, and its goroutines call this package's completion
 // functions.
 //
-// The package starts at most 64 goroutines for callbacks, 64 that start reads for GetAsync, and 16
-// that read large content for asynchronous puts. Calls that query several nodes or free several
-// chunks start further goroutines, which end with the call. A reader holds its own lock while it
-// fetches content and while WriteTo writes. No other lock is held while another lock is taken or a
-// caller's function runs.
+// The package starts at most 64 goroutines for callbacks, 64 goroutines that start reads for GetAsync, and 16
+// goroutines that read large content for asynchronous puts. Calls that query several nodes or free several chunks start
+// further goroutines, which end with the call. A reader holds its own lock while it fetches content and while WriteTo
+// writes. Apart from that lock, the package holds no lock while it takes another lock or runs a caller's function.

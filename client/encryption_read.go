@@ -37,10 +37,9 @@ func (s *Session) describeAppends(ctx context.Context, info *Info, f *quorum.Fou
 	return err
 }
 
-// appendsEncryption returns the encryption of an object's first append. If all is set, it returns the
-// encryption of the first encrypted append instead. That search downloads the appends that are not stored in
-// chunks, because a replica reports an encryption label only for the first entry of a response and for entries with a
-// payload.
+// appendsEncryption returns the encryption of an object's first append. If the all argument is set, it returns the
+// encryption of the first encrypted append instead. That search downloads the appends that are not stored in chunks,
+// because a replica reports an encryption label only for the first entry of a response and for entries with a payload.
 func (s *Session) appendsEncryption(ctx context.Context, n foci.Name, f *quorum.Found, all bool) (Encryption, error) {
 	if len(s.client.layout.Load().DataKeys) == 0 {
 		return Encryption{}, nil

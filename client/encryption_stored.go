@@ -37,8 +37,8 @@ func (s *Session) StoredEncryption(ctx context.Context, info *Info) (Encryption,
 
 var errReplaced = foci.Errorf(foci.Gone, "the content has been replaced")
 
-// contentLabels returns the encryption labels of the content's first record, and of the oldest and the newest part that
-// this record lists. The other parts were stored between those two, and appends inherit their label.
+// contentLabels returns the encryption labels of the content's first record and of two parts that the record lists: the
+// oldest and the newest. The other parts were stored between those two, and appends inherit their label.
 func (s *Session) contentLabels(ctx context.Context, info *Info, sel selection) ([]record.Encryption, error) {
 	n := info.Name
 	var found quorum.Found

@@ -18,7 +18,7 @@ import (
 // another label, such as a copy, runs in a view from [Session.encrypting]. Two rules keep a manifest record and its
 // chunks consistent:
 //
-//  1. A manifest record lists existing chunks under a new label only after the chunks' labels have been looked up.
+//  1. Before the client writes a manifest record with a new label for existing chunks, it looks up the chunks' labels.
 //  2. Content under a customer's key keeps that label, and no other content gets that label.
 
 // encrypting returns a view of the session that writes with exactly the given encryption, which may be none.
@@ -106,8 +106,9 @@ func (s *Session) forLargeAppend(ctx context.Context, n foci.Name) (*Session, er
 	return s, nil
 }
 
-// forCopy returns the view of the session that writes a copy of an opened object. If neither the options nor
-// the session set an encryption, the copy uses fallback or, if fallback is zero, the source's encryption.
+// forCopy returns the view of the session that writes a copy of an opened object. If neither the options nor the
+// session set an encryption, the copy uses the fallback argument. If that is zero too, the copy uses the source's
+// encryption.
 func (s *Session) forCopy(ctx context.Context, o *Object, options *PutOptions, fallback Encryption) (*Session, error) {
 	source, err := o.ContentEncryption(ctx)
 	if source.Customer {

@@ -35,7 +35,8 @@ type ExportOptions struct {
 	Directory string
 	// FileSystemID defaults to the ID of the file system that currently has the given name.
 	FileSystemID string
-	// KeepSettings lets the export replace an empty bucket that the layout does not list, and keep that bucket's S3 settings.
+	// KeepSettings lets the export replace an empty bucket and keep that bucket's S3 settings. The bucket must not be
+	// listed in the layout.
 	KeepSettings bool
 	Why          string // Why is a reason of up to 200 bytes, which is recorded in the layout history.
 }
@@ -52,8 +53,9 @@ func (c *Client) Export(name string) (Export, bool) {
 // AddExport exports a file system, or one of its directories, as a read-only bucket that reads the files as the given
 // user and group. It requires administrator rights and a majority of the keepers.
 //
-// It fails with Invalid if a bucket has the name, or if the name has tombstones of removed objects. The export inherits
-// no S3 settings. An interrupted call may leave an empty bucket, which [Client.RemoveBucket] removes.
+// It fails with Invalid if a bucket of that name exists, or if tombstones of removed objects remain under that name.
+// The export inherits no S3 settings. An interrupted call may leave an empty bucket, which [Client.RemoveBucket]
+// removes.
 func (c *Client) AddExport(ctx context.Context, name, fileSystem string, uid, gid uint32, o ExportOptions) error {
 	e := layout.Export{FileSystem: fileSystem, FileSystemID: o.FileSystemID, Directory: path.Join("/", o.Directory), UID: uid, GID: gid}
 	if err := cmp.Or(rights.ValidateUserBucket(name), rights.ValidateUserBucket(fileSystem)); err != nil {
@@ -70,7 +72,8 @@ func (c *Client) AddExport(ctx context.Context, name, fileSystem string, uid, gi
 	if err := c.changeBucket(ctx, q, &BucketOptions{DryRun: true}); err != nil {
 		return err
 	}
-	// The marker reserves the name against S3 clients, and writing it clears the settings of an earlier bucket.
+	// The marker keeps S3 clients from creating a bucket of this name. Writing the marker also clears the settings of
+	// an earlier bucket.
 	marker, err := s.RegisterBucket(ctx, name)
 	if foci.KindOf(err) == foci.PreconditionFailed && !o.KeepSettings {
 		return &foci.Error{Kind: foci.Invalid, Where: "bucket " + name, Msg: "the bucket already exists", Fix: "use another name, or first remove the bucket with foci bucket rm"}

@@ -14,7 +14,7 @@ import (
 // believes that it still holds the lock. Such a write fails with PreconditionFailed, and the cause
 // is a [foci.Fenced].
 //
-// An object remembers the greatest token of up to three locks, even after it is removed. Writes
+// An object remembers the greatest token of each lock, for up to three locks, even after the object is removed. Writes
 // without a fence are not checked and leave the tokens unchanged. See also [Strict].
 type Fence struct {
 	Lock  string // Lock is the name of the lock.
@@ -24,10 +24,10 @@ type Fence struct {
 // Strict returns a fence that makes object n strict when it is passed with a write. From then on,
 // every write to the object runs as a compare-and-set.
 //
-// A client that conditionally puts or removes a strict object again within five seconds needs one
-// round trip instead of two, unless another client has changed the object in between. In exchange,
-// unconditional writes need one extra round trip, and appends rewrite the whole content. Package
-// lock stores its locks as strict objects.
+// If a client repeats a conditional put or remove of a strict object within five seconds, the second write needs one
+// round trip instead of two. This holds unless another client has changed the object in between. In exchange,
+// unconditional writes need one extra round trip, and appends rewrite the whole content. Package lock stores its locks
+// as strict objects.
 func Strict(n foci.Name) Fence { return Fence{Lock: n.String(), Token: 1} }
 
 // String is the fence as LOCK:TOKEN, which [ParseFence] reads.

@@ -54,8 +54,8 @@ func (s *Session) scan(ctx context.Context, n foci.Name, f *quorum.Found, prefet
 	}
 }
 
-// newFetch builds the state machine and the operation for a fetch. On success it takes a reference
-// on bodies, which receives the buffer of the response and may be nil.
+// newFetch builds the state machine and the operation for a fetch. On success it takes a reference on the bodies
+// argument, which receives the buffer of the response and may be nil.
 func (s *Session) newFetch(ctx context.Context, n foci.Name, q paging.Request, scope wire.Scope, bodies *peer.Bodies) (*quorum.Any, peer.Op, error) {
 	if ctx.Err() != nil {
 		return nil, peer.Op{}, canceled(context.Cause(ctx))

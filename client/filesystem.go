@@ -6,10 +6,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// CheckWritable fails with the cause foci.ErrFileSystem if the bucket is an export, or holds a file system that the
-// session may not change. It lets a program stop before it starts many writes that would all fail.
-// It sends no request for an ordinary bucket, so it may miss a file system that was just created.
-// The writes themselves are always checked.
+// CheckWritable fails with the cause foci.ErrFileSystem if the bucket is an export, or if it holds a file system and
+// the session is not allowed to change it. It lets a program stop before it starts many writes that would all fail. It
+// sends no request for an ordinary bucket, so it may miss a file system that was just created. The writes themselves
+// are always checked.
 func (s *Session) CheckWritable(ctx context.Context, bucket string) error {
 	if s.refuseWrites(bucket) == nil {
 		return nil

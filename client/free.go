@@ -19,8 +19,8 @@ const freeWindow = 16
 // reclaims the chunk. The empty record's version is derived from the chunk's, so free is
 // idempotent.
 //
-// The first chunk of each part is freed before any other chunk, because [Upload.Complete] takes a first chunk as proof
-// that its whole part is stored.
+// The first chunk of each part is freed before any other chunk, because [Upload.Complete] assumes that a whole part is
+// stored if the part's first chunk exists.
 func (s *Session) free(ctx context.Context, n foci.Name, all []record.Manifest) error {
 	if err := s.freeRange(ctx, n, all, 0, 1); err != nil {
 		return err
@@ -28,7 +28,7 @@ func (s *Session) free(ctx context.Context, n foci.Name, all []record.Manifest) 
 	return s.freeRange(ctx, n, all, 1, foci.MaxChunks)
 }
 
-// freeRange frees the chunks of each manifest whose index is at least first and less than end.
+// freeRange frees the chunks of each manifest whose index is in the range [first, end).
 func (s *Session) freeRange(caller context.Context, n foci.Name, all []record.Manifest, first, end int) error {
 	eg, ctx := errgroup.WithContext(caller)
 	eg.SetLimit(freeWindow)

@@ -20,16 +20,17 @@ import (
 // Info describes an object.
 type Info struct {
 	Name    foci.Name
-	Version foci.Version // Version is the content's newest transaction. With appends, it may be that of a later [Session.Void].
+	Version foci.Version // Version is the content's newest transaction. If the content has appends, Version may instead identify a later [Session.Void] transaction.
 	Base    foci.Version // Base is the put that the appends follow, or zero if there is none.
 	Size    int64        // bytes
 	Appends int          // Appends is the number of appends since Base.
 	Meta    []byte       // metadata of the put
 	// VersionID identifies the version. It is NullVersion for unversioned content.
 	VersionID VersionID
-	// Written is when the content last changed. Unlike Version, it stays the same when a version gets new metadata
-	// or becomes current again. For unversioned content without appends, Written equals Version. With appends, the
-	// times are equal but the nonces may differ, because a delayed write also changes the nonce of Written.
+	// Written is when the content last changed. Unlike Version, it stays the same when a version gets new metadata or
+	// becomes current again. For unversioned content without appends, Written equals Version. If unversioned content
+	// has appends, Written and Version have the same time but may have different nonces, because a delayed write also
+	// changes the nonce of Written.
 	Written foci.Version
 	// Encryption says how the put's record is encrypted at rest. Without a put, it describes the first append's record.
 	// [Session.StoredEncryption] says whether the content is encrypted too.
@@ -73,7 +74,7 @@ var (
 // Get fails with:
 //   - NotFound if the object, or the requested version, does not exist. For a delete marker, the
 //     cause is a [DeleteMarker].
-//   - Gone if the requested version has been garbage-collected, or the content at o.At is not kept.
+//   - Gone if the requested version has been garbage-collected, or the cluster no longer has the content as of o.At.
 //   - NoQuorum if too few groups respond.
 //   - Busy if appends arrive faster than Get can resolve them.
 //   - Invalid if the name is invalid or the offset is outside the object.
@@ -108,9 +109,9 @@ func (o *GetOptions) finder() finder {
 	return readMaxInline
 }
 
-// get prepares r to read an object. If found is nil, get runs the version query first. Otherwise
-// found is the result of the caller's query, and the caller must hold a reference on r.inline,
-// which keeps the content of that result valid.
+// get prepares r to read an object. If the found argument is nil, get runs the version query first. Otherwise found is
+// the result of the caller's query, and the caller must hold a reference on r.inline, which keeps the content of that
+// result valid.
 func (s *Session) get(ctx context.Context, r *Reader, n foci.Name, o GetOptions, found *quorum.Found) error {
 	return s.pin(ctx, n, o.selection(), found, o.finder(), &r.inline, func(found quorum.Found) (err error) {
 		r.Info = infoOf(n, &found)
@@ -130,11 +131,10 @@ func (s *Session) get(ctx context.Context, r *Reader, n foci.Name, o GetOptions,
 	})
 }
 
-// pin resolves an object and calls the begin callback to start reading it. It repeats both steps if
-// the callback fails with Gone, because the version was destroyed meanwhile, or with
-// [paging.ErrChanged]. If resolved is not nil, the first attempt uses it instead of running a
-// version query. Each call of begin receives one reference on inline, which holds the content that
-// came with the query. The callback must release that reference.
+// pin resolves an object and calls the begin callback to start reading it. It repeats both steps if the callback fails
+// with Gone, because the version was destroyed meanwhile, or with [paging.ErrChanged]. If the resolved argument is not
+// nil, the first attempt uses it instead of running a version query. Each call of begin receives one reference on the
+// inline argument, which holds the content that came with the query. The callback must release that reference.
 func (s *Session) pin(ctx context.Context, n foci.Name, sel selection, resolved *quorum.Found, newQuery finder, inline *peer.Bodies, begin func(quorum.Found) error) error {
 	const tries = 16
 	for try := 1; ; try++ {
@@ -150,7 +150,7 @@ func (s *Session) pin(ctx context.Context, n foci.Name, sel selection, resolved 
 			}
 		}
 		if !sel.isCurrent() {
-			// Start each attempt at another group, because a group may lack some records of an old version.
+			// Start each attempt at a different group, because a group may lack some records of an old version.
 			found.Holders = paging.Rotate(found.Holders, try-1)
 		}
 		err = begin(found)

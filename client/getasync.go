@@ -71,7 +71,7 @@ func (g *asyncGet) start() {
 	op.Done = func() {
 		found, err := g.s.queryResult(g.ctx, g.n, m)
 		switch {
-		case found.ReplicaState.BaseOp == record.OpMarker: // Describing the marker may take a request.
+		case found.ReplicaState.BaseOp == record.OpMarker: // Describing the delete marker may need another request.
 			op.Bodies.Release()
 			g.s.client.readers.add(func() { g.begin(nil) })
 		case err != nil:

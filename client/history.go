@@ -21,8 +21,8 @@ type Op uint8
 // the current version and stores the previous content again. OpRetract deletes the current version
 // and leaves no content.
 //
-// OpSwap is a conditional put. It is also the operation with which a conditional put rewrites the existing content in
-// order to confirm that content. OpClear is an OpSwap without content.
+// OpSwap is a conditional put. A conditional put also writes OpSwap when it stores the existing content again,
+// unchanged, to commit that content on a quorum. OpClear is an OpSwap without content.
 const (
 	OpPut     = Op(record.OpPut)
 	OpAppend  = Op(record.OpAppend)
@@ -51,7 +51,7 @@ type HistoryEntry struct {
 	Version foci.Version  `json:"version"`
 	Op      Op            `json:"op"`
 	Size    int64         `json:"size"`            // bytes of content
-	Voids   *foci.Version `json:"voids,omitempty"` // Voids is the version that this transaction deleted, or nil.
+	Voids   *foci.Version `json:"voids,omitempty"` // Voids holds the version that this transaction deleted, or nil.
 	Void    bool          `json:"void,omitempty"`  // Void reports whether a later transaction deleted this one.
 	Writer  foci.Writer   `json:"writer,omitzero"` // Writer is set only with SessionOptions.Writers.
 }

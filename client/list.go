@@ -34,9 +34,9 @@ type ListOptions struct {
 	Removed bool
 	// Meta includes the metadata of each key.
 	Meta bool
-	// At lists the keys as they were at this time; see [GetOptions]. For a key whose state at that time
-	// is not kept, List yields an Item with only its Key, together with a Gone error. The caller may
-	// continue the iteration. Objects whose versions have all been deleted may be omitted.
+	// At lists the keys as they were at this time; see [GetOptions]. If the cluster no longer has a key's state at that
+	// time, List yields an Item with only its Key, together with a Gone error. The caller may continue the iteration.
+	// Objects whose versions have all been deleted may be omitted.
 	At time.Time
 }
 
@@ -50,15 +50,15 @@ type Item struct {
 	Modified time.Time    // the time of Written
 	Appends  int          // Appends is the number of appends since the last put.
 	Meta     []byte       // Meta is the object's metadata. It is set only with ListOptions.Meta.
-	// VersionID and Written are as in [Info], also without ListOptions.Meta. VersionID is empty for a
+	// VersionID and Written are as in [Info]. They are set even without ListOptions.Meta. VersionID is empty for a
 	// removed key.
 	VersionID VersionID
 	Written   foci.Version
 
-	// Hash identifies the content and metadata that one put stored. Items with the same nonzero
-	// Hash have equal content and metadata. The reverse does not hold for large and multipart
-	// objects, for compressed objects, or for encrypted objects, where each write has its own Hash. Hash does not protect against
-	// forgery. It is zero if unknown, for example for an object with appends.
+	// Hash identifies the content and metadata that one put stored. Items with the same nonzero Hash have equal content
+	// and metadata. Equal content does not imply an equal Hash for large, multipart, compressed or encrypted objects.
+	// Each write of an encrypted object has its own Hash. Hash does not protect against forgery. It is zero if unknown,
+	// for example for an object with appends.
 	Hash [16]byte
 }
 
@@ -72,10 +72,10 @@ type Page struct {
 // pageLimit is the default limit of items of a page.
 const pageLimit = 1000
 
-// ListPage returns up to o.Limit keys that sort after o.After. A key that is written between two calls
-// appears in a later page if it sorts after the keys already returned. ListPage fails as List does.
-// If the state of a key at o.At is not kept, the error comes with the items before that key, and
-// Page.Next is that key.
+// ListPage returns up to o.Limit keys that sort after o.After. A key that is written between two calls appears in a
+// later page if it sorts after the keys already returned. ListPage fails as List does. If the cluster no longer has the
+// state of a key at o.At, ListPage returns the error together with the items before that key, and sets Page.Next to
+// that key.
 func (s *Session) ListPage(ctx context.Context, bucket string, o ListOptions) (Page, error) {
 	limit := o.Limit
 	if limit <= 0 {
@@ -199,7 +199,7 @@ func (l *lister) batches(o listing.Options, each func([]listing.Item) (more bool
 	}
 }
 
-// read runs a version query for each key on which the owners disagree.
+// read runs a version query for each key on which the replicas disagree.
 func (l *lister) read(keys []string) error {
 	const concurrency = 16
 	inline := make([]record.ReplicaState, len(keys))

@@ -9,9 +9,9 @@ import (
 // listedFolder identifies the listings that share a hint.
 type listedFolder struct{ bucket, prefix, delimiter string }
 
-// listHints remembers how the subfolders of recently listed folders are spread over the backends.
-// Each call of ListPage starts a new listing, so every page of large subfolders would otherwise take
-// two rounds of requests. A hint holds no keys, and a wrong hint changes only the cost of a page.
+// listHints remembers how the subfolders of recently listed folders are spread over the backends. Each call of ListPage
+// starts a new listing. Without a hint, every page that has large subfolders would take two rounds of requests. A hint
+// holds no keys, and a wrong hint changes only the cost of a page.
 type listHints struct {
 	mu    sync.Mutex
 	hints map[listedFolder]listing.Hint // guarded by mu

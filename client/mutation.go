@@ -26,7 +26,7 @@ type mutation struct {
 	condition   paxos.Condition
 	edit        paxos.Edit
 	guess       int64     // guess is the timestamp for [quorum.NewGuess], or 0.
-	earlier     *attempts // earlier holds the records of an earlier call for the same write, or is nil.
+	earlier     *attempts // earlier holds the records that a previous call sent for the same write. It may be nil.
 	ctx         context.Context
 	source      source
 	payload     peer.Payload  // held until the callback has returned
@@ -39,7 +39,7 @@ type mutation struct {
 	future      *Future[Result]
 	syncFuture  Future[Result]    // syncFuture is the future of a blocking call; see await.
 	isStep      bool              // isStep reports that the mutation is a step of [mutation.writeInSteps].
-	transfer    bool              // transfer reports whether the mutation runs under a progress timeout.
+	transfer    bool              // transfer reports whether the mutation has a timeout that restarts whenever the write makes progress.
 	sentLabel   record.Encryption // sentLabel is the encryption label with which an unconditional write has sent the record.
 
 	reuseChecked bool // reuseChecked reports that [mutation.startAfterReuseCheck] has run.
@@ -290,7 +290,7 @@ func (m *mutation) machine(cfg quorum.Config, rec *record.Record, proposes bool)
 	case !m.target.IsZero():
 		return quorum.NewVoid(cfg, m.rec.Name, m.target)
 	case m.guess != 0:
-		cfg.Level = paxos.Level(cfg.Level) // The guess may replace a compare-and-set, so it needs the same level.
+		cfg.Level = paxos.Level(cfg.Level) // A write under a guessed version may take the place of a compare-and-set, so it needs the same consistency level.
 		return quorum.NewGuess(cfg, *rec, m.guess)
 	case proposes:
 		return paxos.New(cfg, m.proposal(rec))

@@ -21,10 +21,10 @@ type OpenOptions struct {
 	At        time.Time
 }
 
-// Object gives random access to one version of an object, regardless of concurrent writes. If that
-// version is garbage-collected, reads fail with Gone. An Object is safe for concurrent use and must
-// be closed. Each of its readers holds at most three 4 MiB fragments in memory, and two more for
-// each further route table of equal rank in Config.Tables.
+// Object gives random access to one version of an object, regardless of concurrent writes. If that version is
+// garbage-collected, reads fail with Gone. An Object is safe for concurrent use and must be closed. Each of its readers
+// holds at most three 4 MiB fragments in memory. If Config.Tables has several route tables of equal rank, each
+// additional table adds two fragments.
 type Object struct {
 	s     *Session
 	info  Info

@@ -127,8 +127,8 @@ func (s *Session) SetRetention(ctx context.Context, n foci.Name, id VersionID, m
 	return s.setRetention(ctx, n, id, mode, until, nil)
 }
 
-// SetRetentionIf is like [Session.SetRetention], but fails with PreconditionFailed unless the version still has
-// the retention of old, which is a result of [Session.ObjectLock]. The check and the change are atomic. Use
+// SetRetentionIf is like [Session.SetRetention], but fails with PreconditionFailed unless the version still has the
+// retention in the old argument, which must come from [Session.ObjectLock]. The check and the change are atomic. Use
 // SetRetentionIf with BypassGovernance, so that the bypass cannot undo another client's extension. The call also
 // succeeds if the version already has the new retention.
 func (s *Session) SetRetentionIf(ctx context.Context, n foci.Name, id VersionID, mode RetentionMode, until time.Time, old ObjectLock) error {
@@ -165,8 +165,8 @@ func (s *Session) lockable(ctx context.Context, n foci.Name, id VersionID) (Obje
 	return v, err
 }
 
-// changeLock sends a change that is based on the lock's latest revision. If old is not nil, that revision must have
-// either the retention in old or the requested retention.
+// changeLock sends a change that is based on the lock's latest revision. If the old argument is not nil, that revision
+// must have either the retention in old or the requested retention.
 func (s *Session) changeLock(ctx context.Context, id VersionID, q wire.ObjectLock, old *ObjectLock) error {
 	v, err := s.lockable(ctx, q.Name, id)
 	if err == nil && v.ID == NullVersion { // Unversioned content may have to be copied before it can become a version.
@@ -232,7 +232,7 @@ func (s *Session) callLock(ctx context.Context, q wire.ObjectLock) (*wire.Object
 			// Even NoQuorum is not final, because this replica may be stopping or cut off.
 			failed = clearerFailure(failed, err)
 			if foci.KindOf(err) == foci.StaleLayout {
-				break // The remaining groups of the stale layout may have been removed.
+				break // The layout is stale, and the groups that have not been tried yet may have been removed.
 			}
 		}
 		if !errors.Is(failed, foci.StaleLayout) || s.client.peer.AwaitLayout(ctx, cfg.Plan.Epoch+1, cfg.Deadline) != nil {

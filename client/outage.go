@@ -8,9 +8,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// This file implements [SessionOptions.FailFast]. Package txn fails the requests to a node that has been down for long.
-// Most writes begin with a query, and therefore fail before they store anything. Chunks and repeated compare-and-sets
-// skip that query, so they check for outages first.
+// This file implements [SessionOptions.FailFast]. Package txn fails the requests to a node that has been down for a
+// long time. Most writes begin with a query, and therefore fail before they store anything. Chunks and repeated
+// compare-and-sets skip that query, so they check for outages first.
 
 // maxOutage returns how long a node may have been down before the session stops waiting for that node. Zero means no limit.
 func (s *Session) maxOutage() time.Duration {
@@ -37,8 +37,8 @@ func (s *Session) mayLackQuorum(bucket string, id foci.ID) bool {
 const maxUploadIDs = 16
 
 // chooseID picks the upload's random ID, which determines the owners of the chunks. It prefers an ID that gives every
-// chunk a quorum, and fails if it finds no such ID and a chunk lacks a quorum. size is the content's size, or -1 if
-// that is unknown.
+// chunk a quorum, and fails only if it finds no such ID and a query shows that a chunk lacks a quorum. size is the
+// content's size, or -1 if that is unknown.
 func (u *chunkWriter) chooseID(size int64) error {
 	var index uint32
 	for range maxUploadIDs {

@@ -18,10 +18,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// Upload is a multipart upload. It accepts up to foci.MaxParts parts of any size, in any order and
-// in parallel. The object is unchanged until Complete makes the parts its content, which copies no
-// data. An Upload is safe for concurrent use and need not be closed. Call Abort on an upload that
-// you do not complete, because its parts take up space.
+// Upload is a multipart upload. It accepts up to foci.MaxParts parts of any size, in any order and in parallel. The
+// object is unchanged until Complete makes the parts its content. Complete copies no data. An Upload is safe for
+// concurrent use and need not be closed. Call Abort on an upload that you do not complete, because its parts take up
+// space.
 //
 // Another process may complete the upload from the text form of its parts. In that case, the
 // process that stored the parts must not call Abort unless it is certain that the other process has
@@ -45,13 +45,13 @@ type Upload struct {
 
 	// The finishing semaphore guards the fields below.
 	announcer announcer
-	manifest  *record.Record      // manifest is the record that lists the parts, once it was or may have been stored. It is nil until then.
+	manifest  *record.Record      // manifest is the record that lists the parts, and is nil until that record has been stored or might have been.
 	condition paxos.Condition     // condition is the condition of the last Complete.
 	lock      ObjectLock          // lock is the object lock of the manifest record.
 	sent      *attempts           // sent holds the records that Complete has sent to a versioned bucket.
 	shared    bool                // shared reports that the manifest record lists chunks of another object.
 	result    *Result             // result is the result of a successful Complete, or nil.
-	named     record.ManifestList // named lists the chunks in manifest records that lost a compare-and-set. A replica may hold such a manifest record, so only the nodes may free them.
+	named     record.ManifestList // named lists the chunks in manifest records that lost a compare-and-set. A replica may hold such a manifest record, so only the nodes may free those chunks.
 	unfreed   []record.Manifest   // unfreed lists the unused chunks that remain to be freed after Complete.
 }
 
@@ -192,8 +192,8 @@ func (u *Upload) partFinished(p Part, err error) (late bool) {
 // Complete fails as Put does, and also with:
 //   - Invalid if a part belongs to another object or its fields were modified, or if the object's
 //     encryption differs from the encryption with which a part was stored.
-//   - Gone if a part that u did not store itself was aborted or is not in the cluster, for example
-//     after a restore from a backup. Complete looks up each such part.
+//   - Gone if a part came from another Upload value and was aborted or is missing from the cluster. A part can be
+//     missing after a restore from a backup, for example. Complete looks up each such part.
 //
 // Complete may be called again. After OutcomeUnknown, it resends the same transaction and ignores
 // its arguments. After PreconditionFailed, it accepts a new condition. After success, it returns
@@ -367,9 +367,9 @@ func (u *Upload) freeUnused(ctx context.Context) {
 	u.endOwnHolds(ctx)
 }
 
-// Abort cancels the upload and leaves the object unchanged. Running Part calls fail. Abort frees
-// the parts that u stored and the given parts. It fails with Invalid if Complete has succeeded or
-// may have. After any other error, some space is not freed yet, and Abort may be called again.
+// Abort cancels the upload and leaves the object unchanged. Running Part calls fail. Abort frees the parts that u
+// stored and the given parts. It fails with Invalid if Complete has succeeded or might have succeeded. After any other
+// error, some space is not freed yet, and Abort may be called again.
 //
 // Abort knows only about calls of Complete on u. Do not call it if another process may have
 // completed the parts or may still do so, because the object would lose its content.

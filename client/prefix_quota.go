@@ -12,9 +12,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// EffectiveQuota returns how much a bucket may hold at present. That is the bucket's own quota, or less if the bucket
-// shares a prefix quota with other buckets that leave it less room. The client needs the right to read or to write the
-// bucket.
+// EffectiveQuota returns how much a bucket may hold at present. That is normally the bucket's own quota. If the bucket
+// shares a prefix quota with other buckets, their usage may leave less room. The client needs the right to read or to
+// write the bucket.
 func (s *Session) EffectiveQuota(ctx context.Context, bucket string) (_ Quota, err error) {
 	l := s.client.layout.Load()
 	own := quota.Limit(l.Buckets[bucket].Quota)
@@ -36,8 +36,8 @@ func (s *Session) EffectiveQuota(ctx context.Context, bucket string) (_ Quota, e
 	return Quota{}, cmp.Or(orCanceled(ctx, err), error(foci.Errorf(foci.NoQuorum, "no node has reported the quota of bucket %s", bucket)))
 }
 
-// checkBucketQuotas fails if a prefix quota applies to the bucket and the other buckets with that prefix already reach
-// the quota's limit on the number of buckets.
+// checkBucketQuotas fails if a prefix quota applies to the bucket and the number of other buckets with that prefix has
+// already reached the quota's limit.
 func (s *Session) checkBucketQuotas(ctx context.Context, name string) error {
 	l := s.client.layout.Load()
 	for _, prefix := range l.PrefixQuotas.Matching(name) {

@@ -12,10 +12,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// probeReserved reports which of the given keys and prefixes may have records in the reserved bucket. For each key or
-// prefix that is not in the result, a quorum has no record at all, so a read or a listing would find nothing and repair
-// nothing. A tombstone counts as a record, because a read must propagate it to other replicas before the caller may
-// rely on the removal.
+// probeReserved reports which of the given keys and prefixes may have records in the reserved bucket. If a key or
+// prefix is not in the result, a quorum of replicas has no record for it at all. A read or a listing would then find
+// nothing and repair nothing. A tombstone counts as a record, because a read must propagate it to other replicas before
+// the caller may rely on the removal.
 //
 // The probe costs one request for each backend, like a single listing.
 func (s *Session) probeReserved(ctx context.Context, keys, prefixes []string) (map[string]bool, error) {

@@ -121,19 +121,19 @@ func (s *Session) Remove(ctx context.Context, n foci.Name) (foci.Version, error)
 // Void deletes version v of an object, and returns the version of the transaction that records the
 // deletion. From then on, reading version v fails with NotFound.
 //
-// If v is the current version, the previous content becomes current again under the returned
-// version. If there is no previous content, the object is removed. The current version is either
-// the last append or the put that the current content begins with. Voiding any other version does
-// not change the content. Voiding a put, current or older, also deletes its appends.
+// A version counts as current if it is the last append, or the put with which the current content begins. If v is
+// current, the previous content becomes current again under the returned version. If there is no previous content, the
+// object is removed. Voiding any other version does not change the content. Voiding a put, current or older, also
+// deletes its appends.
 //
-// Void fails with NotFound if a quorum has no such version. It fails with TooLarge if the content
-// to restore spans several records and does not fit into one, because it exceeds 4 MiB or is partly
-// stored in chunks. Void is idempotent, so it is safe to retry after OutcomeUnknown. A concurrent
-// put or void is ordered either before or after it.
+// Void fails with NotFound if a quorum has no such version. It fails with TooLarge if the content to restore spans
+// several records and cannot be merged into one record. That is the case if the content exceeds 4 MiB or is partly
+// stored in chunks. Void is idempotent, so it is safe to retry after OutcomeUnknown. A concurrent put or void is
+// ordered either before or after it.
 //
-// In a versioned bucket, v is a version ID. Void then works as [Session.DeleteVersion] and returns v.
-// It fails with Invalid if v may be an append from before versioning was enabled, because deleting
-// that ID would delete the whole [NullVersion].
+// In a versioned bucket, v is a version ID. Void then works as [Session.DeleteVersion] and returns v. It fails with
+// Invalid if v might identify an append from before versioning was enabled, because deleting that ID would delete the
+// whole [NullVersion].
 //
 // Void requires the rights to read and to write.
 func (s *Session) Void(ctx context.Context, n foci.Name, v foci.Version) (foci.Version, error) {
@@ -165,10 +165,10 @@ func (s *Session) Void(ctx context.Context, n foci.Name, v foci.Version) (foci.V
 	return deleted.Cursor, err
 }
 
-// PutAsync starts a [Session.Put] and returns without waiting for its result. Content of up to 4
-// MiB is read before PutAsync returns. Larger content, and content of unknown size, is read on a
-// separate goroutine; at most 16 such puts run at a time, and further ones fail with Busy. r may be
-// read until done is called. When ctx ends, the put is canceled.
+// PutAsync starts a [Session.Put] and returns without waiting for its result. Content of up to 4 MiB is read before
+// PutAsync returns. Larger content, and content of unknown size, is read on a separate goroutine; at most 16 such puts
+// run at a time, and further ones fail with Busy. The client may keep reading r until it calls done. When ctx ends, the
+// put is canceled.
 //
 // If done is not nil, it is called exactly once with the result. It runs on one of the client's
 // goroutines with no lock held, so it may be slow and may call the client. At most 64 callbacks run

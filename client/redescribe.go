@@ -24,9 +24,9 @@ func (o *Object) Redescribe(ctx context.Context, options PutOptions) (Result, er
 	return o.rewrite(ctx, options.condition(), &options)
 }
 
-// RedescribeIfUnchanged is like [Object.Redescribe], but fails with PreconditionFailed unless the current content is still
-// the content that o opened. Unlike [PutOptions.IfVersion], it also works for an object with appends.
-// The content keeps its writer.
+// RedescribeIfUnchanged is like [Object.Redescribe], but fails with PreconditionFailed unless the current content is
+// still the content that o opened. Unlike [PutOptions.IfVersion], it also works for an object with appends. The
+// recorded writer of the content does not change.
 func (o *Object) RedescribeIfUnchanged(ctx context.Context, meta []byte) (Result, error) {
 	unchanged, err := o.unchanged()
 	var writer record.WriterTag

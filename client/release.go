@@ -40,7 +40,7 @@ func (s *Session) Release(ctx context.Context, n foci.Name, parts ...Part) error
 }
 
 // release is [Session.Release] for manifests. In a bucket with object lock, only storage nodes may change the reference
-// records, and they update the records before they let a client free a chunk.
+// records, and the nodes update those records before they let a client free a chunk.
 func (s *Session) release(ctx context.Context, n foci.Name, manifests record.ManifestList) error {
 	if !s.client.layout.Load().IsLocked(n.Bucket) {
 		return eachManifest(ctx, manifests, func(ctx context.Context, m *record.Manifest) error {
@@ -91,9 +91,9 @@ func (u *Upload) endOwnHolds(ctx context.Context) {
 }
 
 // ReleaseSources ends the upload's hold on the chunks that the given parts share with their sources; see
-// [Upload.CopyPart]. Call it only after the upload was completed or given up, because several parts may
-// share the same chunks. A completed object keeps its content. [Upload.Complete] ends the hold for the parts
-// that u has copied itself. Any other hold lasts until this call, or until unfinished uploads expire.
+// [Upload.CopyPart]. Call it only after the upload was completed or abandoned, because several parts may share the same
+// chunks. A completed object keeps its content. [Upload.Complete] ends the hold for the parts that u has copied itself.
+// Any other hold lasts until this call, or until unfinished uploads expire.
 //
 // ReleaseSources has the requirements of [Session.Release].
 func (u *Upload) ReleaseSources(ctx context.Context, parts ...Part) error {

@@ -68,10 +68,9 @@ type SessionOptions struct {
 	Writers bool
 }
 
-// Session runs operations with a set of options. It applies its writes to the same key one at a
-// time, in call order, and orders nothing else. Goroutines that update the same key with
-// [Session.Update] or a condition should share a session, so that they queue instead of
-// conflicting. A Session is safe for concurrent use and need not be closed.
+// Session runs operations with a set of options. Its writes to the same key run one at a time, in call order. All other
+// operations are unordered. Goroutines that update the same key with [Session.Update] or a condition should share a
+// session, so that they queue instead of conflicting. A Session is safe for concurrent use and need not be closed.
 type Session struct {
 	sessionScope
 
@@ -84,7 +83,7 @@ type Session struct {
 	fixedTimeout bool
 	// shared reports that this view may write manifest records that list the chunks of other keys.
 	shared bool
-	// deleting reports that this view stores a copy of content that a delete needs before it can proceed.
+	// deleting is true if this view copies content so that a delete can proceed.
 	deleting bool
 	// noFloor makes this view erase versions only one at a time.
 	noFloor bool

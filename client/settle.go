@@ -18,9 +18,9 @@ const (
 	maxWindow   = 16 * time.Second
 )
 
-// Announce makes [Upload.Complete] call announce just before each attempt to store the object. That attempt can take
-// effect only under a version whose time is at most limit. A process that learns of the limit can therefore force the
-// attempt to a final outcome with [Session.Settle].
+// Announce makes [Upload.Complete] call the announce function just before each attempt to store the object. That
+// attempt can take effect only under a version whose timestamp is at most the limit that is passed to announce. A
+// process that learns of the limit can therefore force the attempt to a final outcome with [Session.Settle].
 //
 // If announce fails, Complete returns that error. Complete fails with PreconditionFailed if the attempt has missed its
 // limit, and should then be called again. Call Announce before the first Complete.
@@ -33,7 +33,7 @@ type announcer struct {
 	announce func(context.Context, time.Time) error
 	window   time.Duration
 	limit    int64 // limit is the limit of the last attempt.
-	ballot   int64 // ballot is the time of the last attempt's last ballot, if that attempt has failed.
+	ballot   int64 // ballot is the time of the last ballot that the previous attempt used. It is set only if that attempt failed.
 }
 
 // announceAttempt returns the limit of the next attempt, or 0 if the upload announces nothing.
@@ -50,9 +50,9 @@ func (a *announcer) announceAttempt(ctx context.Context, now int64) (int64, erro
 	return a.limit, a.announce(ctx, time.Unix(0, a.limit))
 }
 
-// Settle forces a final outcome for every write to n whose version has a time of at most limit. After Settle has
-// succeeded, each such write has either taken effect or never will. Settle changes no content, but may store the object
-// again, which needs the rights to read and to write. It fails as a conditional [Session.Put] does.
+// Settle forces a final outcome for every write to n whose version has a timestamp no later than the limit argument.
+// After Settle has succeeded, each such write has either taken effect or never will. Settle changes no content, but may
+// store the object again, which needs the rights to read and to write. It fails as a conditional [Session.Put] does.
 func (s *Session) Settle(ctx context.Context, n foci.Name, limit time.Time) error {
 	id := foci.ObjectID(n)
 	cfg, err := s.config(ctx, n, id, foci.Quorum)

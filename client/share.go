@@ -43,10 +43,10 @@ type ShareLink struct {
 // the URL, and the client needs a direct connection to that node. The link stops working when it expires or
 // when the client's credential is revoked.
 //
-// Share fails with Denied unless the client may read the bucket, and with NotFound if the object or version
-// does not exist. It fails with Invalid if no node serves S3, if the object is encrypted with a customer's key, or
-// if the link would outlive the client's credential. It fails with Unreachable if only nodes that are down or behind a
-// relay could sign the link.
+// Share fails with Denied unless the client may read the bucket, and with NotFound if the object or version does not
+// exist. It fails with Invalid if no node serves S3, if the object is encrypted with a customer's key, or if the link
+// would outlive the client's credential. It fails with Unreachable if every node that could sign the link is down or
+// behind a relay.
 func (s *Session) Share(ctx context.Context, n foci.Name, o ShareOptions) (ShareLink, error) {
 	q, err := o.request(n)
 	if err != nil {

@@ -53,9 +53,8 @@ func (s *Session) snapshot(ctx context.Context, n foci.Name) (*snapshot, error) 
 	return now, err
 }
 
-// unchanged returns a compare-and-set condition that holds while the object stays as r found it. An
-// object with appends needs this condition, because no single version identifies its content. It
-// must be called before the first read from r.
+// unchanged returns a compare-and-set condition that holds while the object stays as r found it. An object with appends
+// needs this condition, because no single version identifies its content. Call unchanged before the first read from r.
 func (r *Reader) unchanged() (paxos.Condition, error) {
 	var base *record.Entry
 	var meta []byte
@@ -94,8 +93,8 @@ type snapshots struct {
 
 const (
 	maxSnapshots = 4 << 20 // maxSnapshots limits the cache, in bytes.
-	// maxAge is how long a snapshot stays usable. It matches the time within which a client's next
-	// write can take a single round trip. An older snapshot is more likely to be stale.
+	// maxAge is how long a snapshot stays usable. It equals the period after a write during which the client's next
+	// write needs only one round trip. An older snapshot is more likely to be stale.
 	maxAge = 5 * time.Second
 )
 

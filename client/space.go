@@ -13,8 +13,8 @@ import (
 type Space struct {
 	Total int64 `json:"total"`
 	Free  int64 `json:"free"`
-	// Pending is the space that the nodes are about to free, in addition to Free, by turning full copies into shards
-	// and by compaction. It is zero unless the bucket has erasure coding.
+	// Pending is the space that the nodes are about to free by compaction and by turning full copies into shards. It is
+	// not included in Free. It is zero unless the bucket has erasure coding.
 	Pending int64 `json:"pending,omitempty"`
 }
 

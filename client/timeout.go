@@ -25,9 +25,8 @@ func (s *Session) extendOnProgress(cfg *quorum.Config, size int64, limit time.Du
 	return t
 }
 
-// extendOnProgress is [Session.extendOnProgress] for a mutation. The proposes argument reports
-// whether the mutation runs as a compare-and-set, which may need more replicas than the session's
-// level.
+// extendOnProgress is [Session.extendOnProgress] for a mutation. The proposes argument reports whether the mutation
+// runs as a compare-and-set, which may need more replicas than the session's consistency level requires.
 func (m *mutation) extendOnProgress(cfg *quorum.Config, proposes bool) peer.ProgressTimeout {
 	if proposes {
 		cfg.Level = paxos.Level(cfg.Level)
@@ -35,8 +34,8 @@ func (m *mutation) extendOnProgress(cfg *quorum.Config, proposes bool) peer.Prog
 	return m.s.extendOnProgress(cfg, int64(m.rec.Length), m.ctxDeadline)
 }
 
-// transfers tracks the large writes that have run at the front of a key's write queue. When such a
-// write succeeds, the default timeout of the writes queued behind it restarts.
+// transfers tracks the large writes in a key's write queue that have started to run. When such a write succeeds, the
+// default timeout of the writes queued behind it restarts.
 type transfers struct {
 	running   bool          // running reports whether a large write to the key is in progress.
 	succeeded time.Duration // succeeded is when the last large write was acknowledged, or 0 if none was.

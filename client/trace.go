@@ -32,10 +32,9 @@ type TraceStep struct {
 	Name  string       `json:"name"`          // Name is the node's name, or "client".
 }
 
-// Trace returns the steps of an operation that this client and every node have recorded, sorted by
-// their timestamps, which come from each process's own clock. Each process remembers its last 4,096
-// steps of all operations. If a node does not answer, Trace returns the steps of the others and an
-// error that names the node.
+// Trace returns the steps of an operation that this client and every node have recorded, sorted by their timestamps,
+// which come from each process's own clock. Each process remembers its last 4,096 steps of all operations. If a node
+// does not answer, Trace returns the steps from the other processes and an error that names the node.
 func (c *Client) Trace(ctx context.Context, id foci.TraceID) (all []TraceStep, err error) {
 	steps, err := inspect.Trace(ctx, c, id)
 	for _, s := range steps {

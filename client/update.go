@@ -20,9 +20,9 @@ type UpdateOptions struct {
 	Fence Fence
 }
 
-// Update atomically replaces the content of an object with the result of the change callback. It
-// reads the object, calls the callback, and writes the result with a compare-and-set, so no
-// concurrent write is overwritten unseen. It requires the rights to read and to write.
+// Update atomically replaces the content of an object with the result of the change callback. It reads the object,
+// calls the callback, and writes the result with a compare-and-set, so it never overwrites a concurrent write that the
+// callback has not seen. It requires the rights to read and to write.
 //
 // The callback receives the old content, which it may modify, and returns the new content. If the
 // object does not exist, the old content is nil and info.Version is zero. Unless the callback sets
@@ -76,7 +76,8 @@ func (u *update) run(ctx context.Context, change func([]byte, *Info) ([]byte, er
 	watch := u.s.client.watch()
 	var err error
 	for old := last.take(u.name, u.s.client.peer.Now()); ; old = nil {
-		// A cached snapshot may be stale unless it is newer than this call. A coarse clock can give both the same time.
+		// A cached snapshot may be stale unless it is newer than this call. With a coarse clock, the snapshot and the
+		// call can have the same timestamp.
 		mayBeStale := old != nil && old.validAt <= u.calledAt
 		if old == nil {
 			if old, err = u.read(ctx); err != nil {

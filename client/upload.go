@@ -24,8 +24,8 @@ const (
 	// chunkWindow is how many chunks of one upload are in memory, not counting extra chunks whose memory is borrowed.
 	chunkWindow = 4
 	// diskWait is how long a transfer must wait for a chunk before it borrows memory for more chunks; see [peer.Loans].
-	// A batch on a hard disk takes longer than diskWait. On a faster disk, more chunks would only fill the CPU's
-	// caches.
+	// A batch of writes to a hard disk takes longer than diskWait. On a faster disk, more chunks would only fill the
+	// CPU's caches.
 	diskWait = 20 * time.Millisecond
 )
 
@@ -69,7 +69,8 @@ func (s *Session) chunked(ctx context.Context, c *change) (Result, error) {
 		s.abandon(c.name, nil, own)
 		return res, err
 	}
-	// After a chunk has failed, the groups may be down, and freeing at once would delay the error.
+	// After a chunk has failed, the groups may be down, so freeing the chunks synchronously would delay returning the
+	// error.
 	groupsRespond := errors.Is(err, foci.ErrQuotaExceeded) || res.Chunks > 0
 	if !groupsRespond || s.free(ctx, c.name, own) != nil {
 		s.abandon(c.name, own, nil)
@@ -121,8 +122,8 @@ type chunkWriter struct {
 	failed     chan error    // the first error
 	peekedByte byte          // peekedByte is the byte that was read ahead to detect a second chunk.
 	peeked     bool          // peeked reports whether the read-ahead byte belongs at the start of the next chunk.
-	// borrows reports that the upload has had to wait for the replicas' disks, and so may borrow memory for more
-	// chunks. Each channel in loans is closed when a borrowed chunk has finished.
+	// borrows is true if the upload has had to wait for the replicas' disks, and so may borrow memory for more chunks.
+	// Each channel in loans is closed when a borrowed chunk has finished.
 	borrows bool
 	loans   []chan struct{}
 
@@ -354,8 +355,9 @@ func (u *chunkWriter) store(index uint32, chunk source) error {
 	return u.send(index, rec, payload, permit)
 }
 
-// borrow frees the slot of the next chunk and borrows that chunk's memory instead, if the upload has had to wait for
-// the disks and a loan is available. It returns the function that releases the slot or the loan.
+// borrow moves the next chunk from a slot to borrowed memory (a loan), which frees the slot. It does so only if the
+// upload has had to wait for the disks and a loan is available. It returns the function that releases the slot or the
+// loan.
 func (u *chunkWriter) borrow() (release func()) {
 	loans := u.client.peer.UploadLoans()
 	if !u.borrows || !loans.Take() {

@@ -9,9 +9,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// A client inside a storage node creates the lock record of an upload while the last chunks are being stored; see
-// [paxos.Reservation]. This overlap saves one of four sequential durable writes. If a chunk then fails, the lock record
-// stays without a version until its lock ends. These rules keep such records rare:
+// A client inside a storage node creates the object lock record of an upload while the last chunks are being stored;
+// see [paxos.Reservation]. This overlap saves one of four sequential durable writes. If a chunk then fails, the lock
+// record remains, protecting no version, until its lock ends. These rules keep such records rare:
 //
 //  1. The client reserves only after the content is complete and the metadata is valid, so a wrong checksum or a broken
 //     connection leaves no record.

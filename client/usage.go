@@ -18,11 +18,11 @@ type Usage struct {
 	Bytes        int64 `json:"bytes"`         // size of the current objects
 	Versions     int64 `json:"versions"`      // noncurrent versions and delete markers
 	VersionBytes int64 `json:"version_bytes"` // size of the noncurrent versions
-	// UploadBytes is the size of the chunks that no record lists. These chunks belong to unfinished uploads, or wait
-	// for garbage collection after compaction has dropped their object. UploadBytes is a lower bound.
+	// UploadBytes is the size of the chunks that no record lists. Such a chunk either belongs to an unfinished upload,
+	// or awaits garbage collection because compaction has dropped its object. UploadBytes is a lower bound.
 	UploadBytes int64 `json:"upload_bytes"`
-	// ChunkBytes is the size of all stored chunks, whether they belong to objects, versions or uploads
-	// or wait for garbage collection.
+	// ChunkBytes is the size of all stored chunks, including the chunks of objects, versions and uploads, and the
+	// chunks that await garbage collection.
 	ChunkBytes int64 `json:"chunk_bytes"`
 	// StoredBytes is TotalBytes minus the bytes that compression saves, before replication or erasure coding. It equals
 	// TotalBytes if nothing is compressed. Quotas ignore it. While objects share chunks, or the retained history includes
@@ -59,8 +59,8 @@ func (s *Session) Usage(ctx context.Context, bucket string) (Usage, error) {
 // It omits empty buckets and the cluster's reserved buckets. See [Session.Usage].
 func (s *Session) Usages(ctx context.Context) (map[string]Usage, error) { return s.UsagesOf(ctx) }
 
-// UsagesOf is like [Session.Usages], but reads only the counters of up to 1,024 given buckets. The client needs a right on
-// each of them. Without buckets, it reads all counters.
+// UsagesOf is like [Session.Usages], but reads only the counters of up to 1,024 given buckets. The client needs a right
+// on each of them. If no bucket is given, it reads all counters.
 func (s *Session) UsagesOf(ctx context.Context, buckets ...string) (map[string]Usage, error) {
 	if err := bucketusage.CheckSelection(buckets); err != nil {
 		return nil, err

@@ -88,7 +88,8 @@ type ObjectVersion struct {
 	Cursor foci.Version
 	// Encryption says how the version is encrypted at rest.
 	Encryption Encryption
-	// Writer made the last change to the content, or added the delete marker. It is set only with SessionOptions.Writers.
+	// Writer identifies who made the last change to the content, or added the delete marker. It is set only with
+	// SessionOptions.Writers.
 	Writer foci.Writer `json:",omitzero"`
 }
 

@@ -22,7 +22,8 @@ func (s *Session) Delete(ctx context.Context, n foci.Name, c Condition) (Result,
 	return s.write(ctx, &change{op: record.OpRemove, name: n, condition: c.toInternal()})
 }
 
-// inOrder calls edit after the session's earlier writes to the key, and holds back its later writes.
+// inOrder calls the edit function after the session's earlier writes to the key have finished. Later writes to the key
+// wait until edit returns.
 func (s *Session) inOrder(ctx context.Context, verb string, n foci.Name, edit func(*Session) (ObjectVersion, error)) (v ObjectVersion, err error) {
 	if err := n.Validate(); err != nil {
 		return v, err
@@ -65,9 +66,9 @@ func (s *Session) DeleteVersion(ctx context.Context, n foci.Name, id VersionID) 
 	return s.inOrder(ctx, "delete a version of", n, func(s *Session) (ObjectVersion, error) { return s.deleteVersion(ctx, n, sel) })
 }
 
-// ExpireVersion is like [Session.DeleteVersion], but does not change the object's current content. It
-// fails with PreconditionFailed if the version is that content, or is a current delete marker above
-// other versions. Lifecycle rules use it.
+// ExpireVersion is like [Session.DeleteVersion], but does not change the object's current content. It fails with
+// PreconditionFailed if the version holds the current content, or if it is the current delete marker and older versions
+// exist. Lifecycle rules use it.
 //
 // ExpireVersion never deletes a version that a concurrent [Session.Undelete] or [Session.DeleteVersion] has made
 // current. To ensure that, it stores the record of the current version again, but copies no chunk.
@@ -170,7 +171,7 @@ func (s *Session) Undelete(ctx context.Context, n foci.Name) (ObjectVersion, err
 			}
 			return failed == nil
 		}
-		// The current marker goes last, so that the object reappears in one step.
+		// Delete the current marker last, so that the object reappears in one step.
 		_, err = all.each(ctx, s, func(v ObjectVersion) bool {
 			return v.Latest || v.DeleteMarker && content.Cursor.Less(v.Cursor) && remove(v.Cursor)
 		})
@@ -182,11 +183,10 @@ func (s *Session) Undelete(ctx context.Context, n foci.Name) (ObjectVersion, err
 	})
 }
 
-// SetMeta replaces the metadata of one version with the result of the change callback, and returns
-// the changed version. An empty id selects the current version. SetMeta adds no version, keeps the
-// writer and copies no chunk. In an unversioned bucket it writes the object again, so Written changes, and content with
-// appends is copied, as is plain content in a bucket with a default encryption. An encrypted version keeps
-// its encryption.
+// SetMeta replaces the metadata of one version with the result of the change callback, and returns the changed version.
+// An empty id selects the current version. SetMeta adds no version, keeps the writer and copies no chunk. In an
+// unversioned bucket it writes the object again, so Written changes. That rewrite copies the content if the content has
+// appends, or if it is unencrypted and the bucket has a default encryption. An encrypted version keeps its encryption.
 //
 // The callback may be called several times, must be quick and must not call the client. If it
 // fails, SetMeta returns an error that wraps the callback's error. SetMeta fails with Invalid if id

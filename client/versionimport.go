@@ -15,10 +15,10 @@ import (
 // it to migrate the versions that release 0.3.0 stored; applications do not need it. It fails with
 // Invalid unless the bucket is migrating; see [Bucket].
 //
-// ImportVersion uses these fields of v: Cursor is the ID, ID is [NullVersion] for the null version,
-// and DeleteMarker, Size, Meta and Encryption describe the content. If the object has no current version, the
-// imported one becomes current, so import the newest version first. The call changes nothing if the
-// object has or had a version with that ID, or has another null version.
+// ImportVersion uses these fields of v: Cursor is the ID, ID is [NullVersion] for the null version, and DeleteMarker,
+// Size, Meta and Encryption describe the content. If the object has no current version, the imported one becomes
+// current, so import the newest version first. The call changes nothing if the object has ever had a version with that
+// ID. It also changes nothing if the object has another null version.
 func (s *Session) ImportVersion(ctx context.Context, n foci.Name, v ObjectVersion, r io.Reader) error {
 	_, err := s.inOrder(ctx, "import a version of", n, func(s *Session) (ObjectVersion, error) {
 		if v.Cursor.IsZero() || v.Size < 0 {

@@ -22,9 +22,9 @@ type ListVersionsOptions struct {
 	Prefix, Delimiter string
 	// AfterKey starts the listing after this key, as ListOptions.After does.
 	AfterKey string
-	// AfterVersion makes the listing begin with the versions of AfterKey that are older than this
-	// version, which may have been deleted. If it is NullVersion and no record of the null version's
-	// position remains, the listing begins with the newest version of AfterKey.
+	// AfterVersion makes the listing begin with the versions of AfterKey that are older than this version. The version
+	// itself need not still exist. If it is NullVersion and no record of the null version's position remains, the
+	// listing begins with the newest version of AfterKey.
 	AfterVersion VersionID
 	// Limit is the maximum number of versions and common prefixes. Zero means no limit.
 	Limit int
@@ -110,9 +110,9 @@ func (k *keyVersions) prefetch(ctx context.Context, s *Session, it *listing.Item
 	return err
 }
 
-// ListVersions yields the versions and delete markers of a bucket, ordered by key and then newest
-// first. In an unversioned bucket, each object is one null version. A key counts for a common
-// prefix even if its current version is a delete marker. ListVersions fails as [Session.List] does.
+// ListVersions yields the versions and delete markers of a bucket, ordered by key and then newest first. In an
+// unversioned bucket, each object is one null version. A key's common prefix is listed even if the key's current
+// version is a delete marker. ListVersions fails as [Session.List] does.
 func (s *Session) ListVersions(ctx context.Context, bucket string, o ListVersionsOptions) iter.Seq2[ObjectVersion, error] {
 	return func(yield func(ObjectVersion, error) bool) {
 		count := 0
@@ -207,7 +207,7 @@ func (l *lister) versions(items []listing.Item, yield func(ObjectVersion) bool) 
 // tombstoneAge is the shortest time for which nodes keep the tombstone of a removed key.
 const tombstoneAge = 24 * time.Hour
 
-// runAt yields the items that existed at o.At, and an error for each key whose state is not kept.
+// runAt yields the items that existed at o.At, and an error for each key whose state at that time is no longer stored.
 func (l *lister) runAt(o ListOptions, yield func(Item, error) bool) error {
 	if err := (&selection{at: o.At}).check(); err != nil {
 		return err

@@ -31,9 +31,10 @@ type PutVersionOptions struct {
 	// Lock is set after the version is stored, even if the object already had the version. It never
 	// shortens a retention or lifts a hold. The bucket's default retention does not apply.
 	Lock ObjectLock
-	// Undelete reports that this bucket may have held the object before. If the object has no records, PutVersion then
-	// refuses every ID that a destroyed tombstone may cover, so that it does not reuse the IDs of a deleted object.
-	// Store the versions of such an object with increasing IDs.
+	// Undelete indicates that this bucket might have held the object before. If Undelete is set and the object has no
+	// records, PutVersion refuses every ID that could be covered by a tombstone that the cluster has since destroyed.
+	// This keeps PutVersion from reusing the IDs of a deleted object. Store the versions of such an object with
+	// increasing IDs.
 	Undelete bool
 	// NoWait makes PutVersion fail at once if the version needs every group, and the client knows that a group is down.
 	// Otherwise PutVersion waits for that group until its timeout.
@@ -51,14 +52,14 @@ type PutVersionOptions struct {
 //
 // PutVersion fails with:
 //   - Gone if the ID was deleted permanently. When [Session.DeleteVersion] deletes an object's oldest version, all
-//     lower IDs count as deleted. An ID also counts as deleted if it precedes both the object's first ordinary write and a
-//     removal whose tombstone the cluster has destroyed.
+//     lower IDs count as deleted. An ID also counts as deleted if both of these hold: it precedes the object's first
+//     ordinary write, and it precedes a removal whose tombstone the cluster has destroyed.
 //   - ClockAhead if the version is more than [foci.MaxClockAhead] in the future.
 //   - Invalid if the bucket is not versioned, or if o has a lock and the bucket has no object lock.
-//   - the errors of [Session.Put] and [Session.SetRetention]. The first lock of the version needs every group.
-//     PutVersion also needs every group if the ID is more than 12 hours old, or is older than the object's tombstone or
-//     than a destroyed tombstone of any key. It can need every group if the object has a higher ID or a deleted
-//     version.
+//   - the errors of [Session.Put] and [Session.SetRetention]. Setting the version's first lock needs every group to
+//     respond. PutVersion also needs every group in three cases: the ID is more than 12 hours old, it is older than the
+//     object's tombstone, or it is older than a destroyed tombstone of any key. PutVersion might also need every group
+//     if the object has a higher ID or a deleted version.
 //
 // After any error, the version may be stored without its lock. Call PutVersion again.
 func (s *Session) PutVersion(ctx context.Context, n foci.Name, r io.Reader, size int64, o PutVersionOptions) (stored bool, err error) {
@@ -160,7 +161,7 @@ func (s *Session) versionRecord(ctx context.Context, c *change, o *PutVersionOpt
 	return rec, manifests, s.labelContent(ctx, &rec)
 }
 
-// extendLock gives a version at least the protection of want.
+// extendLock gives a version at least the protection of the want argument.
 func (s *Session) extendLock(ctx context.Context, n foci.Name, id VersionID, want *ObjectLock) error {
 	has, err := s.ObjectLock(ctx, n, id)
 	if err == nil && (want.LegalHold && !has.LegalHold || want.HoldReleased && !has.LegalHold && !has.HoldReleased) {

@@ -49,7 +49,7 @@ func (s *Session) isMigrating(bucket string) bool {
 	return s.client.layout.Load().Buckets[bucket].Migrating
 }
 
-// resolveVersion finds the selected version of a versioned object, whose current state is found.
+// resolveVersion finds the selected version of a versioned object, whose current state is in the found argument.
 func (s *Session) resolveVersion(ctx context.Context, n foci.Name, sel *selection, found *quorum.Found) (quorum.Found, error) {
 	want, err := sel.id.selector()
 	if err != nil {
@@ -165,10 +165,10 @@ func (s *Session) emptySince(ctx context.Context, n foci.Name, c *versioning.Cur
 	return oldest.PrevID.IsZero() && oldest.Erased.ID == floor, nil
 }
 
-// checkPick fails if pick, the newest remaining version that existed at time t, may not be the content
-// that was current at t. The erased argument is the newest deleted ID that may have existed at t.
+// checkPick fails if it cannot prove that the pick argument was the current content at time t. The pick is the newest
+// remaining version that existed at t. The erased argument is the newest deleted ID that may have existed at t.
 func checkPick(pick *versioning.Version, erased foci.Version, t int64) error {
-	var since foci.Version // the last time before t at which the pick was certainly current
+	var since foci.Version // the last time before t at which the picked version was certainly current
 	if pick != nil {
 		if pick.Header.Written.Time > t {
 			return historyGone("version %v was appended to later", pick.ID)

@@ -97,7 +97,8 @@ func (m *mutation) proposed(p *paxos.Proposer, r *Result, err error) error {
 	return err
 }
 
-// isDecidedRefusal reports whether a compare-and-set has failed in a way that also keeps its earlier attempts from taking effect.
+// isDecidedRefusal reports whether the failure of a compare-and-set is final, so that none of its earlier attempts can
+// still take effect.
 func isDecidedRefusal(err error) bool {
 	kind := foci.KindOf(err)
 	return kind == foci.PreconditionFailed || kind == foci.TooLarge && errors.Is(err, foci.ErrQuotaExceeded)
@@ -155,8 +156,9 @@ func (s *Session) unqueued() *Session {
 	return &next
 }
 
-// openUnchanged opens the current content, and returns a condition that holds until it changes. The returned
-// object's session can read SSE-C ciphertext and sets no encryption, so a rewrite keeps the content's encryption label.
+// openUnchanged opens the current content, and returns a condition that holds until it changes. The returned object's
+// session can read SSE-C ciphertext. It has no encryption setting of its own, so a rewrite keeps the content's
+// encryption label.
 func (s *Session) openUnchanged(ctx context.Context, n foci.Name) (*Object, paxos.Condition, error) {
 	reader := peer.With(s.With(SessionOptions{Read: paxos.Level(s.opts.Read)}), peer.Options{CustomerSealed: true})
 	o, err := reader.encrypting(Encryption{}).open(ctx, n, selection{})
@@ -290,10 +292,9 @@ func (s *Session) extend(ctx context.Context, rec *record.Record, condition paxo
 	return r, err
 }
 
-// keptParts returns the leading parts of a manifest list that an append of the given size leaves in place.
-// The other parts are merged into one. A last part that is smaller than a chunk is always merged.
-// In a long list, parts of similar size are merged too, so that the number of parts grows only
-// logarithmically.
+// keptParts returns the parts at the start of a manifest list that stay unchanged after an append of the given size.
+// The other parts are merged into one. A last part that is smaller than a chunk is always merged. In a long list, parts
+// of similar size are merged too, so that the number of parts grows only logarithmically.
 func keptParts(manifests record.ManifestList, appended uint64) record.ManifestList {
 	for merged := uint64(0); len(manifests) > 0; manifests = manifests[:len(manifests)-1] {
 		last := manifests[len(manifests)-1].Size

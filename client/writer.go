@@ -59,7 +59,8 @@ func (s *Session) fetchWriter(ctx context.Context, n foci.Name, v foci.Version, 
 	return nil, err
 }
 
-// findAppender makes the last append the writer of unversioned content with appends, if the session reports writers.
+// findAppender applies to unversioned content with appends. If the session reports writers, it sets the content's
+// writer to the writer of the last append.
 func (s *Session) findAppender(ctx context.Context, n foci.Name, c *versioning.Current) (err error) {
 	if c.State.HasAppends() && s.reportsWriters() {
 		c.Writer, err = s.fetchWriter(ctx, n, c.State.Newest, nil)

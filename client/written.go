@@ -23,8 +23,8 @@ func (s *Session) resolveWritten(ctx context.Context, n foci.Name, sel selection
 	return s.resolve(ctx, n, &selection{version: origin}, newQuery, inline)
 }
 
-// originOf returns the transaction from which an [Info.Written] of appended content was derived, so
-// that callers can pass Written as a version. It returns any other version unchanged.
+// originOf maps the [Info.Written] of content with appends back to the transaction from which it was derived. This lets
+// callers pass Written as a version. It returns any other version unchanged.
 func (s *Session) originOf(ctx context.Context, n foci.Name, written foci.Version) (foci.Version, error) {
 	if !record.MayBeDerived(written) {
 		return written, nil

@@ -32,8 +32,8 @@
 //   - The results of Stat, Lstat, ReadLink, GetXattr and ListXattr.
 //   - The data that a read of an open file returns, unless the file is locked.
 //
-// With Options.MaxStale, every result may be that old. An FS with MaxStale or Snapshot serves no cached
-// result if the cluster has not confirmed its access for two lease TTLs.
+// With Options.MaxStale, every result may be that old. An FS with MaxStale or Snapshot stops serving cached results
+// when the cluster has not confirmed the FS's access rights for two lease TTLs.
 //
 // If the file system has other mounts, removals and renames wait until 1.25 s after [Open], so that
 // those mounts can stop trusting their cached names.

@@ -29,7 +29,7 @@ type openFile struct {
 	lockOwner uint64
 	handle    *mount.Handle
 	reader    *volume.Reader
-	opened    mount.Attr // opened has the attributes at the time of opening.
+	opened    mount.Attr // opened holds the attributes that the file had when it was opened.
 	closed    atomic.Bool
 
 	mu wait.Mutex // guards the field below

@@ -46,7 +46,7 @@ type CreateOptions struct {
 	Replicas int
 	// Erasure is an erasure code such as "4+2", or client.ErasureOff. The default is as for a bucket; see [client.BucketOptions].
 	Erasure string
-	// AcceptLowerRedundancy confirms a code with one parity shard.
+	// AcceptLowerRedundancy must be set to use a code with one parity shard.
 	AcceptLowerRedundancy bool
 	// Quota limits the file system's bucket. The default is no limit.
 	Quota *client.Quota
@@ -88,13 +88,13 @@ type Options struct {
 	// AttrTimeout is how long cached attributes and names are used. The default is 1 s, and
 	// [client.Off] disables this cache.
 	AttrTimeout time.Duration
-	// MaxStale is how old any result may be, so that opening a cached file needs no request. It requires
-	// ReadOnly, and excludes AttrTimeout and Snapshot. By default, each open sees the current file.
+	// MaxStale is how old any result may be, so that opening a cached file needs no request. It requires ReadOnly, and
+	// cannot be combined with AttrTimeout or Snapshot. By default, each open sees the current file.
 	MaxStale time.Duration
 	// CacheBytes limits the cache of file content. The default is 256 MiB.
 	CacheBytes int64
-	// DiskCache is a local directory that keeps the content that is read, also across restarts. It needs Linux. The
-	// programs and mounts of one user may share the directory. The default is no disk cache.
+	// DiskCache is a local directory that caches file content as it is read. The cache survives restarts. It needs
+	// Linux. The programs and mounts of one user may share the directory. The default is no disk cache.
 	DiskCache string
 	// DiskCacheBytes limits the space of DiskCache. The default is 10 GiB.
 	DiskCacheBytes int64

@@ -62,7 +62,7 @@ func (f *File) open(perm fs.FileMode) (created bool, err error) {
 			return true, err
 		}
 	}
-	want := current // The leases on names need format 2.
+	want := current // Leases on directory entry names need file system format 2.
 	if f.fs.volume.Superblock().Format2 {
 		want = currentNames
 	}

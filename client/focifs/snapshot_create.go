@@ -7,7 +7,8 @@ import "github.com/foci-store/foci/internal/core/mount"
 // not respond, the call waits until that mount returns or is recovered, which takes at most 30 lease TTLs.
 //
 // The error matches [io/fs.ErrExist] if the name is in use, and [errors.ErrUnsupported] while the file system has
-// format 1, which the nodes upgrade by themselves. If the view's context ends during the call, the snapshot may still be taken.
+// format 1. The nodes upgrade that format automatically. If the view's context ends during the call, the snapshot may
+// still be taken.
 func (f *FS) CreateSnapshot(name string) (string, error) {
 	if err := f.ctx.Err(); err != nil {
 		return "", err

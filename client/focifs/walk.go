@@ -147,7 +147,7 @@ type resolution struct {
 	root    mount.Ino
 	walks   []*walk
 	want    freshness
-	guessed bool // guessed reports that the walk through the cache has ended.
+	guessed bool // guessed is true once the first walk, along the cached path, has ended.
 	done    bool
 }
 

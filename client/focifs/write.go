@@ -154,7 +154,7 @@ func (f *FS) RemoveAll(name string) error {
 	return f.removeTree(w.dir, w.name, name)
 }
 
-// removeTree removes an entry and everything below it. The path is for errors.
+// removeTree removes an entry and everything below it. The path is used only in error messages.
 func (f *FS) removeTree(parent mount.Ino, name, path string) error {
 	var r remover
 	remove := func(c *mount.Call) error { return r.remove(c, parent, name) }
@@ -265,8 +265,8 @@ func (f *FS) ListXattr(name string) (attrs []string, err error) {
 	return attrs, pathError("listxattr", name, err)
 }
 
-// SetXattr creates or replaces an extended attribute. A file's attributes may have 16 KiB in all.
-// It fails with EOPNOTSUPP unless attr begins with "user.", "trusted." or "security.", or names an ACL.
+// SetXattr creates or replaces an extended attribute. A file's attributes are limited to 16 KiB in total. It fails with
+// EOPNOTSUPP unless attr begins with "user.", "trusted." or "security.", or names an ACL.
 func (f *FS) SetXattr(name, attr string, value []byte) error {
 	if err := volume.CheckXattr(attr); err != nil {
 		return pathError("setxattr", name, err)

@@ -12,11 +12,11 @@
 //	_, err = s.Put(ctx, report, r, size, client.PutOptions{Fence: held.Fence()})
 //	err = held.Unlock(ctx)
 //
-// A lock is an object that is updated by compare-and-set. It is available as long as a quorum of
-// its replicas is, and there is no separate service to run. Every holder and waiter has a
-// [Session], a lease that it renews by rewriting an object. When a waiter sees no renewal for the
-// session's TTL, it expires the session, and the lock passes to the next waiter. Each process
-// measures time with its own clock; clocks of different machines are never compared.
+// A lock is an object that is updated by compare-and-set. It is available as long as a quorum of its replicas is
+// available, and there is no separate service to run. Every holder and waiter has a [Session], a lease that it renews
+// by rewriting an object. When a waiter sees no renewal for the session's TTL, it expires the session, and the lock
+// passes to the next waiter. Each process measures time with its own clock; clocks of different machines are never
+// compared.
 //
 // Each Session has one goroutine for renewals. A failed acquisition or Unlock starts another
 // goroutine that removes its entry from the lock. The only mutex is Session.mu, and no other code

@@ -18,7 +18,7 @@ type Held struct {
 	name    foci.Name
 	id      string
 	token   uint64
-	sent    bool // sent reports whether the request may be in the lock's queue.
+	sent    bool // sent is true if the acquisition request might have been added to the lock's queue.
 }
 
 // Fence returns the holder's fencing token. A write that passes it in [client.PutOptions] or
@@ -58,9 +58,9 @@ type request struct {
 	try    bool // do not wait
 }
 
-// minCheckInterval is the minimum interval at which a waiter checks the sessions ahead of it. A waiter
-// checks four times within the shortest of their TTLs. The lock object itself is not polled,
-// because its replicas report changes.
+// minCheckInterval is the minimum interval at which a waiter checks the sessions that are ahead of it in the queue. A
+// waiter checks four times within the shortest of their TTLs. The lock object itself is not polled, because its
+// replicas report changes.
 const minCheckInterval = time.Second
 
 func checkInterval(ahead []lockstate.Entry) time.Duration {
@@ -166,8 +166,8 @@ func (h *Held) awaitChange(ctx context.Context, l *lockstate.Lock, lookout *lock
 // abandon removes an abandoned entry from a lock in the background. It retries until it succeeds or
 // the session ends, because the lock would otherwise pass to an entry that nobody waits for.
 //
-// abandon writes the lock even if it does not find the entry. The canceled write that adds the entry may
-// still be in flight, and only a new version of the object makes the condition of that write fail.
+// abandon writes the lock even if it does not find the entry. The canceled write that adds the entry may still be in
+// flight, and could add the entry later. Writing a new version of the object makes that write's condition fail.
 func (s *Session) abandon(n foci.Name, id string) {
 	go func() {
 		for mayWrite := true; s.Err() == nil; {

@@ -21,9 +21,8 @@ func (s *Session) Mutex(name string) *Mutex { return &Mutex{s, s.lock(name)} }
 
 func (s *Session) lock(name string) foci.Name { return foci.Name{Bucket: s.bucket, Key: name} }
 
-// Lock waits until the lock is acquired. It fails if ctx or the session ends, with Busy if the lock
-// already has 1,000 waiters, and with Invalid if the name is in use as a lock for a different
-// number of holders.
+// Lock waits until the lock is acquired. It fails if ctx or the session ends, with Busy if the lock already has 1,000
+// waiters, and with Invalid if a lock of this name exists and allows a different number of holders.
 func (m *Mutex) Lock(ctx context.Context) (*Held, error) {
 	return m.session.acquire(ctx, request{name: m.name, size: 1})
 }

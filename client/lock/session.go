@@ -113,8 +113,8 @@ func (s *Session) renew(ctx context.Context) error {
 	return err
 }
 
-// hasRivals reports whether another process may be watching the session. Without rivals, a renewal needs no write: a
-// node that joins later must first watch the session for a full TTL.
+// hasRivals reports whether another process may be watching the session. If no process can be watching, a renewal needs
+// no write. A node that joins later must watch the session for a full TTL before it can expire the session.
 func (s *Session) hasRivals() bool {
 	return !peer.OptionsOf(s.store).AmongNodes || peer.Of(s.store.Client()).HasRivals()
 }

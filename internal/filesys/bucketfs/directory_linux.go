@@ -52,8 +52,9 @@ func (fs *fileSystem) ReadDirPlus(cancel <-chan struct{}, in *fuse.ReadIn, out *
 	})
 }
 
-// readDir passes entries to add until add returns false or the page ends. The kernel may use only a
-// part of a reply, and its next request then still finds its offset in the same page.
+// readDir passes entries to add until add returns false or the page ends. The kernel might consume only a part of a
+// reply. Stopping at the end of the page ensures that the offset of the kernel's next request is still in the loaded
+// page.
 func (fs *fileSystem) readDir(cancel <-chan struct{}, in *fuse.ReadIn, add func(fuse.DirEntry, *entry, time.Time) bool) fuse.Status {
 	return fs.serve("readdir", cancel, in.Pid, func(ctx context.Context) error {
 		d := fs.dirs.get(in.Fh)
@@ -111,7 +112,8 @@ func (fs *fileSystem) seek(ctx context.Context, d *directory, off uint64) error 
 	return nil
 }
 
-// load replaces the directory's page with the keys that follow after. It changes nothing if it fails.
+// load replaces the directory's page with the keys that sort after the key in the after argument. It changes nothing if
+// it fails.
 func (fs *fileSystem) load(ctx context.Context, d *directory, first uint64, after string) error {
 	page, asked, err := fs.listPage(ctx, d.prefix, after)
 	if err != nil {
@@ -137,7 +139,8 @@ func (fs *fileSystem) load(ctx context.Context, d *directory, first uint64, afte
 	return nil
 }
 
-// listPage lists the keys with a prefix, each up to its next slash. asked is when the successful request was sent.
+// listPage lists the keys with a prefix, each up to its next slash. The asked result is when the successful request was
+// sent.
 func (fs *fileSystem) listPage(ctx context.Context, prefix, after string) (page client.Page, asked time.Time, err error) {
 	err = fs.retry(ctx, func() (err error) {
 		asked = time.Now()
@@ -150,7 +153,7 @@ func (fs *fileSystem) listPage(ctx context.Context, prefix, after string) (page 
 // isMarker reports whether an object is a directory marker, which is not shown as a file.
 func isMarker(key string, size int64) bool { return size == 0 && strings.HasSuffix(key, "/") }
 
-// isShadowed reports whether item i of a page is an object that has the name of a directory.
+// isShadowed reports whether item i of a page is an object with the same name as a directory.
 func (fs *fileSystem) isShadowed(ctx context.Context, page client.Page, i int) (bool, error) {
 	if page.Items[i].Prefix {
 		return false, nil

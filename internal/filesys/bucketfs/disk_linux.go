@@ -19,9 +19,9 @@ import (
 type diskState struct {
 	info   client.Info
 	permit *diskcache.Permit // permit confirms that the mount may still read the object.
-	// content is the whole object if it fits in one slot. An object that is opened in the cluster holds the same amount
-	// in memory. A small file therefore stays readable after its version has been reclaimed, whether it was opened from
-	// the disk cache or from the cluster.
+	// content is the whole object if it fits in one slot. Opening an object from the cluster keeps the same amount of
+	// content in memory. A small file therefore stays readable after its version has been reclaimed, whether it was
+	// opened from the disk cache or from the cluster.
 	content []byte
 
 	mu        sync.Mutex // guards the fields below
@@ -46,8 +46,8 @@ func (d *diskState) key(off int64) (diskcache.Key, int) {
 	), int(off % diskcache.MaxEntry)
 }
 
-// mayCache reports whether content may be on the disk. All objects of a bucket with a default encryption count as
-// encrypted, including the objects that are older than the default.
+// mayCache reports whether content is allowed in the disk cache. All objects of a bucket with a default encryption
+// count as encrypted, including the objects that are older than the default.
 func (fs *fileSystem) mayCache(encrypted bool) bool {
 	if fs.opts.DiskCache == nil {
 		return false
@@ -118,7 +118,7 @@ func (fs *fileSystem) openCached(ctx context.Context, e *entry) *file {
 	return f
 }
 
-// opened returns the file's object. For a file from openCached, it opens the object at the first miss.
+// opened returns the file's object. For a file from openCached, it opens the object at the first cache miss.
 func (f *file) opened(ctx context.Context) (*client.Object, error) {
 	if object := f.object.Load(); object != nil {
 		return object, nil

@@ -24,7 +24,7 @@ type entry struct {
 	identity
 	version   foci.Version
 	versionID client.VersionID
-	name      string // name is the last name of the entry's path.
+	name      string // name is the last element of the entry's path.
 }
 
 func (e *entry) isDir() bool { return !e.isFile }
@@ -47,7 +47,7 @@ type inode struct {
 	entry
 	id, parent uint64
 	lookups    uint64    // lookups is the kernel's reference count.
-	used       uint64    // used is the table's clock at the last lookup.
+	used       uint64    // used is the value of the table's clock at the inode's last lookup.
 	opened     *lastOpen // opened is nil unless the mount has Options.MaxStale.
 }
 
@@ -76,7 +76,8 @@ func (t *inodeTable) count() int {
 	return len(t.byID)
 }
 
-// get returns the entry of an inode. The kernel names only inodes that it has not forgotten.
+// get returns the entry of an inode. The inode is always in the table, because the kernel refers only to inodes that it
+// has not forgotten.
 func (t *inodeTable) get(id uint64) *entry {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -93,7 +93,8 @@ func (fs *fileSystem) findObject(ctx context.Context, key string) (entry, error)
 	return entry{identity: identity{key, true, info.Written, info.Size}, version: info.Version, versionID: info.VersionID}, err
 }
 
-// findLong searches the components that begin with start for the component that has the given name.
+// findLong finds the long component that is shown under the given name. It searches the components that begin with the
+// start argument.
 func (fs *fileSystem) findLong(ctx context.Context, prefix, start, name string) (entry, error) {
 	for after := ""; ; {
 		page, _, err := fs.listPage(ctx, prefix+start, after)

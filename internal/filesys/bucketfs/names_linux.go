@@ -7,8 +7,9 @@ import (
 )
 
 // A component is the part of a key that follows its directory's prefix, up to and including the next slash. The
-// component of a directory therefore ends in a slash. A component that cannot be a file name is shown with a tag. A
-// component that begins with a tag gets another tag, so two components never have the same name.
+// component of a directory therefore ends in a slash. A component that cannot be a file name is shown with a tag, which
+// is a prefix that marks the name as escaped. A component that begins with a tag gets another tag, so two components
+// never have the same name.
 const (
 	fileTag = "%file%" // fileTag precedes the component of an object.
 	dirTag  = "%dir%"  // dirTag precedes the component of a directory, without its slash.
@@ -21,8 +22,8 @@ const (
 	reservedName = ".go-fuse-epoll-hack"
 )
 
-// nameOf returns the name of a component in the directory with the given prefix. shadowed reports that the component is
-// an object and that a directory has the same name.
+// nameOf returns the name of a component in the directory with the given prefix. The shadowed argument reports that the
+// component is an object and that a directory has the same name.
 func nameOf(prefix, component string, shadowed bool) string {
 	name, isDir := strings.CutSuffix(component, "/")
 	tag := fileTag

@@ -14,8 +14,8 @@ import (
 
 const (
 	blockSize = 1 << 20 // blockSize is the unit of read-ahead.
-	// A file is read ahead once minRun bytes have been read in sequence. The read-ahead is twice as long
-	// as the sequence, up to maxAhead.
+	// Read-ahead starts once minRun bytes have been read in sequence. The read-ahead is twice as long as the sequence,
+	// up to maxAhead.
 	minRun   = 256 << 10
 	maxAhead = 16 * blockSize
 )
@@ -42,7 +42,7 @@ type block struct {
 	data []byte
 	err  error
 	done chan struct{}      // done is closed when data and err are final.
-	drop context.CancelFunc // drop ends the fetch and returns the block's memory to the limit.
+	drop context.CancelFunc // drop cancels the fetch and releases the block's share of the read-ahead memory.
 }
 
 // Release closes a file.

@@ -16,7 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/filesys/fusecall"
 )
 
-// retryBackoff spaces the attempts of a request while the cluster is unavailable.
+// retryBackoff sets the delay between the attempts of a request while the cluster is unavailable.
 var retryBackoff = backoff.Policy{First: 20 * time.Millisecond, Max: time.Second}
 
 // serve runs one operation with a context that ends when the calling thread abandons the operation.
@@ -89,7 +89,7 @@ func (fs *fileSystem) retry(ctx context.Context, request func() error) error {
 	}
 }
 
-// isTemporary reports whether a read can succeed when nodes or networks return.
+// isTemporary reports whether a failed read could succeed after nodes or networks recover.
 func isTemporary(err error) bool {
 	switch foci.KindOf(err) {
 	case foci.NoQuorum:

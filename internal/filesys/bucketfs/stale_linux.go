@@ -39,8 +39,9 @@ func (fs *fileSystem) newPermit(asked time.Time, key string) *diskcache.Permit {
 	})
 }
 
-// openRecent opens an inode without a request of its own, if an open within Options.MaxStale has found the inode
-// current. Otherwise it returns nil. The file opens the object when a read misses the caches.
+// openRecent opens an inode without a request to the cluster. It does so if another open within the last
+// Options.MaxStale found that the inode was the object's current version. Otherwise it returns nil. The file opens the
+// object when a read misses the caches.
 func (fs *fileSystem) openRecent(ctx context.Context, id uint64, e *entry) *file {
 	last := fs.inodes.lastOpen(id)
 	if last == nil || time.Since(last.asked) >= fs.opts.MaxStale || fs.permit.Check(ctx) != nil {

@@ -67,7 +67,7 @@ func (s *sample) record(event string) Record {
 	return r
 }
 
-// waiting returns the unfinished calls for which due returns true, oldest first.
+// waiting returns the unfinished calls for which the due function returns true, oldest first.
 func (t *Tracker) waiting(due func(c *Call, age time.Duration) bool) (records []Record) {
 	var samples []sample
 	t.mu.Lock()
@@ -131,8 +131,8 @@ func (r *reader) offer(s *sample) {
 	r.dropped.Add(1)
 }
 
-// Trace calls send with the calls whose latency is at least minimum, until ctx ends or send fails. It also reports the
-// calls that are still waiting, at the start and then once per second. The slice may be empty.
+// Trace calls send with the calls whose latency is at least the given minimum, until ctx ends or send fails. It also
+// reports the calls that are still waiting, at the start and then once per second. The slice may be empty.
 func (t *Tracker) Trace(ctx context.Context, minimum time.Duration, send func([]Record) error) error {
 	r := &reader{minimum: minimum, records: make(chan Record, backlog)}
 	t.mu.Lock()

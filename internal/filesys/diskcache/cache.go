@@ -54,7 +54,8 @@ type Options struct {
 
 // Stats holds the counters and gauges of a cache. All but UsedBytes describe only this process.
 type Stats struct {
-	// UsedBytes is the space of all entries when this process last wrote. LimitBytes is Options.Size.
+	// UsedBytes is the disk space that all entries used at the time of this process's last write. LimitBytes is
+	// Options.Size.
 	UsedBytes, LimitBytes int64
 	// Hits and Misses count ranges, and HitBytes counts the content of the hits.
 	Hits, Misses, HitBytes int64
@@ -70,8 +71,8 @@ type disk interface {
 	// prepare creates the directory, and returns its path without symbolic links. An error of the kind foci.Invalid
 	// means that the configuration is wrong.
 	prepare() (path string, err error)
-	// read returns the intact content from start on, up to end at most. The result is nil if there is no such content.
-	// Together with an error, read may return the content before the damage.
+	// read returns the intact content that begins at the start offset and extends no further than the end offset. The
+	// result is nil if there is no such content. Together with an error, read may return the content before the damage.
 	read(key *Key, start, end int) (*buffer.Buffer, error)
 	// write makes room for the data and stores it. Without data, write only enforces the size limit.
 	write(ctx context.Context, key *Key, start int, data []byte) (occupancy, error)
@@ -99,7 +100,7 @@ type Cache struct {
 	room    int64     // room is the last known occupancy.room.
 	queued  int       // queued is the size of the data in writes.
 	overdue int       // overdue counts the abandoned reads that still wait for the disk.
-	strikes int       // strikes counts how often the disk has been slow since its last timely hit.
+	strikes int       // strikes counts how often the disk has been slow since it last served a cache hit within the time limit.
 	resume  time.Time // resume is when reads use the disk again.
 	warned  time.Time
 }
@@ -167,8 +168,9 @@ func (c *Cache) Stats() Stats {
 	return c.stats
 }
 
-// Get returns the content from start on, or nil after a miss. The result ends between the offsets need and end. If it
-// ends before end, the key may still have more content. The caller owns the buffer.
+// Get returns the content that begins at the start offset, or nil after a miss. The result extends at least to the need
+// offset and at most to the end offset. If it stops before the end offset, the key might still have more content. The
+// caller owns the buffer.
 func (c *Cache) Get(key Key, start, need, end int) *buffer.Buffer {
 	var data *buffer.Buffer
 	if isRange(start, end) && c.responsive() {
@@ -310,7 +312,7 @@ func (c *Cache) await(ctx context.Context, result <-chan error) error {
 	}
 }
 
-// reserve counts data as queued until settle is called, and returns the size of the queue.
+// reserve counts data as queued until the settle method is called, and returns the size of the queue.
 func (c *Cache) reserve(size int) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()

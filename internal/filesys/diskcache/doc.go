@@ -12,8 +12,8 @@
 //  3. No failure reaches a reader. [Cache.Get] gives up on a slow disk, and [Cache.Put] never waits.
 //
 // The entries are spread over 256 subdirectories, the shards. The file "usage" has the size of each shard, and its
-// flock serializes the writers of all processes. To make room, a writer lists the next shards, corrects their
-// sizes, and deletes the entries among them that were used least recently.
+// flock serializes the writers of all processes. To make room, a writer lists the next few shards, corrects their
+// recorded sizes, and deletes the least recently used entries of those shards.
 //
 // Every operation opens the directory again and checks its owner, so the directory may be deleted at any time.
 //

@@ -90,7 +90,7 @@ func (l *ledger) list(ctx context.Context, shard byte) (entries []entry, err err
 	return entries, nil
 }
 
-// makeRoom evicts entries until need more bytes fit within the limit and on the disk.
+// makeRoom evicts entries until the requested number of bytes fits within the limit and on the disk.
 func (l *ledger) makeRoom(ctx context.Context, need, limit int64) error {
 	if err := l.evict(ctx, limit-need); err != nil || need == 0 {
 		return err

@@ -39,7 +39,7 @@ func (w *Warming) AddPresent(n int) {
 	w.Space += spaceFor(n)
 }
 
-// AddShare counts n bytes of a shared entry, given the result of warming that entry.
+// AddShare counts n bytes of an entry that several files share, given the result of warming that entry.
 func (w *Warming) AddShare(n int, key Key, entry *Warming) {
 	switch {
 	case entry.Failed > 0:
@@ -88,7 +88,8 @@ func (c *Cache) capacity() int64 {
 // An eviction deletes at least 1/evictionShare of the bytes that it has listed.
 const evictionShare = 20
 
-// Probe reports whether the cache has the content from start to the offset need. If so, it counts the content in w.
+// Probe reports whether the cache has the content from the start offset up to the need offset. If so, it counts the
+// content in w.
 func (c *Cache) Probe(w *Warming, key Key, start, need int) bool {
 	_, end := Align(start, need)
 	data := c.Get(key, start, need, end)

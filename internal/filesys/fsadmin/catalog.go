@@ -39,9 +39,9 @@ func requireCatalog(ctx context.Context, c *client.Client, bucket string) (fsfor
 	return catalog, err
 }
 
-// editSchedule changes the catalog by compare-and-set, and returns the result. It needs no session, because edit must
-// change only the schedule and the attempts. If the outcome of a write is unknown, edit runs again and may find that
-// its change has already been applied.
+// editSchedule changes the catalog by compare-and-set, and returns the result. It needs no session, because the edit
+// function is allowed to change only the schedule and the record of snapshot attempts. If the outcome of a write is
+// unknown, edit runs again and may find that its change has already been applied.
 func editSchedule(ctx context.Context, c *client.Client, bucket string, edit func(*fsformat.Catalog)) (fsformat.Catalog, error) {
 	const maxWrites = 8
 	var failure error
@@ -71,9 +71,11 @@ type ScheduleStatus struct {
 	fsformat.Schedule
 	// Last is the time of the newest scheduled snapshot.
 	Last time.Time `json:"last,omitzero"`
-	// Surplus counts the snapshots that only an earlier schedule kept. They expire with the next scheduled snapshot.
+	// Surplus counts the snapshots that an earlier schedule retained but the current schedule does not. They expire
+	// with the next scheduled snapshot.
 	Surplus int `json:"surplus"`
-	// Error says why the current snapshot is missing, and may hold any bytes. Failing reports that the problem persists.
+	// Error says why the current snapshot is missing, and may contain arbitrary bytes. Failing reports that the problem
+	// persists.
 	Error   string `json:"error,omitempty"`
 	Failing bool   `json:"failing"`
 }

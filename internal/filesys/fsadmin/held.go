@@ -37,8 +37,9 @@ func (g garbage[ID]) add(generation fsformat.Generation, ids ...ID) {
 	}
 }
 
-// heldSpace measures the space that snapshots hold. It applies the rules by which a mount keeps garbage and saved
-// pages, so its cost depends on the changes since the oldest snapshot and not on the number of files.
+// heldSpace measures the space that snapshots hold. It uses the same rules as a mount to decide which garbage and saved
+// pages a snapshot needs. Its cost therefore depends on the changes since the oldest snapshot and not on the number of
+// files.
 type heldSpace struct {
 	session *client.Session
 	bucket  string
@@ -85,7 +86,8 @@ func (h *heldSpace) charge(size int64, below fsformat.Generation, needs func(*fs
 }
 
 // readGarbage reads the journals, the trash and the held lists, in that order, because garbage moves through them in
-// that order. It first lets the mounts flush, so that the result includes a file that the user has just deleted.
+// that order. It first waits for the mounts to flush their journals, so that the result includes a file that the user
+// has just deleted.
 func (h *heldSpace) readGarbage(ctx context.Context) error {
 	wait.For(ctx, flushWait)
 	for _, prefix := range []string{fsformat.JournalPrefix, fsformat.TrashPrefix, fsformat.HeldPrefix} {
@@ -175,7 +177,7 @@ func (h *heldSpace) countPages(ctx context.Context) error {
 	return nil
 }
 
-// readPages calls each for one page at a time. It skips missing and damaged pages.
+// readPages calls the each function for one page at a time. It skips missing and damaged pages.
 func (h *heldSpace) readPages(ctx context.Context, ids iter.Seq[fsformat.PageID], each func(p *fsformat.Page, size int64)) error {
 	eg, ctx := errgroup.WithContext(ctx)
 	eg.SetLimit(parallelPages)
@@ -233,7 +235,8 @@ func (h *heldSpace) countSavedPages(ctx context.Context) error {
 	return nil
 }
 
-// ListSkipping calls each for the objects with a prefix, until each returns false. It may leave out the keys up to skipTo.
+// ListSkipping calls the each function for every object with a prefix, until the function returns false. It may leave
+// out the keys up to skipTo.
 func ListSkipping(ctx context.Context, s *client.Session, bucket, prefix string, each func(client.Item) (skipTo string, more bool)) error {
 	const batch = 1000
 	for after, listed := "", batch; listed == batch; {

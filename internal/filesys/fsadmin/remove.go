@@ -74,7 +74,8 @@ func Remove(ctx context.Context, c *client.Client, bucket string, o RemoveOption
 	return s, nil
 }
 
-// removeSuperblock prevents new mounts. If a mount has started meanwhile, it puts the superblock back.
+// removeSuperblock deletes the superblock to prevent new mounts. If a mount has started meanwhile, removeSuperblock
+// puts the superblock back.
 func removeSuperblock(ctx context.Context, c *client.Client, s *Summary) error {
 	n := foci.Name{Bucket: s.Name, Key: fsformat.SuperKey}
 	if err := requireNoRenewal(ctx, c, s); err != nil {

@@ -144,7 +144,7 @@ func (s Scheduler) findLeftovers(ctx context.Context, bucket string) (found bool
 	if err != nil || catalog.Generation == 1 { // The first snapshot ends generation 1.
 		return false, err
 	}
-	orphaned := map[fsformat.SessionID]bool{} // orphaned holds the owners of temporary snapshots that are not active.
+	orphaned := map[fsformat.SessionID]bool{} // orphaned holds the inactive sessions that own temporary snapshots.
 	for _, taken := range catalog.Snapshots {
 		if taken.Name == "" {
 			orphaned[taken.Owner] = true
@@ -173,8 +173,8 @@ func (s Scheduler) findLeftovers(ctx context.Context, bucket string) (found bool
 	return found, err
 }
 
-// activeSessions calls each for the sessions that have renewed their leases within the TTL. It holds only one small
-// object in memory at a time.
+// activeSessions calls the each function for every session that has renewed its lease within the TTL. It holds only one
+// small object in memory at a time.
 func (s Scheduler) activeSessions(ctx context.Context, bucket string, each func(id fsformat.SessionID, path string)) error {
 	super, err := volume.Superblock(ctx, s.Client, bucket)
 	if err != nil {

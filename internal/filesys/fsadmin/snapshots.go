@@ -17,7 +17,7 @@ const (
 	sessionEndTimeout = 5 * time.Second
 )
 
-// withSession calls f with a writable volume. The list of mounts shows purpose in place of a mount point.
+// withSession calls f with a writable volume. The list of mounts shows the purpose argument in place of a mount point.
 func withSession(ctx context.Context, c *client.Client, bucket, purpose string, f func(*volume.Volume) error) error {
 	opening, cancel := context.WithTimeout(ctx, snapshotPatience)
 	defer cancel()
@@ -64,7 +64,8 @@ type Snapshot struct {
 	Name      string    `json:"name"`
 	Created   time.Time `json:"created"`
 	Scheduled bool      `json:"scheduled"`
-	// Exclusive counts the bytes that only this snapshot holds, and Shared those that other snapshots hold too.
+	// Exclusive counts the bytes that only this snapshot holds, and Shared counts the bytes that it shares with other
+	// snapshots.
 	Exclusive int64 `json:"exclusive_bytes"`
 	Shared    int64 `json:"shared_bytes"`
 }

@@ -59,7 +59,7 @@ type Summary struct {
 	Exports []Export `json:"exports,omitempty"`
 }
 
-// Mount describes a session. The mount chooses Host and Path, so they may hold any bytes.
+// Mount describes a session. The mount chooses Host and Path, so they may contain arbitrary bytes.
 type Mount struct {
 	Session uint32    `json:"session"`
 	Host    string    `json:"host"`
@@ -106,7 +106,7 @@ type Trash struct {
 	Files  int64     `json:"files"`  // removed files, with all their blocks
 	Blocks int64     `json:"blocks"` // blocks that were overwritten or truncated
 	Pages  int64     `json:"pages"`
-	Due    time.Time `json:"due,omitzero"` // Due is when the last of them may be deleted.
+	Due    time.Time `json:"due,omitzero"` // Due is when the last item in the trash may be deleted.
 }
 
 // session returns a session whose reads may repair replicas even if the disks are full.

@@ -28,8 +28,9 @@ func (s Scheduler) EmptyTrash(ctx context.Context) (failures error) {
 	return failures
 }
 
-// hasOrphanedTrash reports whether some trash is due, and no mount exists that would delete it. A silent mount counts as
-// a mount. The mount may just be partitioned, and emptying the trash would end its session and delete its open files.
+// hasOrphanedTrash reports whether some trash is past its grace period and no mount exists to delete it. A mount that
+// has stopped renewing its lease still counts as existing. Such a mount may just be partitioned, and emptying the trash
+// would end its session and delete its open files.
 func (s Scheduler) hasOrphanedTrash(ctx context.Context, bucket string) (due bool, err error) {
 	err = ListSkipping(ctx, session(s.Client), bucket, fsformat.TrashPrefix, func(item client.Item) (skipTo string, more bool) {
 		id, ok := fsformat.ParseTrashKey(item.Key) // The keys are sorted by their due times.
@@ -58,8 +59,8 @@ func (s Scheduler) hasOrphanedTrash(ctx context.Context, bucket string) (due boo
 	return true, nil
 }
 
-// TrashBytes returns the size of one replica of the blocks that no file uses, in each file system. Snapshots may keep those
-// blocks beyond the grace period. After an error, the result lacks some file systems.
+// TrashBytes returns, for each file system, the total size of the blocks that no file uses. The size counts one
+// replica. Snapshots may keep those blocks beyond the grace period. After an error, the result lacks some file systems.
 func TrashBytes(ctx context.Context, c *client.Client) (map[string]int64, error) {
 	const parallel = 8
 	buckets := fileSystems(peer.Of(c).Layout().Layout)

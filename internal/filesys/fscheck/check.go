@@ -94,7 +94,7 @@ type checker struct {
 	trashInodes map[fsformat.Ino]bool
 	trashPages  map[fsformat.PageID]bool
 	trashBlocks []fsformat.BlockID // trashBlocks are listed in the trash, directly or through a page.
-	doomed      []fsformat.BlockID // doomed are the blocks of removed files.
+	doomed      []fsformat.BlockID // doomed holds the blocks of removed files.
 	// heldPages and heldBlocks are the part of the trash that waits for the removal of a snapshot.
 	heldPages  map[fsformat.PageID]bool
 	heldBlocks []fsformat.BlockID

@@ -10,8 +10,8 @@
 //  4. Compare each inode's link count with the entries that name it.
 //  5. Compare the blocks that the extents name with the blocks in the bucket, and find the blocks
 //     of which a large part is unused.
-//  6. Count the objects that are in neither the tree nor the trash. These objects are leaked, unless they are older
-//     than a snapshot.
+//  6. Count the objects that are in neither the tree nor the trash. Such an object counts as leaked unless it is older
+//     than a snapshot, which might still need it.
 //  7. Verify that the pages and blocks of the named snapshots exist.
 //
 // Damage is a state that no sequence of crashes can produce. A leak only wastes space.

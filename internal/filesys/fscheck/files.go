@@ -11,8 +11,8 @@ type file struct {
 	kind    uint32 // kind holds the type bits of the mode.
 }
 
-// blockUse records that a stripe needs length bytes of a block. The field end is the offset in the block after the last
-// needed byte.
+// blockUse records that a stripe uses a part of a block. The field length is the number of bytes used. The field end is
+// the offset in the block after the last needed byte.
 type blockUse struct {
 	block       fsformat.BlockID
 	ino         fsformat.Ino

@@ -123,8 +123,8 @@ func (c *checker) willBeDeleted(id fsformat.BlockID) bool {
 	return listed || doomed
 }
 
-// checkBlock checks the block of the first use, and returns the uses of the later blocks. size is the
-// size of the stored block, or -1 if the block is missing.
+// checkBlock checks the block that the first element of the sorted uses refers to. It returns the remaining uses, which
+// refer to later blocks. size is the size of the stored block, or -1 if the block is missing.
 func (c *checker) checkBlock(uses []blockUse, size int64) []blockUse {
 	first, end, live := uses[0], uses[0].end, 0
 	for previous := first; len(uses) > 0 && uses[0].block == first.block; previous, uses = uses[0], uses[1:] {
@@ -152,8 +152,8 @@ func (c *checker) checkBlock(uses []blockUse, size int64) []blockUse {
 // parallelRemoves is how many leaked objects are removed at a time.
 const parallelRemoves = 64
 
-// reclaim deletes the leaks, rewrites the sparse blocks and empties the trash. The freeze may have ended, because
-// nothing can refer to a leaked object again.
+// reclaim deletes the leaks, rewrites the sparse blocks and empties the trash. It is safe to run after the freeze has
+// ended, because nothing can refer to a leaked object again.
 func (c *checker) reclaim() error {
 	eg, ctx := errgroup.WithContext(c.ctx)
 	eg.SetLimit(parallelRemoves)

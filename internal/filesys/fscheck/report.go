@@ -30,7 +30,7 @@ const (
 // Problem is one instance of damage.
 type Problem struct {
 	Kind Kind `json:"kind"`
-	// Path is a path of the affected file. It starts with "inode N" if the root does not reach the file.
+	// Path is a path of the affected file. It starts with "inode N" if the file is unreachable from the root.
 	Path   string `json:"path,omitempty"`
 	Inode  uint64 `json:"inode,omitempty"`
 	Key    string `json:"key,omitempty"` // Key names the affected object in the bucket.

@@ -9,8 +9,8 @@ import (
 )
 
 // earlierSnapshots returns the snapshots that can contain an object which is not in the checked tree. Such an object
-// never counts as leaked while it is older than one of these snapshots. A lost held list therefore cannot make
-// a reclaim delete the data of a snapshot.
+// never counts as leaked if it is older than one of these snapshots. Even if a held list (the list of garbage that a
+// snapshot still needs) is lost, a reclaim therefore cannot delete the snapshot's data.
 func (c *checker) earlierSnapshots() []fsformat.Snapshot {
 	return c.snap.Catalog.Before(c.snap.Generation)
 }
@@ -36,7 +36,7 @@ type snapshotSet = []fsformat.Generation
 type snapshotChecker struct {
 	*checker
 	blocks map[fsformat.BlockID][]snapshotSet // blocks holds the blocks that only snapshots use.
-	lacks  map[fsformat.Generation]string     // lacks holds the key of one missing object for each incomplete snapshot.
+	lacks  map[fsformat.Generation]string     // lacks is a map with the key of one missing object for each incomplete snapshot.
 }
 
 // checkSnapshots verifies the named snapshots. It skips them if the tree is damaged, because it assumes that the

@@ -16,8 +16,8 @@ type directory struct {
 	parent fsformat.Ino // parent is the parent directory that the inode records.
 
 	reached bool
-	// in and name identify the entry through which the walk reached the directory. in is 0 if a walk
-	// started at the directory.
+	// The fields in and name identify the entry through which the walk reached the directory. The field in is 0 if a
+	// walk started at the directory.
 	in   fsformat.Ino
 	name string
 }
@@ -54,8 +54,8 @@ func (c *checker) walkTree() {
 	}
 }
 
-// topOf returns the highest ancestor of a directory that no walk has reached, or a member of the cycle
-// that the ancestors form.
+// topOf returns the highest ancestor of an unreached directory. If the ancestors form a cycle, it returns a member of
+// that cycle.
 func (c *checker) topOf(ino fsformat.Ino) fsformat.Ino {
 	for seen := map[fsformat.Ino]bool{}; !seen[ino]; ino = c.dirs[ino].parent {
 		seen[ino] = true

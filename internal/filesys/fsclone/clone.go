@@ -170,8 +170,8 @@ func (k *cloner) prepareBucket(ctx context.Context) (err error) {
 	return volume.Mark(ctx, c, k.bucket, why)
 }
 
-// removeLeftovers removes every object but the given blocks, and reports which of those blocks the bucket has. A block
-// never changes, so a block that an earlier call has copied is still valid if the source has changed.
+// removeLeftovers removes every object but the given blocks, and reports which of those blocks the bucket has. Blocks
+// are immutable, so a block that an earlier call copied is still valid even if the source has changed since.
 func (k *cloner) removeLeftovers(ctx context.Context, blocks []fsformat.BlockID) (present []bool, err error) {
 	present = make([]bool, len(blocks))
 	eg, running := errgroup.WithContext(ctx)

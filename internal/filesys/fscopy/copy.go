@@ -32,7 +32,8 @@ type Options struct {
 	Snapshot string
 	// Snapshots also copies the pages of the named snapshots, for [Copy.History].
 	Snapshots bool
-	// Everything implies Snapshots, and also copies the trash and the held lists. In format 1, the trash is always copied.
+	// Everything implies the Snapshots option, and also copies the trash and the held lists. In format 1, the trash is
+	// always copied.
 	Everything bool
 	// Limited protects a node from the bucket's writers. It bounds the memory of the copy, and sets [volume.Options.Limited].
 	Limited bool
