@@ -2,10 +2,10 @@
 //
 // Every group of a bucket counts every record with its full size, so the usage of a bucket is the sum over the backends
 // of one group. A group is exact if all of its owners have responded and none of them is receiving a token range. If no
-// group is exact, the result is extrapolated from the backends of all groups that hold complete token ranges, which
-// works because object IDs are hashes. A range is then covered as soon as any of its owners responds. If some range
-// remains uncovered, the estimate also uses the backends that are still receiving ranges. Their data is incomplete, so
-// the estimate is then too low.
+// group is exact, the result is extrapolated from every backend, in any group, whose token ranges are complete.
+// Extrapolation works because object IDs are hashes, which spread evenly over the ring. A range is then covered as soon
+// as any of its owners responds. If some range remains uncovered, the estimate also uses the backends that are still
+// receiving ranges. Their data is incomplete, so the estimate is then too low.
 //
 // [Measure] uses the same requests to estimate the free space of a bucket's groups, and [TakeInventory] uses
 // them to find a bucket's real size on the disks and the number of failures that it survives.
@@ -36,7 +36,8 @@ type Request struct {
 	// IsDown reports the nodes that are unlikely to respond. [Collect] does not wait for them if it has an estimate. It may be nil.
 	IsDown func(foci.NodeID) bool
 
-	// These fields are set by [CollectPrefixes]. The backends get the prefixes instead of Buckets, which only selects the groups.
+	// These fields are set by [CollectPrefixes]. The requests then name the prefixes, and the Buckets field only
+	// selects which groups are asked.
 	mode     wire.UsageMode
 	prefixes []string
 }

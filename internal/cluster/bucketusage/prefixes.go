@@ -13,8 +13,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// CollectPrefixes returns the buckets of at most [wire.MaxBuckets] prefixes that have quotas. It ignores q.Buckets. It fails with
-// StaleLayout if any backend has a newer layout, and like [Round.Of] if no default group responds.
+// CollectPrefixes returns the buckets of at most [wire.MaxBuckets] prefixes that have quotas. It ignores q.Buckets. It
+// fails with StaleLayout if any backend has a newer layout, and it fails like [Round.Of] if no default group responds.
 func CollectPrefixes(ctx context.Context, q Request, prefixes []string) (map[string]quota.Buckets, error) {
 	q.mode, q.prefixes, q.Buckets = wire.UsageOfMarkers, outermost(prefixes), []string{""}
 	var marked *Round
@@ -92,7 +92,8 @@ func outermost(prefixes []string) (kept []string) {
 	return kept
 }
 
-// hasMarker reports whether an exact group has reported a bucket's marker. Without an exact group, any report counts.
+// hasMarker reports whether an exact group has reported a bucket's marker. If no group is exact, a report of the marker
+// from any group is enough.
 func (r *Round) hasMarker(bucket string) (has bool) {
 	for _, g := range r.groups {
 		if g.exact() {

@@ -47,8 +47,8 @@ type ownerShare struct {
 	share   float64
 }
 
-// TakeInventory asks every backend for its counters, including those of shards. Unlike [Collect], it waits for all backends.
-// It calls hardware while the requests are in flight.
+// TakeInventory asks every backend for its counters, including those of shards. Unlike [Collect], it waits for all
+// backends. It calls the hardware function while the requests are in flight.
 func TakeInventory(ctx context.Context, q Request, hardware func() (layout.Places, map[foci.BackendID][]uint64)) *Inventory {
 	responses := make(chan response, len(q.Layout.Backends))
 	for i := range q.Layout.Backends {

@@ -29,7 +29,7 @@ const (
 // diskReport is the response of one backend.
 type diskReport struct {
 	disk    wire.DiskSpace
-	limited foci.BackendID // limited identifies the disk if the disk has a size limit.
+	limited foci.BackendID // The limited field identifies the disk if it has a size limit.
 	held    float64        // held is the fraction of the ring that the backend holds.
 	share   float64        // share is the fraction of the bucket's content that the backend stores.
 	// garbage is the disk space that compaction will free, and shrinking is the space that conversion will free.
@@ -122,7 +122,7 @@ func askDisk(ctx context.Context, l *layout.Snapshot, b *layout.Backend, bucket 
 		report.share *= codedShare(scheme.Code, reply.Buckets)
 		report.garbage = float64(reply.Garbage)
 	}
-	if scheme.IsCoding() && !scheme.IsRecoding() { // The waiting bytes of a recoding bucket are mostly shards already.
+	if scheme.IsCoding() && !scheme.IsRecoding() { // If a bucket is changing its code, most of the bytes that await conversion are already shards.
 		for i := range reply.Buckets {
 			report.shrinking += float64(max(reply.Buckets[i].Forms.WaitingBytes, 0)) * (1 - 1/float64(scheme.Code.Data))
 		}
@@ -135,7 +135,8 @@ func askDisk(ctx context.Context, l *layout.Snapshot, b *layout.Backend, bucket 
 const assumedCoded = 64 << 20
 
 // codedShare predicts the bytes that a backend stores for each byte of new content in a coded bucket. Small records are
-// full copies, so the result is between 1/k and 1, and follows the bucket's present mix. The counters slice is empty, or has the entry of one bucket.
+// full copies, so the result is between 1/k and 1, and depends on the bucket's present mix of small and large records.
+// The counters slice is empty, or has the entry of one bucket.
 func codedShare(c record.Code, counters []wire.BucketUsage) float64 {
 	content, coded := float64(assumedCoded), float64(assumedCoded)
 	for i := range counters {

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	worthwhile = 1.15 // worthwhile is the factor by which a conversion must increase the space to be advised.
+	worthwhile = 1.15 // A conversion is advised only if it increases the space by the factor worthwhile.
 	noise      = 1.03 // noise is the factor by which two equally good placements can differ.
 	shardCost  = 0.02 // shardCost is the fraction of space that a code must gain to justify each additional shard.
 	maxTrials  = 3    // maxTrials limits how many candidates the planner evaluates in full for one piece of advice.
@@ -74,8 +74,8 @@ func (c *Cluster) Safer() *Advice {
 	return nil
 }
 
-// best returns the candidate with the most usable space, among those that have the wanted tolerance and exceed a
-// minimum of space. It prefers a candidate whose conversion fits on the disks.
+// best returns the candidate with the most usable space, considering only candidates that have the wanted tolerance and
+// more than a given minimum of usable space. It prefers a candidate whose conversion fits on the disks.
 func (c *Cluster) best(now Choice, candidates []Redundancy, want layout.Tolerance, least float64) (best *Advice) {
 	trials, ideals := c.promising(now, candidates, want, least)
 	for _, t := range trials[:min(len(trials), maxTrials)] {

@@ -48,7 +48,7 @@ func (c *Cluster) Try(r Redundancy) (Choice, error) {
 // trial is a change of redundancy for which the planner has yet to run.
 type trial struct {
 	Redundancy
-	now, start       *layout.Model // start has only the placements that remain after the change.
+	now, start       *layout.Model // The start field has only the placements that remain after the change.
 	defaults, target layout.Placement
 }
 
@@ -197,8 +197,9 @@ func fill(now, fallback *layout.Model) *layout.Model {
 	return &m
 }
 
-// lacksInPlace subtracts from free the space for changing one bucket's code, and returns the largest shortage on any disk.
-// Such changes run together, so no bucket can count on the space that another bucket frees.
+// lacksInPlace subtracts the space that one bucket's change of code needs from the free argument, and returns the
+// largest shortage on any disk. Such changes run together, so no bucket can count on the space that another bucket
+// frees.
 func lacksInPlace(m *layout.Model, free []float64, content Content, from, to layout.Placement) (most float64) {
 	before, after := loads(m, from.Groups), loads(m, to.Groups)
 	for d := range free {

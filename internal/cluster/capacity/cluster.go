@@ -12,7 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/core/placement"
 )
 
-// notable is the smallest loss of space that is worth reporting, as a fraction of one disk or of all disks.
+// The constant notable is the smallest loss of space that is worth reporting, as a fraction of one disk or of all
+// disks.
 const notable = 0.05
 
 // Cluster describes an automatic cluster.
@@ -79,7 +80,7 @@ func loads(m *layout.Model, groups []foci.Group) []float64 {
 	return sum
 }
 
-// otherFiles returns the space that other programs take on a disk, if that is notable.
+// otherFiles returns the space that other programs take on a disk, if that space exceeds the threshold notable.
 func (c *Cluster) otherFiles(m *layout.Model, d int) float64 {
 	if d >= len(m.DiskIDs) || m.Disks[d].IsFixed { // The disk is only proposed, or the layout lacks its size.
 		return 0
@@ -131,8 +132,8 @@ func (c *Cluster) stored() (bytes float64) {
 	return bytes * float64(max(1, p.Code.Data)) / float64(len(p.Groups))
 }
 
-// HasRoomToSpread reports whether the stored data fits into the given usable space with enough margin that the planner
-// would accept that space in exchange for a higher tolerance.
+// HasRoomToSpread reports whether the stored data fits into the given usable space with the margin that the planner
+// requires. With that margin, the planner would accept the given space in exchange for a higher tolerance.
 func (c *Cluster) HasRoomToSpread(usable int64) bool {
 	return c.stored() < placement.MaxFull*float64(usable)
 }

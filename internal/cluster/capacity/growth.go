@@ -62,7 +62,7 @@ func machines(m *layout.Model) (all [][]int) {
 	return all
 }
 
-// copies returns the disks of n new machines that equal a present machine.
+// copies returns the disks of n new machines that have the same disks as an existing machine.
 func copies(m *layout.Model, machine []int, beside, n int) (disks []NewDisk) {
 	for i := range n {
 		for _, d := range machine {
@@ -160,7 +160,7 @@ func (c *Cluster) MoreSpace() *Proposal {
 	return best
 }
 
-// MoreReplicas returns the fewest disks with which healing adds the default replicas that are missing, or nil.
+// MoreReplicas returns the fewest new disks that would let healing add the missing default replicas, or nil.
 func (c *Cluster) MoreReplicas() *Proposal {
 	l := c.Layout
 	target := layout.Placement{Groups: slices.Clone(l.TargetOf("").Groups)}

@@ -5,11 +5,11 @@
 //
 // The package has no goroutines, locks or clock. The caller does the following, in order:
 //
-//  1. Call [New] on every keeper, so that the delays survive a change of the leader.
+//  1. Call [New] on every keeper, so that healing's timers keep running when the leader changes.
 //  2. Call [Decider.Step] on every keeper about once a second, and at least once a minute. Pass the time of a monotonic clock.
 //  3. On the leader, propose [Decision.Next] as the successor of exactly the layout that the step has seen. Unless the
 //     action is routine, first record it with [layout.Timeline.Record]. If the proposal fails, do not retry it.
-//  4. On the leader, log each committed action and each new wait, and show them to the operator.
+//  4. On the leader, log each committed action and each new reason for waiting, and show them to the operator.
 package healplan
 
 import (
@@ -132,7 +132,8 @@ func (p *planner) addBackends(nodes map[foci.NodeID]*healing.Node) {
 		if b := p.backends[v.ID]; b != nil {
 			b.Stage, b.Cause, b.Failures = healing.Stage(v.State), healing.Cause(v.Cause), int(v.Failures)
 			b.IsRetired, b.IsCanceled = v.Retired, v.Canceled
-			// A planned disk that recovers keeps the rest of its ranges, because the next round of moves restores its share.
+			// A planned disk that recovers keeps the ranges that have not moved away yet. The next round of moves
+			// restores its full share.
 			b.IsPastSwitch = v.PastSwitch && (v.Disk.IsZero() || !p.now.IsAutomatic())
 		}
 	}

@@ -60,7 +60,8 @@ func (p *planner) planDiskDrain(a *healing.Action) (*layout.Layout, *healing.Obs
 	return p.verified(e.base.EditHealing().MoveSlots(e.model, e.moves, failed))
 }
 
-// advances reports whether the plan moves a slot of a backend, or the backend has no slot left to move.
+// advances reports whether the plan makes progress for a backend: it moves one of the backend's slots, or no slot is
+// left to move.
 func (e *evacuation) advances(id foci.BackendID) bool {
 	return e.isMoving[id] || e.obstacles[id] == nil
 }
@@ -70,8 +71,8 @@ func failureOf(f healing.Failure) layout.Failure {
 }
 
 // evacuate plans moves for the slots of a batch that are not moving yet. For Abandon, it plans moves for the slots that
-// the batch is refilling. The plan preempts less urgent moves, but only if their old owner still serves. Otherwise the
-// move's target may hold the last replica.
+// the batch is refilling. The plan preempts less urgent moves, but only if their old owner still serves. If the old
+// owner does not serve, the target of that move may hold the last replica.
 func (p *planner) evacuate(a *healing.Action, batch []healing.Subject) *evacuation {
 	e := &evacuation{obstacles: make(map[foci.BackendID]*healing.Obstacle), isMoving: make(map[foci.BackendID]bool)}
 	e.isInBatch = make(map[foci.BackendID]bool)
@@ -142,9 +143,9 @@ func (p *planner) restrict(m *layout.Model, targets []foci.BackendID) {
 }
 
 // detach adds a twin disk to the model for each backend of the batch, and assigns the backend's movable slots to the
-// twin. The twin is a copy of the backend's disk that has the backend's ID and is marked as leaving. The planner then
-// moves exactly these slots, and may rebuild a damaged extra backend on its own disk. The result holds the number of
-// each backend's detached tokens.
+// twin. The twin is a copy of the backend's disk that has the backend's ID and is marked as leaving. Because the twin
+// is leaving, the planner moves exactly these slots. It may also rebuild a damaged extra backend on its own disk. The
+// result holds the number of each backend's detached tokens.
 func (p *planner) detach(e *evacuation, isRefill bool) map[foci.BackendID]uint64 {
 	m, twins, tokens := e.model, make(map[foci.BackendID]int), make(map[foci.BackendID]uint64)
 	defer func(subject *healing.Backend) { p.subject = subject }(p.subject)

@@ -25,8 +25,9 @@ type Gap struct {
 // where n is the number of backends.
 const turnBudget = 200
 
-// Forecaster finds the disks that healing could not rebuild. It lets one disk at a time fail in a copy of the observation,
-// and asks the planner for the rebuild. The zero value is ready for use. It is not safe for concurrent use.
+// Forecaster finds the disks that healing could not rebuild. It simulates the failure of one disk at a time in a copy
+// of the observation, and asks the planner for the rebuild. The zero value is ready for use. It is not safe for
+// concurrent use.
 //
 // A plan takes time in proportion to the cluster's size, so a forecast plans only for these disks of each group:
 //
@@ -118,7 +119,7 @@ func (p *planner) hardest(members []*healing.Backend) *healing.Backend {
 
 // findGap returns the gap of the first candidate that has a lasting obstacle, or nil. The former gap may be nil.
 func (p *planner) findGap(candidates []*healing.Backend, former *Gap) *Gap {
-	// Sources are also missing during a reboot in another group, which is no fault of this group.
+	// A reboot in another group also causes a lack of sources, so that obstacle says nothing about this group.
 	lacksSourcesForNow := (former == nil || former.Reason != healing.NoSources) &&
 		slices.ContainsFunc(p.cluster.Backends, func(b *healing.Backend) bool { return isUnsteady(b) || b.Disk.LacksShards })
 	lasts := func(gap *Gap) bool { return gap != nil && (gap.Reason != healing.NoSources || !lacksSourcesForNow) }

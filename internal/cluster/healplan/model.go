@@ -122,8 +122,8 @@ func (p *planner) groupBytes(m *layout.Model, g foci.Group) float64 {
 	return p.sizeOf(g)
 }
 
-// measureGroups estimates the bytes of each group. Groups of the same sets share one estimate, because the serving
-// backends of a single group may have few ranges and much garbage.
+// measureGroups estimates the bytes of each group. Groups that belong to the same placements share one estimate. An
+// estimate from a single group is unreliable, because its serving backends may have few ranges and much garbage.
 func (p *planner) measureGroups(m *layout.Model) {
 	classes := make(map[string][]int)
 	for g, id := range m.GroupIDs {
@@ -143,7 +143,7 @@ func (p *planner) measureGroups(m *layout.Model) {
 			sum, shares = sum+share*p.sizeOf(m.GroupIDs[g]), shares+share
 		}
 		for _, g := range class {
-			m.Groups[g].Bytes = max(sum/shares, 1) // At least one byte, so that a full disk does not get even an empty range.
+			m.Groups[g].Bytes = max(sum/shares, 1) // Count at least one byte, or a full disk could get an empty range.
 		}
 	}
 }

@@ -11,8 +11,8 @@ import (
 
 // These constants say when a refused action is planned again, if neither the layout nor the state of a disk has changed.
 const (
-	// retriesPerDelay is how often an action is planned again within one disk delay, if more free space may remove its
-	// obstacle.
+	// retriesPerDelay is how many times a refused action is planned again within one disk delay. It applies to
+	// obstacles that more free space may remove.
 	retriesPerDelay = 20
 	// longestRefusal is the longest time between two plans. An obstacle that does not depend on free space is cached
 	// for one disk delay, up to this limit.
@@ -78,7 +78,7 @@ func (p *planner) unlessRefused(a *healing.Action, plan func(*healing.Action) (*
 // lifetimeOf returns how long an obstacle stays in the cache.
 func lifetimeOf(o *healing.Obstacle, diskDelay time.Duration) time.Duration {
 	switch o.Reason {
-	case healing.NoTarget, healing.NoSources, healing.NoQuorum, healing.LessTolerance: // These hardly depend on the free space.
+	case healing.NoTarget, healing.NoSources, healing.NoQuorum, healing.LessTolerance: // These obstacles rarely depend on free space.
 		return min(diskDelay, longestRefusal)
 	default:
 		return min(diskDelay/retriesPerDelay, time.Minute)

@@ -22,8 +22,8 @@ type cachedTask struct {
 	healing.Task
 	lost, targets []foci.BackendID
 	until         time.Duration
-	// updates lists the unrecorded facts that the task assumes. Such a fact can vanish without a new layout. An example is
-	// a size that a node reported before the disk got a new limit.
+	// updates lists the unrecorded facts that the task assumes. Such a fact can stop being true while the layout stays
+	// the same. An example is a size that a node reported before the disk got a new limit.
 	updates []healing.Update
 }
 
@@ -73,9 +73,9 @@ func (p *planner) planPlacement(a *healing.Action) (*layout.Layout, *healing.Obs
 // planTask changes the number of replicas, or else starts a round of moves. It assumes that the disks that are not lost will
 // serve again, so that a short outage does not look like work. Healing's state machine waits for those disks.
 func (p *planner) planTask(lost, targets []foci.BackendID) (healing.Task, *layout.Layout) {
-	// Moves would delay a change of groups, because they make backends repeat their work for that change. Moves are still
-	// allowed if a disk is full, because the change may be waiting for room. A change of the code can take days, so the
-	// removal of a disk does not wait for it.
+	// Moves would delay a change of groups, because they make backends repeat their work for that change. Moves are
+	// still allowed if a disk is full, because the change may be waiting for room. A change of the erasure code can
+	// take days, so the removal of a disk does not wait for such a change.
 	if p.isRegrouping() && !p.hasFullDisk() && (p.now.Regroup != nil || !p.isRemovingDisk()) {
 		return healing.Task{Obstacle: changeRuns}, nil
 	}
@@ -128,7 +128,7 @@ func (p *planner) planTask(lost, targets []foci.BackendID) (healing.Task, *layou
 // planBaselines records the space and the tolerances of a final placement, if they are the best so far.
 func (p *planner) planBaselines(m *layout.Model) (healing.Task, *layout.Layout) {
 	next, err := p.now.EditHealing().RecordBaselines(m)
-	if next == nil || err != nil { // A layout that has no room for the baselines must not keep the placement from becoming final.
+	if next == nil || err != nil { // The placement must become final even if the layout is too large to hold the baselines.
 		return healing.Task{}, nil
 	}
 	return healing.Task{Action: &healing.Action{Kind: healing.Baseline, Text: "recording the usable space"}}, next
@@ -173,7 +173,7 @@ func (p *planner) planReplicas(modelOf func(...layout.Placement) (*layout.Model,
 			}
 			return healing.Task{Action: &healing.Action{Kind: healing.Regroup, Text: text}}, next
 		}
-		if !errors.Is(err, placement.ErrTolerance) && !errors.Is(err, layout.ErrCostsSpace) { // These errors mean that the present number suits the hardware.
+		if !errors.Is(err, placement.ErrTolerance) && !errors.Is(err, layout.ErrCostsSpace) { // These errors mean that the present number of replicas suits the hardware.
 			o := diskObstacle(err)
 			if o.Reason == healing.Refused && len(p.refusals.task.lost) > 0 { // The original error names groups, which the operator does not see.
 				o = noQuorum
@@ -254,7 +254,8 @@ func (p *planner) isRegrouping() bool {
 	return p.now.Regroup != nil && slices.ContainsFunc(p.now.Regroup.Involved, p.now.IsPlannedGroup)
 }
 
-// hasFullDisk reports whether a disk is beyond the margin, or is so full that a change of the code pauses.
+// hasFullDisk reports whether a disk has less free space than healing's margin, or is so full that a change of the
+// erasure code pauses.
 func (p *planner) hasFullDisk() bool {
 	isRecoding := len(p.now.RecodingBuckets()) > 0
 	return slices.ContainsFunc(p.cluster.Backends, func(b *healing.Backend) bool {

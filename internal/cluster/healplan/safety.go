@@ -37,12 +37,13 @@ func (p *planner) checked(next *layout.Layout, g foci.Group) (*layout.Layout, *h
 		}
 		switch old := p.now.MoveTo(m.To); {
 		case old != nil && old.Switched == 0 && m.Switched == 0:
-			// A copying move that gains ranges is held instead of refused, so that a missing quorum in its earlier
-			// ranges does not prevent the copying of the new ranges.
+			// This change adds ranges to a move that is still copying. If a quorum is missing, hold back the move's
+			// switch instead of refusing the change. Otherwise a missing quorum in the move's earlier ranges would
+			// prevent the copying of the new ranges.
 			m.Held = m.Healing && (m.Held || !p.keepsQuorum(s, m))
 		case !m.Healing && m.Switched == 0 && !p.HasSpareGroup(g):
-			// This change only retargets an operator's removal. Waiting for a quorum would block the old target's
-			// rebuild forever.
+			// This change only picks a new target for the ranges of a backend that an operator is removing. Waiting for
+			// a quorum would block the old target's rebuild forever.
 		case !p.keepsQuorum(s, m):
 			return nil, &healing.Obstacle{
 				Reason: healing.NoQuorum, Text: "the other groups would have no quorum while the ranges change their owner",
@@ -109,7 +110,7 @@ func (p *planner) allPlacements() []layout.Placement {
 	return p.placements
 }
 
-// need says how many usable owners a move needs among some groups.
+// A need is the number of usable owners that a move requires in a list of groups.
 type need struct {
 	groups   []foci.Group
 	owners   int
@@ -214,9 +215,10 @@ func (p *planner) HasSpareGroup(g foci.Group) bool {
 	})
 }
 
-// keepsQuorum reports whether the other groups can serve the ranges that a move takes from a serving owner (invariant 6).
-// A node in maintenance does not count, because it may stop at any time. If a bucket has no spare group, a planned disk
-// gives up a range while all other owners serve, and the bucket pauses for the merge.
+// keepsQuorum reports whether the other groups can serve the ranges that a move takes from a serving owner (invariant
+// 6). A node in maintenance does not count, because it may stop at any time. If a bucket has no spare group, a planned
+// disk may still give up a range, provided that all other owners serve. The bucket then pauses until the new owner has
+// caught up.
 func (p *planner) keepsQuorum(s *layout.Snapshot, m *layout.Move) bool {
 	if mutant.On(mutant.HealingBreaksQuorum) {
 		return true
@@ -245,9 +247,9 @@ func (p *planner) keepsQuorum(s *layout.Snapshot, m *layout.Move) bool {
 	return true
 }
 
-// checkTolerance returns an obstacle if a bucket would survive fewer failures than in base after the moves of group g (invariant 1).
-// The comparison assumes that all disks work. It is made with and without the copying moves of the other groups, which
-// may finish first or never.
+// checkTolerance returns an obstacle if a bucket would survive fewer failures after the moves of group g than it does
+// in the base layout (invariant 1). The comparison assumes that all disks work. It is made with and without the copying
+// moves of the other groups, which may finish first or never.
 func (p *planner) checkTolerance(base, next *layout.Layout, g foci.Group) *healing.Obstacle {
 	if mutant.On(mutant.HealingLowersTolerance) {
 		return nil

@@ -134,8 +134,8 @@ func (p *planner) diskOf(id foci.BackendID) foci.BackendID {
 	return p.added[id]
 }
 
-// checkSlots returns an obstacle if a move would give a disk two slots of one range and set, or would lower the number of
-// failures that a bucket survives now. The ring gives the owners in the other groups.
+// checkSlots returns an obstacle if a move would put two replicas or shards of the same objects on one disk, or would
+// lower the number of failures that a bucket survives now. The ring gives the owners in the other groups.
 func (p *planner) checkSlots(r *ring.Ring, m *layout.Move, disk foci.BackendID) *healing.Obstacle {
 	if mutant.On(mutant.HealingLowersTolerance) {
 		return nil
@@ -173,9 +173,9 @@ func (p *planner) mayRegain(disk foci.BackendID, g foci.Group, pl layout.Placeme
 	return false
 }
 
-// keepsTolerance reports whether a disk may replace the owner of a range in group g. The range's tolerance may fall to
-// that of the placement's weakest range. The placement argument is an index into allPlacements. Backends that do not
-// serve count as lost.
+// keepsTolerance reports whether a disk may replace the owner of a range in group g. The range's tolerance is allowed
+// to fall as low as the tolerance of the placement's weakest range. The placement argument is an index into
+// allPlacements. Backends that do not serve count as lost.
 func (p *planner) keepsTolerance(placement int, owners []ring.Member, g foci.Group, disk foci.BackendID) bool {
 	pl, mayLower := p.allPlacements()[placement], false
 	live, devices := p.liveHealth(), make(map[foci.BackendID]uint64)

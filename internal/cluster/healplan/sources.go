@@ -11,8 +11,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/remedy"
 )
 
-// noSources returns the obstacle for ranges that the given owners cannot supply to the buckets on some groups. The remedy
-// first lists the ways that lose nothing. Healing never accepts a loss, so the remedy ends with the operator's command for that.
+// noSources returns the obstacle for a move that lacks sources: the given owners cannot supply its ranges for the
+// buckets on the given groups. The remedy first lists the ways that lose nothing. Healing never accepts a loss, so the
+// remedy ends with the command with which an operator accepts the loss.
 func (p *planner) noSources(groups []foci.Group, owners []ring.Member) *healing.Obstacle {
 	var ways []string
 	add := func(b *healing.Backend) {

@@ -15,12 +15,13 @@ import (
 const (
 	// headroom is a safety factor. A move may exceed its estimated size by this factor and still leave the margin free.
 	headroom = 1.05
-	// unlimited is the room of a backend that has space for the whole ring in addition to its running move.
+	// The constant unlimited is the room of a backend that has space for the whole ring in addition to its running
+	// move.
 	unlimited = 2.0
 )
 
-// room returns the fraction of the ring that each target in group g can store within the margin (invariant 4).
-// Targets on the same disk divide its space, after the running moves to the disk's other backends.
+// room returns the fraction of the ring that each target in group g can store within the margin (invariant 4). Targets
+// on the same disk share the space that remains after the running moves to the disk's other backends.
 func (p *planner) room(g foci.Group, targets []foci.BackendID) layout.Room {
 	room := make(layout.Room, len(targets))
 	if len(targets) == 0 {
@@ -47,8 +48,8 @@ func (p *planner) room(g foci.Group, targets []foci.BackendID) layout.Room {
 	return room
 }
 
-// deletionAdvice returns the end of a remedy that says how much data must be deleted before the failed backends of group g
-// fit on the targets. Deleting makes room on the targets, and also leaves less to rebuild.
+// deletionAdvice returns the last part of a remedy. That part says how much data must be deleted before the failed
+// backends of group g fit on the targets. Deleting makes room on the targets, and also leaves less to rebuild.
 //
 // The chunks of a large object are freed only if every owner of its key confirms that they are unused. A deleted object
 // whose key belongs to a failed backend therefore keeps its space on all disks.
@@ -66,8 +67,8 @@ func (p *planner) deletionAdvice(g foci.Group, targets layout.Room) remedy.Step 
 		math.Ceil(100*ofSmall), remedy.Run("foci gc --wait"), 100*failed, conclusion)
 }
 
-// excess returns the fraction of the data that must be deleted before the failed backends of group g fit on the targets,
-// and the fraction of the ring that those backends own.
+// excess returns the fraction of the data that must be deleted before the failed backends of group g fit on the
+// targets. It also returns the fraction of the ring that the failed backends own.
 func (p *planner) excess(g foci.Group, targets layout.Room) (excess, failed float64) {
 	var receiving, spare float64
 	counted := map[uint64]bool{}
@@ -157,7 +158,7 @@ func (p *planner) measureMerging(g foci.Group) (size float64) {
 // backend serves, because a target's data does not match its share of the ring. It also returns the fraction of the
 // ring that it has measured.
 func (p *planner) measure(g foci.Group) (size, measured float64) {
-	var stored, share [2]float64 // The second elements count the targets of moves.
+	var stored, share [2]float64 // Index 1 of each array counts the targets of moves.
 	for owner, fraction := range p.now.Ring.Shares(g) {
 		b := p.backends[owner.Backend]
 		switch {

@@ -58,7 +58,7 @@ func addLossReasons(ctx context.Context, c peer.Owner, all []NodeStatus) {
 		}
 		asked++
 		if peer.Of(c).Ask(ctx, all[i].ID, status.AskEvents+"0", &events) != nil {
-			continue // The report does without this node's events.
+			continue // The report omits this node's events.
 		}
 		last := map[string]*report.Event{} // by peer
 		for j := range events {

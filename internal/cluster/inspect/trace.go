@@ -12,7 +12,7 @@ import (
 )
 
 // Trace returns the steps of an operation that this process and every node have recorded, sorted by time. If a node
-// does not respond, Trace returns the steps of the others and an error that names the node.
+// does not respond, Trace returns the steps of the other processes and an error that names the node.
 func Trace(ctx context.Context, c peer.Owner, id foci.TraceID) ([]report.TraceStep, error) {
 	nodes, err := processes(ctx, c, status.AskTrace+id.String(), peer.Of(c).Trace(id))
 	if err != nil {

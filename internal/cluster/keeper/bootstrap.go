@@ -41,8 +41,8 @@ func (k *Keeper) bootstrap(s *server, current *layout.Snapshot) (waitingFor stri
 	keepers := current.KeeperIDs()
 	queried := slices.Clone(keepers)
 	if !current.StartsLineage() {
-		// A Raft cluster has existed. Its servers may be on former keepers, but never on nodes outside the
-		// layout (see Keeper.check).
+		// A Raft cluster has existed before. Its servers might run on nodes that are no longer keepers, but never on
+		// nodes outside the layout (see Keeper.check).
 		for i := range current.Nodes {
 			if id := current.Nodes[i].ID; !slices.Contains(keepers, id) {
 				queried = append(queried, id)

@@ -163,9 +163,9 @@ func (k *Keeper) check(ctx context.Context, s *server, r *raft.Raft, next *layou
 			return staleError(current.Epoch, have)
 		}
 	}
-	// A Raft server's node may hold the layout log, so it must stay in the layout.
-	// A keeper that has lost its directory queries only the nodes of the layout, and would bootstrap a
-	// second Raft cluster if it missed the log.
+	// A Raft server's node may hold the layout log, so it must stay in the layout. A keeper that has lost its directory
+	// looks for the log only on the nodes of the layout. If it missed the log, it would bootstrap a second Raft
+	// cluster.
 	known := make(map[foci.NodeID]bool, len(next.Nodes))
 	for i := range next.Nodes {
 		known[next.Nodes[i].ID] = true

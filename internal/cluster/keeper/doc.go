@@ -16,8 +16,8 @@
 //
 // # Goroutines
 //
-// Each Keeper has one goroutine (run.go). A running server adds the goroutines
-// of Raft and Pebble, and one that passes committed layouts to Host.Adopt.
+// Each Keeper has one goroutine (run.go). A running server adds the goroutines of Raft and Pebble, and one goroutine
+// that passes committed layouts to Host.Adopt.
 //
 // # Locks
 //

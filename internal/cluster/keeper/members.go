@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// reconcileMembers makes one Raft membership change toward the keepers of the committed
+// reconcileMembers makes one change that brings the Raft membership closer to the list of keepers in the committed
 // layout. Only the leader calls it.
 func (k *Keeper) reconcileMembers(s *server, r *raft.Raft) time.Duration {
 	if term := r.CurrentTerm(); s.caughtUpTerm.Load() != term {
@@ -108,9 +108,9 @@ const (
 	stepResign  = "resign" // transfer leadership, so that the next leader can remove this server
 )
 
-// nextMemberChange returns the next step from the current Raft members toward exactly one
-// voting server per keeper, and the server to which the step applies. views holds the responses of
-// the keepers and the departing members, and committed is the leader's commit index.
+// nextMemberChange returns the next step from the current Raft members toward exactly one voting server per keeper, and
+// the server to which the step applies. The views argument holds the responses of the keepers and the departing
+// members, and the committed argument is the leader's commit index.
 func nextMemberChange(members raft.Configuration, keepers []foci.NodeID, views []view, committed uint64, self foci.NodeID) (string, serverID) {
 	for _, v := range views {
 		if v.err != nil || v.generation.IsZero() || !slices.Contains(keepers, v.node) {

@@ -37,8 +37,9 @@ func (k *Keeper) Propose(ctx context.Context, base foci.Epoch, next *layout.Layo
 	return k.propose(ctx, kindPropose, base, next)
 }
 
-// Insist is like [Keeper.Propose], for a change that has already lost to another change. If the change is outdated again,
-// the keepers reserve the next turn for it, and the caller must repeat it at once.
+// Insist is like [Keeper.Propose], for a change that has already failed once because another change was committed
+// first. If the change is outdated again, the keepers reserve the next turn for it, and the caller must repeat it at
+// once.
 func (k *Keeper) Insist(ctx context.Context, base foci.Epoch, next *layout.Layout) error {
 	return k.propose(ctx, kindInsist, base, next)
 }
@@ -103,7 +104,7 @@ func (k *Keeper) IsCurrent(ctx context.Context, epoch foci.Epoch) bool {
 // send sends a proposal to the leader. A proposal that is resent after a lost
 // response is committed only once.
 func (k *Keeper) send(ctx context.Context, leader foci.NodeID, q []byte, buckets int) (v proposalResult, err error) {
-	const parseTime = 150 * time.Microsecond // parseTime is the timeout per bucket, because the compressed size understates the work.
+	const parseTime = 150 * time.Microsecond // parseTime is added to the timeout for each bucket, because the compressed size understates the work of parsing.
 	ctx, cancel := context.WithTimeout(ctx, 2*k.c.Heartbeat+max(transferTime(len(q)), time.Duration(buckets)*parseTime))
 	defer cancel()
 	b, err := k.callNode(ctx, leader, q)
@@ -113,9 +114,8 @@ func (k *Keeper) send(ctx context.Context, leader foci.NodeID, q []byte, buckets
 	return v, err
 }
 
-// proposalError converts the leader's response into the result of Propose, and adopts the
-// layout that the response shows to be current. sent reports whether an earlier attempt may
-// have reached a leader.
+// proposalError converts the leader's response into the result of Propose, and adopts the layout that the response
+// shows to be current. The sent argument reports whether an earlier attempt may have reached a leader.
 func (k *Keeper) proposalError(v *proposalResult, next *layout.Layout, sent bool) error {
 	if v.outcome == outcomeCommitted {
 		k.c.Host.Adopt(next)

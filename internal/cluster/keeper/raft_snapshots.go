@@ -127,7 +127,7 @@ func (s *sink) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Close implements [io.Closer]. Raft closes a sink again after the state machine has closed it.
+// Close implements [io.Closer]. Raft closes a sink a second time after the state machine has closed it.
 func (s *sink) Close() error {
 	if s.done {
 		return nil

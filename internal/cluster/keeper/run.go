@@ -146,8 +146,8 @@ func (k *Keeper) leadsStrayCluster(s *server, r *raft.Raft, current *layout.Snap
 	})
 }
 
-// discardDamaged treats a damaged directory as a lost one, so that the keeper rejoins as a new server. The new server does
-// not vote until a majority of the others has given it the log.
+// discardDamaged treats a damaged directory as a lost one, so that the keeper rejoins as a new server. The new server
+// does not vote until a majority of the other keepers has given it the log.
 func (k *Keeper) discardDamaged(s *server, cause error) time.Duration {
 	k.c.Log.Error("the keeper's directory is damaged, so the keeper rejoins with a new one; check this disk", "dir", k.dir(), "err", cause)
 	return max(k.removeServer(s), time.Millisecond)

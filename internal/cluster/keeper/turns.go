@@ -8,7 +8,7 @@ import (
 
 // turns lets the leader work on one proposal at a time, because only one proposal can succeed for each epoch.
 //
-// During a move or a conversion, the backends propose a small step as soon as the last one is committed. An
+// During a move or a conversion, the backends propose a small step as soon as the previous step is committed. An
 // administrator's change takes longer to compute, so it would be outdated at every attempt. Such a change can therefore
 // reserve the next turn. A reservation expires, because its node may have stopped.
 type turns struct {

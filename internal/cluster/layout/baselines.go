@@ -23,7 +23,8 @@ const (
 type Baseline struct {
 	// Redundancy is "default" for the default groups, and otherwise a code or a number of replicas.
 	Redundancy string `json:"redundancy"`
-	// Usable is the most space since an operator last removed hardware. It is 0 until the placement is final again.
+	// Usable is the highest usable space since an operator last removed hardware. After such a removal, it is 0 until
+	// the placement is final again.
 	Usable   int64 `json:"usable"`
 	Replicas int   `json:"replicas"` // Replicas is the highest number of groups.
 	// Quorum and Data hold the highest tolerances of zones, machines, nodes and devices.
@@ -77,7 +78,8 @@ func (next draft) forgetSpace() {
 	next.setBaselines(baselines)
 }
 
-// chooseReplicas lets healing reach an operator's number of default replicas on the present disks, whatever space that costs.
+// chooseReplicas lets healing reach the number of default replicas that an operator has chosen, even if that reduces
+// the usable space of the present disks.
 func (next draft) chooseReplicas(n int) {
 	next.forgetSpace()
 	if m := next.baselines().find(defaultBaseline); m != nil {
@@ -85,9 +87,10 @@ func (next draft) chooseReplicas(n int) {
 	}
 }
 
-// AcceptBestTolerance raises the baselines to the best tolerances of the present disks, whatever space those cost. The baselines
-// stay in force, so a disk that joins during the moves cannot take more space away. If changed is not nil, it is modified
-// in place. Disks with the same nonzero value in devices share a file system.
+// AcceptBestTolerance raises the baselines to the best tolerances of the present disks, however much usable space that
+// costs. The baselines stay in force, so a disk that joins during the moves cannot take more space away. If the changed
+// argument is not nil, that layout is modified in place. Disks with the same nonzero value in the devices argument
+// share a file system.
 func (ed GroupEditor) AcceptBestTolerance(changed *Layout, devices map[foci.BackendID]uint64) (*Layout, error) {
 	if len(ed.base.baselines()) == 0 {
 		return changed, nil
@@ -188,8 +191,9 @@ func (l *Layout) baselineFor(name string, p Placement) *placement.Baseline {
 // ErrCostsSpace means that only an operator may choose more replicas.
 var ErrCostsSpace = errors.New("the usable space would shrink by more than a tenth")
 
-// AdmitDefaults applies the baseline of the default groups to a target, which must be in the model. It fails if the baseline
-// forbids so many replicas. With a default code, the default groups hold little data, so they may always grow.
+// AdmitDefaults checks a proposed list of default groups against the baseline of the default groups. The model must
+// include that list. It fails if the baseline forbids so many replicas. With a default code, the default groups hold
+// little data, so they may always grow.
 func (m *Model) AdmitDefaults(l *Layout, target Placement) error {
 	m.Sets[m.SetOf(target)].Baseline = l.baselineFor(defaultBaseline, target)
 	baseline, present := l.baselines().find(defaultBaseline), l.TargetOf("")

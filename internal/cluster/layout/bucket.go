@@ -12,7 +12,7 @@ const MaxCreating = 64
 // other bucket follows the default; see [DefaultBucket].
 //
 // Layouts and entries share the slices and the structs that an entry points to, so an edit must replace them instead of
-// modifying them. Only Creating belongs to one layout.
+// modifying them. Only the Creating field is never shared between layouts.
 type Bucket struct {
 	Groups       []foci.Group  `json:"groups,omitempty"`
 	HistoryLimit *HistoryLimit `json:"retention,omitempty"` // nil: each node applies its own setting

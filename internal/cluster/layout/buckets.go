@@ -165,8 +165,8 @@ func (bs Buckets) ownerOf(bucket string) string {
 	return DefaultBucket
 }
 
-// namedOwner is like [Buckets.ownerOf] without a layout. If it cannot tell the owner, it returns the bucket of the
-// owner's reference records.
+// namedOwner is like [Buckets.ownerOf] without a layout. If the name does not reveal the owning bucket, it returns the
+// name of the bucket that holds that owner's reference records.
 func namedOwner(bucket string) (name string, isKnown bool) {
 	if rights.IsLocks(bucket) {
 		bucket = rights.ReferencesBeside(bucket)

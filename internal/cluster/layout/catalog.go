@@ -111,8 +111,8 @@ func (cat *Catalog) isOnlyGroup(g foci.Group) (string, bool) {
 	return RegroupSubject(name), name != ""
 }
 
-// refuseLastBackend returns the error for removing all backends of a group that is in use. The argument replace
-// says how to give the group another backend.
+// refuseLastBackend returns the error for removing all backends of a group that is in use. The text in the replace
+// argument says how to give the group another backend.
 func (cat *Catalog) refuseLastBackend(g foci.Group, replace string) error {
 	const msg = "the group would lose its last backend while it is used by "
 	where := fmt.Sprintf("group %d", g)

@@ -19,8 +19,8 @@ type Regroup struct {
 	Since foci.Epoch `json:"since"`
 	// Done lists the backends that have done the work of the current stage.
 	Done []foci.BackendID `json:"done,omitempty"`
-	// Down lists failed backends. If it is not empty, a group counts as absent (down) only in the token ranges of these
-	// backends. It is immutable.
+	// Down lists failed backends. If the list is not empty, an absent (down) group is treated as absent only in the
+	// token ranges that these backends own. It is immutable.
 	Down []foci.BackendID `json:"down,omitempty"`
 	// FlippedFixed reports that the request for this change has inverted [Bucket.FixedReplicas], so that a cancellation
 	// must invert that field again.

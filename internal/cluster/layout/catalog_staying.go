@@ -11,7 +11,8 @@ import (
 //
 //  1. The bucket gets the set number of its groups when the change begins, and every backend renumbers its index.
 //  2. The bucket keeps its erasure coding until the change ends. Otherwise it would join the change halfway.
-//  3. A new bucket leaves the running change only through the state Creating, which verifies that the bucket is empty.
+//  3. A new bucket can be exempted from the running change only by passing through the Creating state, which verifies
+//     that the bucket is empty.
 //
 // A bucket with [Bucket.FixedReplicas] also stays on its groups.
 

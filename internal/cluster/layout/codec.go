@@ -153,8 +153,8 @@ func Parse(b []byte) (*Layout, error) {
 	return l, nil
 }
 
-// file mirrors stored with length-limited lists, so that a small malicious input cannot allocate much
-// memory. For example, "{}," takes three bytes but decodes to a Node of about a hundred bytes.
+// file has the same fields as the type stored, but limits the length of its lists, so that a small malicious input
+// cannot allocate much memory. For example, "{}," takes three bytes but decodes to a Node of about a hundred bytes.
 type file struct {
 	Cluster       string      `json:"cluster"`
 	Epoch         foci.Epoch  `json:"epoch"`

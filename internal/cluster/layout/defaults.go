@@ -89,8 +89,8 @@ func (cat *Catalog) DefaultGroupsSeeFollowers() bool {
 	return !cat.HasDefaultBucket() || cat.Regroup == nil && overlaps
 }
 
-// WouldMoveWith is like [Catalog.MovesWith] for a change that may not have begun. It allows for what the start of the
-// change does: if the subject is a follower, that bucket stops following [DefaultBucket], and if the subject is
+// WouldMoveWith is like [Catalog.MovesWith] for a change that may not have begun. It takes into account two effects of
+// starting the change. If the subject is a follower, that bucket stops following [DefaultBucket]. If the subject is
 // DefaultBucket, all buckets with the same placement become followers.
 func (cat *Catalog) WouldMoveWith(bucket, subject string) bool {
 	switch owner := cat.ownerOf(bucket); subject {
@@ -225,7 +225,8 @@ func (next draft) restoreDefault(r *Regroup) {
 }
 
 // advanceDefault makes [Catalog.DefaultErasure] follow a conversion of [DefaultBucket], and deletes that entry once it
-// only repeats the default groups. It runs for every new layout, after [draft.advanceErasure].
+// says nothing more than that the buckets are replicated on the default groups. It runs for every new layout, after
+// [draft.advanceErasure].
 func (next draft) advanceDefault() {
 	shared, isListed := next.Buckets[DefaultBucket]
 	if !isListed {
@@ -275,8 +276,8 @@ func (v *validator) checkPlacementSource(name string, b *Bucket) error {
 }
 
 // ReportedBuckets returns the names of the entries in the order in which a report should choose its examples.
-// [DefaultBucket] comes last, and is left out if the list has a follower with the same risks, which serves as the
-// example instead.
+// [DefaultBucket] comes last. It is left out if the list has a follower with the same risks, because that follower
+// serves as the example.
 func (bs Buckets) ReportedBuckets() []string {
 	names, isHidden := make([]string, 0, len(bs)), !bs.HasDefaultBucket()
 	for name, b := range bs {

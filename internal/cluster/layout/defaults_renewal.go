@@ -11,12 +11,14 @@ import (
 )
 
 // The default is outdated if the placement of the buckets without an entry differs from the placement for new buckets.
-// That happens when the default changes without a conversion, and in the layout of a release that gave every coded
-// bucket an entry. A new bucket then needs its own entry. A renewal ends that state without moving any data:
+// That happens when the default changes without a conversion, and also in a layout from an earlier release, which gave
+// every coded bucket an entry. A new bucket then needs its own entry. A renewal ends that state without moving any
+// data:
 //
 //  1. The caller asks every backend for the names under which it has any record, counter or marker.
 //  2. [BucketEditor.BeginRenewal] gives those buckets [Bucket.Implicit] entries, and pauses all names that still have no entry.
-//  3. The caller repeats step 1 under that layout. No backend accepts a request of an older layout after it has responded.
+//  3. The caller repeats step 1 under that layout. Once a backend has responded, it rejects all requests that are based
+//     on an older layout.
 //  4. [BucketEditor.FinishRenewal] adds the remaining entries, and gives [DefaultBucket] the new placement.
 //
 // The pause uses the same mechanism as the drop of a bucket, so any other edit cancels it. If the entries do not fit,
@@ -52,7 +54,8 @@ func (cat *Catalog) isPausedByRenewal(bucket string) bool {
 	return owner == DefaultBucket || !isListed && !rights.IsReserved(owner)
 }
 
-// BeginRenewal is step 2 of a renewal. The argument used lists the names that the backends have reported, including reserved names.
+// BeginRenewal is step 2 of a renewal. Its argument named used lists the names that the backends have reported,
+// including reserved names.
 func (ed BucketEditor) BeginRenewal(used []string) (*Layout, error) {
 	if !ed.base.MayRenewDefault() {
 		return nil, foci.Errorf(foci.Conflict, "the default redundancy needs no renewal, or the layout is changing")

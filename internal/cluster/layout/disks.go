@@ -21,13 +21,13 @@ const SpareGroup foci.Group = reservedGroups
 type Automatic struct {
 	// Replicas is the number of default groups that the cluster has once there are enough disks.
 	Replicas int `json:"replicas"`
-	// Swept is the last value of [Catalog.Regrouped] for which all backends have confirmed their sweep, or 0.
+	// Swept is the last value of [Catalog.Regrouped] for which all backends have confirmed their sweep, or 0. A sweep
+	// drops the records that a backend does not retain after a change of groups.
 	Swept     foci.Epoch `json:"swept,omitempty"`
 	Baselines Baselines  `json:"marks,omitempty"`
 }
 
-// DiskFields are the fields of a backend that automatic placement adds. Only a main
-// backend has fields other than Disk.
+// DiskFields are the fields of a backend that automatic placement adds. An extra backend sets only the Disk field.
 type DiskFields struct {
 	// Disk is the ID of the disk's main backend. It is zero if an operator has placed the backend.
 	Disk  foci.BackendID `json:"disk,omitzero"`

@@ -92,8 +92,8 @@ func (ed BucketEditor) editObjectLock(names []string, edit func(*record.BucketLo
 //
 // The former limits are in the layout, so that they also hold for records that move to another backend.
 
-// SetHistoryLimit returns a layout in which a bucket has history limit r. If the bucket has no limit yet,
-// inherited must cover all history that its backends may have dropped under the nodes' own settings.
+// SetHistoryLimit returns a layout in which a bucket has history limit r. If the bucket has no limit yet, the inherited
+// argument must cover all history that its backends may have dropped under the nodes' own settings.
 func (ed BucketEditor) SetHistoryLimit(name string, r HistoryLimit, inherited []compaction.HistoryLimit) (*Layout, error) {
 	if err := ed.base.CheckHistoryLimitChange(name); err != nil {
 		return nil, err
@@ -125,8 +125,8 @@ func (ed BucketEditor) SetHistoryLimit(name string, r HistoryLimit, inherited []
 	return next.validated()
 }
 
-// FinishHistoryLimit ends the former history limits of a bucket. Every node of the bucket must have adopted the
-// pending epoch before its clock showed the given time. The inherited argument has the same meaning as in
+// FinishHistoryLimit ends the former history limits of a bucket. Every node of the bucket must have adopted the pending
+// epoch before the given time, as measured by that node's clock. The inherited argument has the same meaning as in
 // [BucketEditor.SetHistoryLimit], and is needed again because a node may have restarted with another setting.
 func (ed BucketEditor) FinishHistoryLimit(name string, ended int64, inherited []compaction.HistoryLimit) (*Layout, error) {
 	next := newDraft(ed.base)

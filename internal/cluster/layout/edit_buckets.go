@@ -19,7 +19,7 @@ type BucketEditor struct {
 	isCoded bool
 	// isFixed reports that [BucketEditor.Create] gives the new bucket a fixed number of replicas.
 	isFixed bool
-	// follows reports that [BucketEditor.Create] leaves the new bucket on the placement of [DefaultBucket].
+	// The follows field reports that [BucketEditor.Create] leaves the new bucket on the placement of [DefaultBucket].
 	follows bool
 	// compression is the state in which [BucketEditor.Create] starts the new bucket.
 	compression Compression
@@ -81,10 +81,9 @@ func (ed BucketEditor) Create(n *NewBucket) (created *Layout, err error) {
 	return next.validated()
 }
 
-// CreateBucket returns a layout in which the creation of a bucket has begun. If
-// groups is empty, the bucket keeps its current groups. If neither groups nor
-// history limit change, and the bucket does not leave a running change of groups, the bucket is
-// created immediately.
+// CreateBucket returns a layout in which the creation of a bucket has begun. If groups is empty, the bucket keeps its
+// current groups. The bucket is created immediately if its groups and its history limit stay the same, and it need not
+// be taken out of a running change of groups.
 //
 // Otherwise the bucket enters the Creating state. Every request with an older
 // epoch becomes stale, for any bucket, so that no owner with this layout stores
@@ -127,7 +126,7 @@ func (ed BucketEditor) CreateBucket(name string, groups []foci.Group, r *History
 	groups = slices.Sorted(slices.Values(groups))
 	b := Bucket{Groups: slices.Clone(have), HistoryLimit: existing.HistoryLimit, PastHistoryLimit: existing.PastHistoryLimit, Since: existing.Since, Erasure: existing.Erasure}
 	b.FixedReplicas = isFixed
-	// A follower may have objects, so it remains one until the creation has found it empty.
+	// A follower may have objects, so it remains a follower until the creation has found it empty.
 	needsCheck := !sameGroups(groups, have) || !sameHistoryLimit(r, existing.HistoryLimit) || leavesChange || ed.export != nil
 	if isFollower {
 		b.FollowsDefault, b.Groups, needsCheck = true, nil, !ed.follows

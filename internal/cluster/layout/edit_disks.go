@@ -77,7 +77,8 @@ func (ms *Members) refuseExtra(id, disk foci.BackendID) error {
 	return refuse(foci.Invalid, ms.name(id), "the backend is only a part of disk "+disk.Short(), "name the disk instead; foci backend ls lists the disks")
 }
 
-// changeDisks applies the limits of a change, and its removals of planned disks. It returns the rest of the change.
+// changeDisks applies two parts of a change: the size limits of disks, and the removals of planned disks. It returns
+// the rest of the change.
 func (mc *memberChange) changeDisks(c *Change) (*Change, error) {
 	for _, id := range slices.Concat(slices.SortedFunc(maps.Keys(c.Weights), compareIDs), c.Redraw) {
 		if f, err := mc.diskFields(id); err == nil && mc.IsAutomatic() && !f.Disk.IsZero() {
@@ -121,8 +122,8 @@ func (mc *memberChange) changeDisks(c *Change) (*Change, error) {
 	return &rest, nil
 }
 
-// AcceptLower sets MayLower for all leaving disks, because only their combined removal lowers a tolerance. The layout
-// must not be in use yet.
+// AcceptLower sets MayLower for all leaving disks, because the tolerance depends on their combined removal and not on
+// any single disk. The layout must not be in use yet.
 func (ms *Members) AcceptLower() {
 	for i := range ms.Backends {
 		ms.Backends[i].MayLower = ms.Backends[i].Leaving
@@ -179,7 +180,7 @@ func (ed MemberEditor) Cancel(id foci.BackendID) (*Layout, error) {
 		}
 	}
 	if node.Leaving {
-		next.pinKeepers() // Without pinning, the node would become a default keeper again, even if it is down.
+		next.pinKeepers() // Unless the layout names the keepers explicitly, the node would become a default keeper again, even if it is down.
 		node.Leaving = false
 	}
 	next.dropUnusedBackends()

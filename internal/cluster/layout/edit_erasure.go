@@ -86,10 +86,11 @@ func (ed ErasureEditor) StartCoding(bucket string, c record.Code, target, absent
 	return next.startRegroup(ed.base, bucket, target, outage{absent, ed.failed})
 }
 
-// StopCoding begins to turn a bucket's erasure coding off. The groups in keep expand their shards to full copies, and
-// the other groups leave afterwards; see [ErasureEditor.BeginLeaving].
+// StopCoding begins to turn a bucket's erasure coding off. The groups in the keep argument expand their shards to full
+// copies, and the other groups leave afterwards; see [ErasureEditor.BeginLeaving].
 //
-// If the bucket is still moving to the groups of its code, keep must list the original groups, and StopCoding cancels that move.
+// If the bucket is still moving to the groups of its code, keep must list the groups from before that move, and
+// StopCoding cancels that move.
 func (ed ErasureEditor) StopCoding(bucket string, keep, absent []foci.Group) (*Layout, error) {
 	if err := ed.checkCodable(bucket); err != nil {
 		return nil, err
@@ -193,7 +194,8 @@ func (ed ErasureEditor) checkCodable(bucket string) error {
 	return ed.base.checkSubject(bucket)
 }
 
-// advanceErasure ends the states that are complete. It runs for every new layout, after [draft.advanceRegroup].
+// advanceErasure moves each bucket out of an erasure-coding state whose work is complete. It runs for every new layout,
+// after [draft.advanceRegroup].
 func (next draft) advanceErasure() {
 	for name, b := range next.Buckets {
 		if b.Erasure == nil {

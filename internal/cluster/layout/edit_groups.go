@@ -119,7 +119,7 @@ func (next draft) startRegroup(base *Layout, bucket string, target []foci.Group,
 	return next.withStage(regroup.Start(from, target, o.absent, next.neighbors, next.recordOutage(o)...))
 }
 
-// cancelBalancing ends the moves that yield to a change of groups.
+// cancelBalancing ends the balancing moves, over which a change of groups takes precedence.
 func (next draft) cancelBalancing() {
 	if slices.ContainsFunc(next.Moves, next.yieldsToRegroup) {
 		next.Moves = slices.DeleteFunc(next.Moves, next.yieldsToRegroup)
@@ -133,7 +133,7 @@ func (next draft) redirect(target []foci.Group, o outage) (*Layout, error) {
 	return next.withStage(next.Regroup.Redirect(target, o.absent, next.neighbors, gaps...))
 }
 
-// withStage enters a new stage, unless err is set.
+// withStage makes the change of groups enter a new stage, unless err is set.
 func (next draft) withStage(c regroup.Change, err error) (*Layout, error) {
 	if err != nil {
 		return nil, err

@@ -144,8 +144,8 @@ func (next draft) beginDraining(b *Backend, f Failure) {
 	v.State, v.Cause, v.Retired = Draining, f.Cause, v.Retired || f.IsRetired
 }
 
-// endDraining cancels healing's copying from a backend, if the backend is draining and either still owns ranges or
-// belongs to a planned disk.
+// endDraining cancels the moves with which healing copies from a draining backend. It does so only if the backend still
+// owns ranges or belongs to a planned disk.
 func (next draft) endDraining(id foci.BackendID) {
 	b, err := next.backend(id)
 	if err != nil || len(b.Points) == 0 && b.Disk.IsZero() || !next.isIn(id, Draining) {

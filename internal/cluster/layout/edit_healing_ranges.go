@@ -28,7 +28,7 @@ type Room map[foci.BackendID]float64
 // the owner until each move switches, and stays a source until each move finishes. Ranges that are already moving keep
 // their targets. The backend must not be the target of a move; see [HealingEditor.Abandon].
 //
-// If preempt is set, Drain first ends the group's retirements and returns that are still copying.
+// If preempt is set, Drain first ends the group's copying moves that retire a disk or that refill a returning disk.
 func (ed HealingEditor) Drain(id foci.BackendID, f Failure, room Room, preempt bool) (*Layout, error) {
 	return ed.edit(func(next draft) error {
 		b, err := next.backend(id)
@@ -97,7 +97,8 @@ func (ed HealingEditor) Abandon(target foci.BackendID, f Failure, room Room) (*L
 	})
 }
 
-// undoSwitch takes the ranges of a switched move, which has left the draft, away from its target.
+// undoSwitch takes the ranges of a switched move away from the move's target. The move has already been removed from
+// the draft.
 //
 // The target has never served the ranges, and each old owner has kept its data. An old owner therefore gets its ranges
 // back without a move, like a replica that was down for a while. A range whose old copy is lost goes to other backends,
@@ -318,7 +319,7 @@ func (next draft) receivers(kind Move, room Room) (portions []portion, isAnyBusy
 		}
 		m, err := next.moveTo(b.ID)
 		switch {
-		case err != nil && len(b.Points) == 0 && kind.Switched == 0: // A preempted return starts again later, with a full share.
+		case err != nil && len(b.Points) == 0 && kind.Switched == 0: // If the move to a returning backend is preempted, it starts again later with the backend's full share.
 			continue
 		case err != nil:
 		case m.Switched != 0 || kind.Switched != 0 || m.Healing != kind.Healing:

@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/core/placement"
 )
 
-// WithoutCopies returns a layout with the same epoch whose copying moves lack the ranges for which drop returns true.
-// The result is only a base for a [Model], and for an edit of healing.
+// WithoutCopies returns a layout with the same epoch. It removes from the copying moves each range for which drop
+// returns true. The result is only a base for a [Model], and for an edit of healing.
 func (l *Layout) WithoutCopies(drop func(*Move, TokenRange) bool) *Layout {
 	rest := *l
 	rest.Moves = l.Moves.clone()
@@ -55,8 +55,9 @@ func (ed HealingEditor) AbandonSlots(target foci.BackendID, f Failure, m *Model,
 	})
 }
 
-// startMoves turns moves of the planner into moves of the layout, which get the fields Switched and Healing from the kind
-// argument. A target's copying move grows. The ranges of switched moves count as lost; see [draft.prepareRefills].
+// startMoves turns moves of the planner into moves of the layout, which get the fields Switched and Healing from the
+// kind argument. If a target already has a copying move, the new ranges are added to that move. The ranges of switched
+// moves count as lost; see [draft.prepareRefills].
 func (next draft) startMoves(m *Model, moves []placement.Move, kind Move) error {
 	byGroup := make(map[foci.Group][]placement.Move)
 	for _, move := range moves {

@@ -46,8 +46,8 @@ func (ed KeyEditor) WithKeys(keys []keyring.DataKey) *Layout {
 }
 
 // WithKeysOf is like [KeyEditor.WithKeys] for the keys of a layout that a recovery of the keepers discards. If both
-// layouts have the same data key, the result keeps the base layout's copy of the key, unless the available master
-// keys can unwrap only the other copy.
+// layouts have the same data key, the result normally keeps the base layout's copy of the key. It takes the discarded
+// layout's copy if that is the only copy that the available master keys can unwrap.
 func (ed KeyEditor) WithKeysOf(other *Layout, available []keyring.Master) *Layout {
 	c := ed.WithKeys(other.DataKeys)
 	for _, d := range other.DataKeys {

@@ -198,9 +198,9 @@ func (mc *memberChange) acceptBlockedMoves() error {
 	return nil
 }
 
-// reassignLost gives the token ranges of a group's lost backends to its other backends. A range that
-// was moving goes to the surviving end of that move, which may already hold the only copy. In a planned group,
-// the other lost ranges are left to [memberChange.fillLostSlots].
+// reassignLost gives the token ranges of a group's lost backends to its other backends. A range that was moving goes to
+// the surviving backend of that move (its source or its target), which may already hold the only copy. In a planned
+// group, the other lost ranges are left to [memberChange.fillLostSlots].
 func (mc *memberChange) reassignLost(g foci.Group) error {
 	lost := mc.leaving
 	if !mc.IsPlannedGroup(g) && !slices.ContainsFunc(mc.Backends, func(b Backend) bool { return b.Group == g && !lost[b.ID] }) {

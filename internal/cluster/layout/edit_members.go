@@ -45,8 +45,9 @@ func (l *Layout) EditMembers() MemberEditor { return MemberEditor{l} }
 // already has moves or would be left without a backend. The random argument supplies new IDs
 // and the positions of redrawn points.
 //
-// Backends of [Layout.UnusedGroups] are an exception: they can always be removed, and leave at once. Copying moves of
-// healing yield to the change, and a vacant backend can be removed or reweighted. A change of planned disks starts no moves.
+// Backends of [Layout.UnusedGroups] are an exception: they can always be removed, and leave at once. The change takes
+// precedence over healing's copying moves, and a vacant backend can be removed or reweighted. A change of planned disks
+// starts no moves.
 func (ed MemberEditor) Change(request *Change, random io.Reader) (*Layout, error) {
 	next := newMemberChange(ed.base)
 	c, err := next.changeDisks(request)
@@ -124,9 +125,9 @@ func (ed MemberEditor) SetAddresses(node foci.NodeID, addrs []route.Address) (*L
 // memberChange is a draft in which the members change.
 type memberChange struct {
 	draft
-	touched map[foci.Group]bool     // touched holds the groups whose token ranges must be divided again.
-	leaving map[foci.BackendID]bool // leaving holds the backends that the change removes.
-	adopted map[foci.Group]bool     // adopted holds the groups in which the moves of healing already carry out the change.
+	touched map[foci.Group]bool     // The touched field holds the groups whose token ranges must be divided again.
+	leaving map[foci.BackendID]bool // The leaving field holds the backends that the change removes.
+	adopted map[foci.Group]bool     // The adopted field holds the groups in which the moves of healing already carry out the change.
 
 	mayShare bool // mayShare lets a disk take over several lost slots of a range.
 }

@@ -136,8 +136,9 @@ func (ed MoveEditor) Claim(id foci.BackendID, generation foci.Birth, acceptLoss 
 	return next.validated()
 }
 
-// ClaimWithoutReturn is like [MoveEditor.Claim] for the case that a wrong copy of the backend's disk has acknowledged
-// writes. The directory that served before that copy lacks those writes, so it cannot return without a refill.
+// ClaimWithoutReturn is like [MoveEditor.Claim] for the case in which a wrong copy of the backend's disk has served and
+// has acknowledged writes. The directory that served before the copy took over lacks those writes, so it cannot return
+// without a refill.
 func (ed MoveEditor) ClaimWithoutReturn(id foci.BackendID, generation foci.Birth, acceptLoss bool) (*Layout, error) {
 	next, err := ed.Claim(id, generation, acceptLoss)
 	if err != nil {
@@ -149,9 +150,10 @@ func (ed MoveEditor) ClaimWithoutReturn(id foci.BackendID, generation foci.Birth
 	return next, nil
 }
 
-// Reinstate gives a backend back to the directory that served before the running refill. The caller must have verified that the
-// directory contains every write that it has acknowledged. The backend has been out of quorum since the refill began, and no
-// tombstone is destroyed in a moving range, so that directory is as good as a disk that was offline.
+// Reinstate gives a backend back to the directory that served before the running refill. The caller must have verified
+// that the directory contains every write that it has acknowledged. The backend has been out of quorum since the refill
+// began, and no tombstone is destroyed in a moving range. That directory is therefore as safe to use as a disk that was
+// offline for a while.
 //
 // The move continues for the ranges that the directory had not taken over yet.
 func (ed MoveEditor) Reinstate(id foci.BackendID, generation foci.Birth) (*Layout, error) {
@@ -215,11 +217,10 @@ func (next draft) spareExtra(id foci.BackendID) {
 	}
 }
 
-// GiveUp stops waiting for an old owner that will never return. The backends that take over the old
-// owner's ranges become their owners immediately and refill from the other groups. Data that these
-// backends had not yet copied and that no other group holds is lost. GiveUp fails if nothing is
-// moving from the backend, and fails with Busy while another group has a switched move in the same
-// ranges.
+// GiveUp stops waiting for an old owner that will never return. The backends that take over the old owner's ranges
+// become their owners immediately and refill from the other groups. Data is lost if these backends have not copied it
+// yet and no other group holds it. GiveUp fails if nothing is moving from the backend, and fails with Busy while
+// another group has a switched move in the same ranges.
 func (ed MoveEditor) GiveUp(id foci.BackendID) (*Layout, error) {
 	next := newDraft(ed.base)
 	if _, err := next.backend(id); err != nil {

@@ -87,9 +87,9 @@ func (l *Layout) pinnedGroups() map[foci.Group]bool {
 	return pinned
 }
 
-// PinnedBuckets returns the names of the buckets that have groups of their own. A bucket is in kept if
-// [MemberEditor.MakeAutomatic] leaves one of its groups manual, and in released if MakeAutomatic hands one of its
-// groups to the planner. A bucket can be in both lists.
+// PinnedBuckets returns the names of the buckets that have groups of their own. A bucket is in the kept list if
+// [MemberEditor.MakeAutomatic] leaves one of its groups manual. It is in the released list if MakeAutomatic hands one
+// of its groups to the planner. A bucket can be in both lists.
 func (l *Layout) PinnedBuckets() (kept, released []string) {
 	pinned := l.pinnedGroups()
 	for _, name := range slices.Sorted(maps.Keys(l.Buckets)) {

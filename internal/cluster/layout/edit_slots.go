@@ -27,7 +27,8 @@ func (next draft) backendFor(disk foci.BackendID, g foci.Group) int {
 		}
 		return main
 	}
-	// The epoch makes the ID new, so the leftover directory of an earlier extra backend can never serve again.
+	// The ID depends on the epoch and so differs from all earlier IDs. As a result, the leftover directory of an
+	// earlier extra backend can never serve again.
 	sum := sha256.Sum256(fmt.Append(nil, next.Lineage, disk, g, next.Epoch))
 	extra := Backend{Node: next.Backends[main].Node, Group: g, Weight: DefaultWeight, DiskFields: DiskFields{Disk: disk}}
 	copy(extra.ID[:], sum[:])

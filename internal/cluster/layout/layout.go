@@ -53,8 +53,8 @@ func (l *Layout) Clone() *Layout {
 	}
 }
 
-// PlannedBy returns the epoch that the requests of an operation on a bucket must carry.
-// Normally this is the layout's epoch, and created is true.
+// PlannedBy returns the epoch that the requests of an operation on a bucket must carry. Normally this is the layout's
+// epoch, and the result named created is true.
 //
 // While the bucket is being created or dropped, PlannedBy returns the epoch from before that change
 // began, and created is false. Replicas reject requests with that epoch as stale, which makes
@@ -115,9 +115,10 @@ func (l *Layout) IsNodeOwned(bucket string) bool {
 	return rights.IsLocks(bucket) || rights.IsReferences(bucket) && l.IsLocked(l.ownerOf(bucket))
 }
 
-// PlacementFor fills in the groups and the code of a new bucket. Both default to those of a removed bucket with the
-// same name if that bucket has a code, and otherwise to [Catalog.DefaultErasure]. The default does not apply if the
-// request names other groups or another number of shards. Empty groups in the result stand for the bucket's current groups.
+// PlacementFor fills in the groups and the code of a new bucket. If a removed bucket with the same name has a code, its
+// groups and its code are the defaults. Otherwise the defaults come from [Catalog.DefaultErasure]. The default does not
+// apply if the request names other groups or another number of shards. Empty groups in the result stand for the
+// bucket's current groups.
 func (l *Layout) PlacementFor(n *NewBucket) Placement {
 	preset, present := l.DefaultErasure, l.configuredGroups(n.Name)
 	if l.IsFollower(n.Name) {

@@ -28,7 +28,7 @@ type Node struct {
 	Leaving bool `json:"leaving,omitempty"`
 	// Place is where the node last ran. Only an automatic cluster records it.
 	Place Place `json:"place,omitzero"`
-	// SparedAt is the last epoch at which a loss of data was accepted for a move that was waiting for one of the node's
+	// SparedAt is the last epoch at which a loss of data was accepted because a move was waiting for one of the node's
 	// extra backends. The node keeps every directory that might belong to that backend.
 	SparedAt foci.Epoch `json:"spared_at,omitempty"`
 }
@@ -41,8 +41,8 @@ type Backend struct {
 	Weight uint32         `json:"weight"`        // the backend's share of the load is proportional to its weight
 	Dir    string         `json:"dir,omitempty"` // an empty directory at this path becomes this backend when the node first starts
 	Points []Point        `json:"points"`
-	// Birth is the disk generation of the directory that holds this backend. Claim,
-	// FinishMove and RecordGeneration set it; zero means the original directory.
+	// Birth is the disk generation of the directory that holds this backend. Claim, FinishMove and RecordGeneration set
+	// it; zero means the backend's first directory.
 	Birth foci.Birth `json:"birth,omitzero"`
 	DiskFields
 }

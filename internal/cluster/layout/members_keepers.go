@@ -56,8 +56,9 @@ func (ms *Members) liveKeepers(isUp func(foci.NodeID) bool) []foci.NodeID {
 	return all[:3]
 }
 
-// AvoidDeadKeepers chooses other keepers if a removal has appointed a node that is down, or has left such a node as the
-// only keeper. The former keepers could not transfer control to such a node. The layout must not be in use yet.
+// AvoidDeadKeepers chooses other keepers if the removal of a node has made a node that is down a keeper, or has left
+// such a node as the only keeper. The former keepers could not transfer control to such a node. The layout must not be
+// in use yet.
 func (ms *Members) AvoidDeadKeepers(former []foci.NodeID, isUp func(foci.NodeID) bool) {
 	keepers := ms.KeeperIDs()
 	blocks := func(id foci.NodeID) bool {

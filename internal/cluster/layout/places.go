@@ -71,8 +71,9 @@ func (ps Places) Crowding(nodes []foci.NodeID) (machines, zones int) {
 	return machines, zones
 }
 
-// SpreadKeepers returns the keepers after the replacement of one keeper, so that fewer keepers share a machine, or else a zone.
-// It returns nil if no replacement helps, or if the place of a keeper is unknown. Only nodes with a place become keepers.
+// SpreadKeepers returns the list of keepers with one keeper replaced. The replacement lowers the number of keepers that
+// share a machine or, failing that, a zone. It returns nil if no replacement helps, or if the place of a keeper is
+// unknown. Only nodes with a place become keepers.
 func (ms *Members) SpreadKeepers(ps Places) (best []foci.NodeID) {
 	keepers := ms.KeeperIDs()
 	if slices.ContainsFunc(keepers, func(n foci.NodeID) bool { return ps[n].Machine == "" }) {

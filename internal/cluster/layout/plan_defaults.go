@@ -9,8 +9,9 @@ import (
 )
 
 const (
-	// maxImpliedReplicas is the largest number of groups that all become default groups unless the plan lists others.
-	// A cluster with more groups needs them for an erasure code, and rarely wants a replica in each.
+	// maxImpliedReplicas applies to a plan that lists no default groups. If the cluster has at most this many groups,
+	// all of them become default groups. A cluster with more groups needs them for an erasure code, and rarely wants a
+	// replica in each.
 	maxImpliedReplicas = 5
 	// usualReplicas is the number of default groups in such a cluster.
 	usualReplicas = 3

@@ -12,9 +12,9 @@ type Latitude uint8
 // The latitudes, from the most permissive to the least permissive.
 const (
 	MayWeaken     Latitude = iota
-	MayUndoOwn             // MayUndoOwn permits weakening if the requester is [Bucket.ProtectedBy].
+	MayUndoOwn             // MayUndoOwn also permits weakening a protection if the requester is the user in [Bucket.ProtectedBy].
 	MayStrengthen          // MayStrengthen permits every change that weakens nothing.
-	MayAdd                 // MayAdd permits enabling versioning and object lock, and adding the first default.
+	MayAdd                 // MayAdd permits enabling versioning and object lock, and setting a default where the bucket has none.
 )
 
 // Requester is the user for whom a gateway changes a bucket. The zero value is an administrator.

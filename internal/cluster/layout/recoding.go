@@ -79,16 +79,17 @@ func (bs Buckets) RecodingBuckets() (names []string) {
 	return names
 }
 
-// HasTurn reports whether the backends of group g should recode a bucket now. Any backend converts a record on all replicas,
-// so one group goes first, and the other groups then look for the records that the first group lacks.
+// HasTurn reports whether the backends of group g should recode a bucket now. A backend that converts a record does so
+// on all replicas, so one group can do most of the work. That group goes first, and the other groups then look for the
+// records that it lacks.
 func (l *Layout) HasTurn(bucket string, g foci.Group) bool {
 	e := l.ErasureOf(bucket)
 	inner, _ := e.Nested()
 	return g == inner[0] || l.coversGroup(e.Done, inner[0])
 }
 
-// groupsForRecoding chooses the groups of a coded bucket under a code with n shards. It only adds groups, or only removes groups.
-// The result is empty if the rules of a manual cluster apply.
+// groupsForRecoding chooses the groups of a coded bucket under a code with n shards. It either adds groups or removes
+// groups, but never does both. The result is empty if the rules of a manual cluster apply.
 func (l *Layout) groupsForRecoding(bucket string, n int) ([]foci.Group, error) {
 	s := l.SchemeOf(bucket)
 	switch {

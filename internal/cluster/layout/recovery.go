@@ -9,7 +9,8 @@ const MaxRecoveryCopies = 4
 // a record, because an administrator can write any record, and could thus bring back a replaced key. The value is
 // immutable.
 type Recovery struct {
-	// Recipient is the public half of the key. A node trusts it only after it has opened one of the copies.
+	// Recipient is the public half of the key. A node trusts it only after it has decrypted one of the entries in
+	// Copies.
 	Recipient string `json:"recipient"`
 	// Confirmed reports that the owner has proved possession of the key.
 	Confirmed bool `json:"confirmed,omitempty"`

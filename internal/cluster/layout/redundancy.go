@@ -28,8 +28,8 @@ func (l *Layout) IsPinned(bucket string) bool {
 	return !l.IsAutomatic() || slices.ContainsFunc(own, func(g foci.Group) bool { return !l.IsPlannedGroup(g) })
 }
 
-// GroupsFor chooses the groups for n replicas or shards in an automatic cluster. The argument from lists the groups that
-// hold the data now, and is empty for a new bucket.
+// GroupsFor chooses the groups for n replicas or shards in an automatic cluster. The "from" argument lists the groups
+// that hold the data now, and is empty for a new bucket.
 //
 // It prefers the default groups, and then the groups of other buckets, because each further group costs backends. A single
 // replica gets a group that no redundant bucket uses, because such a group cannot be rebuilt.
@@ -85,7 +85,8 @@ func (l *Layout) reusableGroups() (redundant, solitary []foci.Group) {
 
 func (l *Layout) mayGainSlots(disk *Backend) bool { return !disk.Leaving && !l.isIn(disk.ID, Draining) }
 
-// countDisks counts the planned disks for which counts returns true. Each manual default group counts as one more disk.
+// countDisks counts the planned disks for which the counts function returns true. Each manual default group counts as
+// one more disk.
 func (l *Layout) countDisks(counts func(*Backend) bool) int {
 	n := len(slices.DeleteFunc(slices.Clone(l.TargetOf("").Groups), l.IsPlannedGroup))
 	for i := range l.Backends {
@@ -123,8 +124,9 @@ func (l *Layout) NextDefaultGroups() []foci.Group {
 	return target
 }
 
-// WithGroups returns a layout in which all groups of a model have token ranges. The result has the epoch of l, and is the
-// base for the edit that uses the groups. Healing therefore never sees them unused.
+// WithGroups returns a layout in which all groups of a model have token ranges. The result has the epoch of l, and is
+// the base for the edit that uses the groups. The new groups and their first use are therefore committed together, and
+// healing never sees the groups unused.
 //
 // A moving range occupies both its old and its new disk. If such ranges are the only reason for
 // having too few disks, the error wraps [ErrChanging].

@@ -110,8 +110,8 @@ func (cat *Catalog) groupsToKeep(bucket string, n int) []foci.Group {
 }
 
 // RecordReplicas records a requested number of replicas, which for a bucket may be [DefaultReplicas]. If the request
-// starts a change of groups, pass that layout as changed, and RecordReplicas modifies it in place. The result is nil if
-// changed is nil and the number is already recorded.
+// starts a change of groups, pass the resulting layout as the changed argument, and RecordReplicas modifies it in
+// place. The result is nil if changed is nil and the number is already recorded.
 func (ed GroupEditor) RecordReplicas(changed *Layout, bucket string, n int) (*Layout, error) {
 	l := cmp.Or(changed, ed.base)
 	if bucket == "" && l.Automatic.Replicas == n && changed == nil || bucket != "" && l.Buckets[bucket].FixedReplicas == (n > 0) {

@@ -125,7 +125,8 @@ func (l *Layout) checkSharedDisks(next *Layout) error {
 	}
 	added, fix := next.collisions(), "use --replicas or --erasure without --groups, so that Foci chooses the disks"
 	if r := l.Regroup; r != nil && len(r.Target) == 1 && next.Regroup != nil && !sameGroups(r.Target, next.Regroup.Target) {
-		// A canceled change to a single replica retraces its steps, so the collisions of those steps stay allowed.
+		// If a change to a single replica is canceled, it goes back through its earlier steps. The disk sharing that
+		// those steps allowed must therefore stay allowed.
 		maps.DeleteFunc(added, func(pair groupPair, _ []foci.BackendID) bool {
 			return slices.Contains(pair[:], r.Target[0]) && !isSubset(pair[:], r.From)
 		})
@@ -140,8 +141,8 @@ func (l *Layout) checkSharedDisks(next *Layout) error {
 	return l.refuseCollisions(added, fix)
 }
 
-// refuseCollisions fails if the next layout adds collisions. It ignores the collisions that l already has, so that the
-// planner can repair them.
+// refuseCollisions fails if the next layout adds collisions, in which two groups of a bucket have the same token range
+// on one disk. It ignores the collisions that l already has, so that the planner can repair them.
 func (l *Layout) refuseCollisions(added map[groupPair][]foci.BackendID, fix string) error {
 	if len(added) == 0 {
 		return nil

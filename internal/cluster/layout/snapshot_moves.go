@@ -248,8 +248,8 @@ func (s *Snapshot) HasEnoughSources(m *Move, usable func(foci.BackendID, []ring.
 // each fragment has one fixed set of sources to copy from. The sources are the old owner in
 // the move's group, unless its copy is lost, and the current owners in the other groups.
 //
-// If an administrator has accepted data loss for the move (Move.Accepted), a backend is not a source
-// for the ranges that it is itself refilling with accepted loss.
+// One exception applies if an administrator has accepted data loss for the move (Move.Accepted). A backend that is
+// itself refilling ranges with an accepted loss is then not a source for those ranges.
 func (s *Snapshot) Fragments(m *Move) []ring.Fragment {
 	held := make([]ring.Held, len(m.TokenRanges))
 	for i, a := range m.TokenRanges {

@@ -78,8 +78,8 @@ func (sw *Switches) switchesWholeRing(e foci.Epoch) bool {
 }
 
 // switchSettings is [draft.switchWholeRing] for an edit that changes no owner. It sets OnlySettings. Without that flag,
-// a change feed that missed the layout would wait for groups in which all backends respond, and an automatic cluster
-// has no such group while a machine is down.
+// a change feed that missed the layout would have to assume that owners had changed, and would wait for groups in which
+// all backends respond. An automatic cluster has no such group while a machine is down.
 func (next draft) switchSettings() {
 	movesOwners := slices.ContainsFunc(next.Recent, func(s Switch) bool { return s.Epoch == next.Epoch && !s.OnlySettings })
 	next.switchWholeRing()
@@ -88,8 +88,8 @@ func (next draft) switchSettings() {
 	}
 }
 
-// OwnersSwitched describes the ownership changes after epoch e. The result once reports that some token may have
-// changed its owner, and twice reports that the same token may have done so more than once.
+// OwnersSwitched describes the ownership changes after epoch e. The first result reports that some token may have
+// changed its owner. The second result reports that the same token may have changed its owner more than once.
 func (sw *Switches) OwnersSwitched(e foci.Epoch) (once, twice bool) {
 	if e < sw.Since {
 		return true, true

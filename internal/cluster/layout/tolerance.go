@@ -207,9 +207,9 @@ func (h Health) domainsOf(owners *ring.Ring, groups []foci.Group) map[foci.Backe
 	return all
 }
 
-// spare returns how many failure domains can fail in the worst case. The result forQuorum leaves at least quorum
-// replicas, and forData leaves at least data replicas. The places argument lists the domain (node, disk, machine or
-// zone) of each replica.
+// spare returns how many failure domains can fail in the worst case. After forQuorum failures, at least as many
+// replicas remain as the quorum argument asks for. The result forData is the same for the data argument. The places
+// argument lists the domain (node, disk, machine or zone) of each replica.
 func spare(places []int, quorum, data int) (forQuorum, forData int) {
 	replicas := append(make([]int, 0, foci.MaxGroups), make([]int, len(places))...)
 	for _, p := range places {

@@ -37,9 +37,8 @@
 //  1. layouts.adopting is held while a layout is persisted and published. The
 //     locks of oprunner and pathfinder come after it.
 //  2. watchers.mu guards the pending watches of transport clients.
-//  3. view.mu guards the state of other members. The only lock taken under it
-//     is the certificate lock, to sign this node's route. Package pathfinder
-//     may hold its lock when it asks for tables, so this package never calls
+//  3. view.mu guards the state of other members. The only lock taken under it is the certificate lock, to sign this
+//     node's route. Package pathfinder may hold its lock when it asks for route tables, so this package never calls
 //     [Links] or [Paths] under view.mu.
 //  4. layouts.mu, exchanger.mu and quota.mu are leaf locks.
 package membership

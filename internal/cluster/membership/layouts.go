@@ -23,7 +23,7 @@ const (
 	claimEvery = 5 * time.Second
 )
 
-// searchBackoff spaces the rounds of a layout search.
+// searchBackoff sets the delay between the rounds of a layout search.
 var searchBackoff = backoff.Policy{First: 100 * time.Millisecond, Max: 10 * time.Second}
 
 // layouts keeps the layout in Config.Layout up to date.
@@ -37,12 +37,11 @@ type layouts struct {
 	fetching chan struct{} // capacity 1; acts as a lock while a peer's layout is fetched
 	needed   chan struct{} // capacity 1; signals a new waiter
 
-	// fetchTimeout is the timeout of the next fetch, and is guarded by fetching. It adapts, because the
-	// layout of a large cluster has several megabytes, and many peers may fetch it from one node at once.
+	// fetchTimeout is the timeout of the next fetch, and is guarded by the fetching lock. The timeout adapts, because
+	// the layout of a large cluster has several megabytes, and many peers may fetch it from one node at once.
 	fetchTimeout time.Duration
 
-	// adopting serializes adoption, so that an older layout is never persisted
-	// after a newer one.
+	// The adopting lock serializes adoption, so that an older layout is never persisted after a newer one.
 	adopting lockorder.WaitMutex[lockorder.Adoption]
 
 	mu lockorder.Mutex[lockorder.Leaf]
@@ -142,8 +141,8 @@ func (l *layouts) fetch(from *mesh.Link, epoch foci.Epoch, sum uint64) error {
 	return l.Adopt(parsed)
 }
 
-// download requests a peer's encoded layout. If the request times out, the next request gets twice the
-// timeout. The caller holds fetching.
+// download requests a peer's encoded layout. If the request times out, the next request gets twice the timeout. The
+// caller holds the fetching lock.
 func (l *layouts) download(from *mesh.Link) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(l.ctx, l.fetchTimeout)
 	defer cancel()
