@@ -37,8 +37,8 @@ func Check(a *Requester, m codec.Message) error {
 	return a.unnamed("the request does not include the object name, which is needed to check access rights")
 }
 
-// MayRead reports whether the requester may read a request's object. [Check] may have allowed the
-// request based on a lesser right than read.
+// MayRead reports whether the requester may read a request's object. Passing [Check] does not prove that, because some
+// requests need a weaker right than read.
 func MayRead(a *Requester, s *wire.Scope, id foci.ID) bool {
 	if a.Rights.Everything() {
 		return true

@@ -12,7 +12,7 @@
 // The machine keeps these invariants:
 //
 //  1. A message leaves the outbox only when it is delivered, or when a later message reports it as dropped.
-//  2. A finding ends only after checks that could have seen it.
+//  2. A finding ends only after checks that were able to detect the problem have not found it.
 //  3. Steps 1 and 3 may fail for any length of time, on several nodes at once. The later merge then repeats some
 //     messages, and loses none.
 //
@@ -66,7 +66,7 @@ type Action struct {
 // Machine turns checks into messages. The zero value has reported nothing.
 type Machine struct {
 	State State
-	// Base is the shared state on which State is based.
+	// Base is the shared state that the machine has last seen. State is Base plus this machine's changes.
 	Base State
 
 	trends map[string]*trend // trends has an entry for each key that was seen or open recently.
@@ -186,8 +186,8 @@ func (m *Machine) Merge(shared State) {
 	m.State, m.Base = merged, shared
 }
 
-// merge applies the changes in own to the shared items. It drops the items that were removed from own, and appends the
-// items that were added to own.
+// merge applies this machine's changes, which are in the own argument, to the shared items. It drops the items that
+// were removed from own, and appends the items that were added to own.
 func merge[T any](base, own, shared []T, identity func(T) string) (merged []T) {
 	setOf := func(items []T) map[string]bool {
 		set := make(map[string]bool, len(items))

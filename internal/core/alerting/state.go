@@ -47,7 +47,7 @@ const (
 	Appeared EventType = "appeared"
 	Ended    EventType = "ended"
 	Healing  EventType = "healing" // Why describes the action.
-	Dropped  EventType = "dropped" // Count events did not fit in the outbox.
+	Dropped  EventType = "dropped" // The outbox overflowed, and the Count field says how many events were dropped.
 	Test     EventType = "test"
 )
 

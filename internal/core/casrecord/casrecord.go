@@ -89,15 +89,15 @@ func (o *Operation) Read(now time.Duration, n foci.Name, next func(now time.Dura
 	})
 }
 
-// Write replaces a record, provided that it is still in the state s. If the record has changed or the
-// outcome is unknown, Write continues with its again argument instead of its next argument.
+// Write replaces a record, provided that the record is still in the state s. If the record has changed or the outcome
+// is unknown, Write calls the continuation named "again" instead of the one named "next".
 func (o *Operation) Write(now time.Duration, s Stored, meta, payload []byte, next, again Step) quorum.Out {
 	rec := record.Record{Entry: record.Entry{Op: record.OpPut, Size: uint64(len(payload))}, Meta: meta, Payload: payload}
 	rec.Seal()
 	return o.propose(now, s.Name, paxos.Change{Record: rec, If: paxos.Condition{Absent: s.Missing(), Version: s.Base}}, next, again)
 }
 
-// Remove replaces a record with a tombstone whose version is higher than the parameter above. It continues like
+// Remove replaces a record with a tombstone whose version is higher than the parameter named "above". It continues like
 // [Operation.Write].
 func (o *Operation) Remove(now time.Duration, s Stored, above foci.Version, next, again Step) quorum.Out {
 	rec := record.Record{Entry: record.Entry{Op: record.OpRemove}}

@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// The errors by which a replica refuses a manifest record. After TooLarge, the client copies the content instead.
+// A replica refuses a manifest record with one of these errors. After TooLarge, the client copies the content instead.
 var (
 	ErrDead error = &foci.Error{
 		Kind: foci.Gone, Msg: "the content's chunks were freed, because its upload was aborted or its source was deleted", Fix: "upload the object again",
@@ -36,7 +36,8 @@ type Admission struct {
 	// Unproven reports that the upload is so old that its chunks may have been freed without a reference record. The
 	// upload then counts as being behind the fence.
 	Unproven bool
-	// Used reports that the object's content or one of its versions references the upload, so that no further proof is needed.
+	// Used reports that the object's content or one of its versions already references the upload. No further proof
+	// that the chunks exist is then needed.
 	Used bool
 }
 
@@ -50,16 +51,17 @@ func (a *Admission) isBehindFence(s *casrecord.Stored) bool {
 type admission struct {
 	*Machine[bool]
 	Admission
-	asked, referenced bool  // referenced is the origin's response, once asked is set.
+	asked, referenced bool  // referenced is the origin's response. It is valid once the asked field is set.
 	askErr            error // askErr is the reason why the origin has not responded.
 }
 
 // NewAdmit returns a machine that makes sure that an object has an active claim on an upload. It writes nothing if the
-// claim exists, or if the reference record is missing and the manifest record is not shared. It takes these steps:
+// claim exists. It also writes nothing for an unshared manifest record whose upload has no reference record. It takes
+// these steps:
 //
 //  1. Read the reference record. Succeed if that record has never existed and the manifest record is not shared.
-//  2. If the upload is behind the fence, ask whether the origin references the upload, unless a manifest record has
-//     already made a claim.
+//  2. If the upload is behind the fence, ask whether the origin references the upload. Skip this step if a manifest
+//     record has already made a claim.
 //  3. Make the claim.
 //  4. Check that the first chunk has content. A dead reference record may have been removed since step 2, in which case
 //     step 3 has created a new record for freed chunks.
@@ -82,7 +84,7 @@ func (m *admission) decide(now time.Duration, s *snapshot) quorum.Out {
 		return m.Fail(m.askErr)
 	case needsProof:
 		return m.finish(false)
-	case isImplied && s.stored.Seen.Less(m.Chunks): // A removal leaves a tombstone or a watermark above the chunks.
+	case isImplied && s.stored.Seen.Less(m.Chunks): // Removing a reference record leaves a tombstone or a watermark that is newer than the chunks.
 		return m.finish(true)
 	case isImplied:
 		return m.checkFirstChunk(now)

@@ -38,7 +38,7 @@ func (o *operation) ask(now time.Duration, object foci.ID, next func(time.Durati
 	})
 }
 
-// unreferenced checks that no replica references the upload, and ensures that no repair can bring a reference back.
+// unreferenced checks that no replica references the upload. It also ensures that no repair can bring a reference back.
 func (o *operation) unreferenced(now time.Duration, object foci.ID, next func(time.Duration, bool) quorum.Out) quorum.Out {
 	return o.ask(now, object, func(now time.Duration, p *poll) quorum.Out {
 		if p.referenced || !p.basesDiffer || mutant.On(mutant.BasesUncompared) {

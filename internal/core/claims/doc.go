@@ -7,7 +7,8 @@
 // a collector checks whether it can be removed.
 //
 // [NewRemove] removes a dead record once the upload is too old to be completed. The upload is then *behind the fence*:
-// a missing record proves nothing, and a manifest record needs a proof that the chunks exist. ADR 0172 explains the proofs.
+// a missing record proves nothing, and a manifest record is accepted only with a proof that the chunks still exist. ADR
+// 0172 explains the proofs.
 //
 // To store a manifest record for which [NeedsAdmission] is true, a replica does the following, in order:
 //
@@ -26,12 +27,13 @@
 //
 // Invariants:
 //
-//  1. A claim is removed only if it was closing, without interruption, from before the first
-//     replica was asked until the removal.
+//  1. A claim is removed only if it has stayed closing the whole time. That time starts before the first replica is
+//     asked for references, and ends with the removal.
 //  2. An admission that begins after a claim was closed makes the claim active again. An admission
 //     that began earlier is in flight or has stored its manifest record. Both cases block the removal.
-//  3. A claim is removed only after every replica has the newest base that any replica reported.
-//     A repair, which needs no admission, can then only add a released manifest record to the history.
+//  3. A claim is removed only after every replica has the newest base that any replica reported. A repair needs no
+//     admission, so it may still copy a manifest record whose claim was released. That record is then older than the
+//     base, and becomes only history.
 //  4. A dead record is removed only after every replica has freed the first chunk, and only by a
 //     tombstone that puts the upload behind the fence.
 //

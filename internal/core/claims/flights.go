@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// NeedsAdmission reports whether a replica must consult the reference records before it stores a
-// record. A repair copies a manifest record that another replica has admitted. A restore marks its repairs as
+// NeedsAdmission reports whether a replica must consult the reference records before it stores a record. A repair needs
+// no such check, because it copies a manifest record that another replica has admitted. A restore marks its repairs as
 // shared, because a backup has no reference records.
 func NeedsAdmission(s *wire.Store) bool {
 	return s.Record.Manifest && (!s.Repair || s.Shared) && !mutant.On(mutant.HeadUnadmitted)

@@ -41,8 +41,8 @@ type Claim struct {
 	// Object is the object's ID. The zero ID stands for the upload's origin, because a replica does not know the
 	// origin's ID when it admits a copy.
 	Object foci.ID
-	// Closing is zero while the claim is active. A collector sets it to a random number before it asks
-	// the object's replicas.
+	// Closing is zero while the claim is active. A collector sets it to a random number before it asks the object's
+	// replicas whether they reference the upload.
 	Closing uint64
 	// HeldSince, if not zero, is the time in Unix nanoseconds at which an unfinished multipart
 	// upload included these chunks. Object is then the upload's [Holder].
@@ -55,8 +55,8 @@ type Record struct{ Claims []Claim }
 // implied returns the record that a missing record stands for.
 func implied() Record { return Record{Claims: []Claim{{}}} }
 
-// hasOnlyOrigin reports whether the record has only the implied claim. A collector writes such a record
-// when it closes that claim, so the record does not prove that the chunks are complete.
+// hasOnlyOrigin reports whether the record has only the implied claim. A collector writes such a record when it marks
+// that claim as closing, so the record does not prove that the chunks are complete.
 func (r *Record) hasOnlyOrigin() bool { return len(r.Claims) == 1 && r.Claims[0].Object == foci.ID{} }
 
 // Holder returns the ID under which a multipart upload to n holds the chunks of its copied parts. No object has this

@@ -31,8 +31,8 @@ const (
 	Dead
 )
 
-// NewRelease returns a machine that removes an object's claim on an upload, unless a replica keeps
-// a record of the object that references the upload. It takes these steps:
+// NewRelease returns a machine that removes an object's claim on an upload. The claim stays if any replica still has a
+// record of the object that references the upload. It takes these steps:
 //
 //  1. Mark the claim as closing, with a random number.
 //  2. Ask the object's replicas in all groups.

@@ -20,8 +20,8 @@ type Subject struct {
 	Hash record.Hash
 	// Down lists the groups that probably cannot respond. [Census] skips them, and a read asks them last.
 	Down []foci.Group
-	// Former is the backend to ask in a group whose new owner is still merging the token range: the range's former
-	// owner. It is zero if there is none.
+	// Former is the former owner of the token range, in a group whose new owner is still merging that range. Requests
+	// to that group go to the former owner. Former is zero if there is no such group.
 	Former wire.Target
 }
 
@@ -101,7 +101,7 @@ func (m *Census) Woken(_ time.Duration, expired bool) {
 		return
 	}
 	var again []foci.Group
-	if !expired { // A retry after the deadline would end without reports, which proves nothing.
+	if !expired { // A retry after the deadline would get no reports, and an empty census proves nothing.
 		for _, r := range m.census.Reports {
 			again = append(again, r.Group)
 		}

@@ -25,8 +25,8 @@ func (r *Read) direct() *source {
 	return nil
 }
 
-// codeInUse returns the code of the shards that have arrived, or else the bucket's code. It returns zero if neither is known.
-// Among several codes, it picks the code that lacks the fewest shards.
+// codeInUse returns the code of the shards that have arrived, or else the bucket's code. It returns zero if neither is
+// known. Among several codes, it picks the code that needs the fewest additional shards for decoding.
 func (r *Read) codeInUse() (best record.Code) {
 	if s := r.scheme(); s != nil {
 		best = s.Code

@@ -65,7 +65,7 @@ const (
 
 var errNotSpread = foci.Errorf(foci.NoQuorum, "no node could store the chunk in all groups")
 
-// spread asks one node after the other to store a chunk in all groups.
+// spread asks the nodes, one at a time, to store a chunk in all groups.
 type spread struct {
 	*quorum.Driver
 	chunk    record.Record

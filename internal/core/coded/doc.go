@@ -1,5 +1,6 @@
-// Package coded has the machines that write, read and recode the records of a coded bucket, and take their census. Package erasure explains
-// the rules. Run each machine as package quorum describes.
+// Package coded has the machines that write, read and recode the records of an erasure-coded bucket. It also has the
+// census, which asks each group in which form it holds a record. Package erasure explains the rules. Run each machine
+// as package quorum describes.
 //
 // A chunk is written as follows:
 //
@@ -8,8 +9,8 @@
 //  3. The [Write] stores one shard in each group. If a group is down, responds late or refuses, the Write stores full copies on a quorum instead.
 //     In a wide code, m+1 groups get a full copy, and the others get their shards.
 //
-// Other records are written as full copies, because a reader may find such a record before its write is complete. Replicas
-// shrink those records afterwards.
+// Records other than chunks are written as full copies, because a reader may find such a record before its write is
+// complete. Replicas replace those full copies by shards afterwards.
 //
 // A client or node reads a record as follows:
 //

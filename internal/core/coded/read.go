@@ -19,11 +19,11 @@ import (
 type Want struct {
 	Subject
 	Offset, Length uint32 // Offset and Length select a nonempty range of the full copy's payload.
-	// OfContent reports that Size and the range describe the content, because the caller does not know whether the record is
-	// compressed. For a compressed record, the read fails with a [Compressed] error, and the caller repeats the read with
-	// a range of the payload.
+	// OfContent reports that Size and the range describe the uncompressed content, because the caller does not know
+	// whether the record is compressed. For a compressed record, the read fails with a [Compressed] error, and the
+	// caller repeats the read with a range of the payload.
 	OfContent bool
-	// Shard, unless it is zero, asks for this shard instead of a range.
+	// Shard, unless it is zero, names a shard to read instead of a range.
 	Shard record.Shard
 	// First lists the groups to ask first, such as those with a full copy. If it is not empty, the read begins with one request.
 	First []foci.Group
@@ -192,7 +192,7 @@ func (r *Read) hedgeCost() int {
 }
 
 // rank orders the groups from which the read may request a stored form. Lower ranks come first. A group that has been
-// asked for a fragment is either slow, or has nothing more to offer.
+// asked for a fragment is either slow or has already sent what it holds.
 func (r *Read) rank(g foci.Group) int {
 	switch at := slices.Index(r.copies, g); {
 	case at >= 0:
@@ -323,8 +323,9 @@ func (r *Read) askAgain() bool {
 	return true
 }
 
-// nextSource returns the index in unasked of the next group to ask, or -1. If a group's fragment was its complete shard, another request
-// helps only if the group holds a full copy. Such a group is asked only after all other groups have responded, are down or are late.
+// nextSource returns the index in unasked of the next group to ask, or -1. A group may already have sent its complete
+// shard as a fragment. A second request to that group helps only if it holds a full copy. Such a group is asked only
+// after all other groups have responded, are down or are late.
 func (r *Read) nextSource() int {
 	at := slices.IndexFunc(r.unasked, func(g foci.Group) bool {
 		f := r.fragmentOf(g)
@@ -381,7 +382,7 @@ func (r *Read) Woken(now time.Duration, expired bool) {
 }
 
 // end finishes a read for which no further response is expected. A fragment does not reveal whether its group holds a
-// shard or a full copy, so the record is reported as not found only if every group that holds the record has sent its
+// shard or a full copy. The record is therefore reported as not found only after every group that holds it has sent its
 // stored form.
 func (r *Read) end() {
 	switch _, have, need := r.shards(); {

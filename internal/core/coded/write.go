@@ -14,8 +14,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Write stores a chunk in a coded bucket. It succeeds when every group has its shard, or else when enough groups have a
-// full copy: m+1 in a wide code, and otherwise as many as the level requires.
+// Write stores a chunk in a coded bucket. It succeeds when every group has its shard, or when enough groups have a full
+// copy. A wide code needs m+1 full copies. Any other code needs as many as the consistency level requires.
 type Write struct {
 	quorum.Stages
 	cfg    quorum.Config
@@ -82,7 +82,7 @@ var errNotCoded = foci.Errorf(foci.NoQuorum, "not every group can store its shar
 type shardWrite struct {
 	*quorum.Driver
 	full      record.Record
-	ownsFull  bool // ownsFull reports that the payload of full is this machine's own copy.
+	ownsFull  bool // ownsFull reports that the payload in the full field is this machine's own copy.
 	shards    []record.Record
 	situation Situation
 	expired   bool

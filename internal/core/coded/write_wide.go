@@ -25,10 +25,10 @@ type outage struct {
 	holders []foci.Group // holders lists the groups that have acknowledged a full copy.
 	failed  []foci.Group // failed lists the groups for which a request has failed.
 	late    []foci.Group // late lists the groups that are down or were late. They are the last choice for a full copy.
-	extra   int          // extra is the number of further copies that make up for late groups.
+	extra   int          // extra is the number of additional full copies that are sent to make up for late groups.
 }
 
-// neededCopies returns the number of full copies that survive every failure that the code survives.
+// neededCopies returns how many full copies are needed to tolerate the same failures as the code.
 func (w *shardWrite) neededCopies() int {
 	parity := int(w.Config().Plan.Erasure.Code.Parity)
 	if mutant.On(mutant.WideAckedByFewerCopies) {
@@ -64,8 +64,8 @@ func (w *shardWrite) bypassFailed(now time.Duration, g foci.Group) {
 	w.advanceOutage(now)
 }
 
-// bypassLate continues without the groups that have not responded. If full copies are under way, it adds only one, because
-// all disks may be overloaded.
+// bypassLate continues without the groups that have not responded. If full copies are under way, it sends only one more
+// copy, because all disks may be overloaded.
 func (w *shardWrite) bypassLate(now time.Duration) {
 	if w.outage != nil {
 		w.outage.extra++

@@ -22,8 +22,8 @@ func (s *Segment) garbage() uint64 { return s.Bytes - min(s.Live, s.Bytes) }
 type Space struct {
 	Free  uint64 // Free is the number of bytes available for copied records.
 	Tight bool   // Tight means that the disk is nearly full, which lowers the garbage threshold.
-	// Crowded means that incoming moves may soon have to wait until compaction frees the space of token ranges that
-	// have moved away.
+	// Crowded means that space is short for incoming moves. They may soon have to wait until compaction frees the space
+	// of the token ranges that have moved away.
 	Crowded bool
 	// Critical means that writes or deletes depend on any space that compaction can free, whatever the cost.
 	Critical bool
@@ -51,7 +51,7 @@ type Chooser struct {
 	excluded map[uint64]string
 	skipped  map[uint64]skipped
 	damaged  map[uint64]bool    // damaged holds the segments that are compacted however little garbage they have.
-	untidy   map[uint64]Waiting // untidy holds the segments from [Chooser.Tidy] until they are examined.
+	untidy   map[uint64]Waiting // untidy holds the segments that [Chooser.Tidy] has chosen, until they are examined.
 }
 
 // skipped describes a segment that was examined and skipped. Either most of its garbage is
@@ -112,8 +112,8 @@ func (c *Chooser) eligible(now time.Duration, s *Segment, space Space) bool {
 	if space.Critical && b.needs == 0 && b.drops >= CriticalGarbageBytes {
 		return true
 	}
-	// Examine the segment again early if enough new garbage has appeared, and that garbage
-	// plus what was droppable last time makes compaction worthwhile.
+	// Examine the segment again early if two conditions hold. Enough new garbage must have appeared. Together with the
+	// bytes that were droppable last time, it must also make compaction worthwhile.
 	since := s.garbage() - min(b.garbage, s.garbage())
 	return since > 0 && since*100 >= recheckGarbagePercent*s.Bytes && c.enough(s.Number, b.drops+since, s.Bytes, space)
 }

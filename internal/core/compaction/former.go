@@ -19,8 +19,8 @@ type Former struct {
 	Versioned bool `json:"versioned,omitempty"`
 }
 
-// Cut returns a Cut that covers all of an object's history that the former limit can have dropped. The
-// versioned argument reports whether the object's base is a versioned record.
+// Cut returns a Cut below which an object's history may have been dropped under the former limit. The versioned
+// argument reports whether the object's base is a versioned record.
 func (f Former) Cut(now int64, versioned bool) Cut {
 	// A versioned object cannot use a fixed cut: deleting the version at the cut would move the cut back permanently.
 	if f.Ended == 0 || f.Versioned && versioned {

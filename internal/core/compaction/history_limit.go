@@ -24,10 +24,10 @@ const MaxVersions = 1 << 10
 // Cut finds the version below which an object's history may be dropped. The caller adds the
 // object's transactions in version order.
 type Cut struct {
-	until int64          // until is the latest timestamp of a base whose history is old enough to drop.
+	until int64          // until is the age cutoff. History is old enough to drop if the base that replaced it has this timestamp or an earlier one.
 	keep  int            // keep is the number of bases to keep, including the current base.
 	bases []foci.Version // bases holds the newest bases, oldest first. Its length is at most Cut.keep.
-	last  int64          // last is the latest timestamp of a base that counts, or 0 for no limit.
+	last  int64          // last is the latest timestamp at which a base counts toward the history limit. Zero means that all bases count.
 	at    foci.Version
 	// counted is the oldest base that would be kept if the object's versions were deleted. It is zero unless
 	// the history limit counts bases and the object has versions.
@@ -82,9 +82,8 @@ func (c *Cut) Version() foci.Version { return c.at }
 // Reach returns a Reach for one segment. Call it after all transactions have been added.
 func (c *Cut) Reach() Reach { return Reach{cut: c.at, fenced: c.Fenced.At, counted: c.counted} }
 
-// Fenced finds the record that holds an object's fencing tokens, which compaction must keep.
-// Usually that is the current base. After a range transfer it can be in the history, below a
-// plain base.
+// Fenced finds the record that holds an object's fencing tokens, which compaction must keep. Usually that record is the
+// current base. After a range transfer the record can be in the history, below a base without tokens.
 type Fenced struct {
 	At foci.Version // At is the record's version, or zero if there is no such record.
 }
@@ -111,7 +110,7 @@ type Reach struct {
 
 	base        foci.Version          // base is the newest base so far.
 	staleTokens bool                  // staleTokens reports that a fenced record will remain, and that no later ballot has been added yet.
-	separators  map[foci.Version]bool // separators holds the bases that must outlast all older records.
+	separators  map[foci.Version]bool // separators holds the bases that must be kept as long as any older record remains.
 }
 
 // Add processes the next transaction. The inSegment argument reports whether the transaction is in the

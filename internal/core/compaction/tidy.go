@@ -29,8 +29,9 @@ func (w Waiting) IsWorthTidying(bytes uint64) bool {
 	return rows > 0 && bytes <= rows*TidyBytesPerRow
 }
 
-// Tidy makes the segments that free the most rows for each copied byte eligible for one examination. Segments that an
-// examination has skipped come last and take turns, so that retained history cannot use up every tidy.
+// Tidy chooses the segments that free the most rows for each copied byte, and makes each of them eligible for one
+// examination. Segments that an earlier examination has skipped come last, in rotation. Otherwise every tidy could
+// spend its budget on the same segments, whose history must be kept.
 func (c *Chooser) Tidy(all []Segment, waiting map[uint64]Waiting) {
 	logBytes := uint64(0)
 	for i := range all {
@@ -53,7 +54,8 @@ func (c *Chooser) Tidy(all []Segment, waiting map[uint64]Waiting) {
 }
 
 // endTidy reports whether an examined segment frees enough index rows to be worth compacting. It uses the number of
-// records that would really be dropped, because the history limit or an older record may keep some of the counted ones.
+// records that would really be dropped, because the history limit or an older record may keep some of the records that
+// were counted as droppable.
 func (c *Chooser) endTidy(s *Segment, keepBytes uint64) bool {
 	w, chosen := c.untidy[s.Number]
 	delete(c.untidy, s.Number)

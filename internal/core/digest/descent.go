@@ -70,8 +70,8 @@ func (q *Request) check(depth int) error {
 	return nil
 }
 
-// Count computes, directly from the objects, the sums that a tree of the given depth would return. The function
-// argument each must call add for every object in the compared ranges, in any order.
+// Count computes, directly from the objects, the sums that a tree of the given depth would return. The callback named
+// "each" must call add for every object in the compared ranges, in any order.
 func (q *Request) Count(depth int, scan func(add func(prefix uint64, s record.Sum)) error) ([]record.Sum, error) {
 	if err := q.check(depth); err != nil {
 		return nil, err
@@ -91,7 +91,8 @@ func (q *Request) Count(depth int, scan func(add func(prefix uint64, s record.Su
 	return sums, err
 }
 
-// sum adds up the leaves that lie entirely in a range, and calls part for partial leaves.
+// sum adds up the leaves that lie entirely in a range, and calls the part function for each leaf that the range covers
+// only partly.
 func (t *Tree) sum(w Which, a ring.TokenRange, part func(ring.TokenRange)) (sum record.Sum) {
 	from, to := t.LeafIndex(a.First), t.LeafIndex(a.Last)
 	if leaf := Span(t.depth, uint32(from)); leaf.First < a.First || leaf.Last > a.Last {

@@ -7,8 +7,8 @@
 // to the number of differences.
 //
 // Each tree node has two sums, Live and All. Live ignores an object that is only a tombstone, because one replica may
-// destroy it earlier than another, and that needs no repair. All includes such objects, because a range transfer must
-// copy tombstones.
+// destroy the tombstone earlier than another, and such a difference needs no repair. All includes such objects, because
+// a range transfer must copy tombstones.
 //
 // The hash is not cryptographic. The key only stops clients from crafting objects whose
 // differences cancel out. It does not protect against a dishonest replica.
@@ -17,7 +17,7 @@
 // following, in order:
 //
 //  1. For each stored transaction, pass the result of [Key.Change] to [Tree.Apply].
-//  2. To compare replicas, call [NewDescent]. Put each [Descent.Next] request to both trees
-//     with [Tree.Answer], and pass the sums to [Descent.Observe], until Next returns nil.
+//  2. To compare replicas, call [NewDescent]. Send each [Descent.Next] request to both trees with [Tree.Answer], and
+//     pass the sums to [Descent.Observe], until Next returns nil.
 //  3. Compare the objects in the leaves that [Descent.Different] returns, using [Pair].
 package digest

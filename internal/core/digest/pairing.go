@@ -10,7 +10,7 @@ import (
 // Pairing compares two replicas' objects in the same ID range. Both lists must ascend by ID.
 type Pairing struct {
 	theirs          []wire.ObjectSum // theirs holds the other replica's objects that remain to be compared.
-	ignoreLocalOnly bool             // ignoreLocalOnly means that objects that only the local replica has are ignored.
+	ignoreLocalOnly bool             // ignoreLocalOnly means that an object is ignored if only the local replica has it.
 	maxDiffs        int
 	found           []foci.ID
 }
@@ -21,8 +21,7 @@ func Pair(theirs []wire.ObjectSum, maxDiffs int) *Pairing {
 	return &Pairing{theirs: theirs, maxDiffs: maxDiffs}
 }
 
-// PairLacking is like [Pair], but has no limit and ignores objects that only the local
-// replica has.
+// PairLacking is like [Pair], but has no limit and ignores an object if only the local replica has it.
 func PairLacking(theirs []wire.ObjectSum) *Pairing {
 	return &Pairing{theirs: theirs, ignoreLocalOnly: true, maxDiffs: len(theirs) + 1}
 }

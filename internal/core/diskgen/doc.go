@@ -6,18 +6,20 @@
 // point" is a generation, a durable log position, and the latest runs up to that position. Each storage node is an
 // "observer": its [Memory] holds the latest sync points of all backends. An "opening" is the period from one open of a
 // directory until its close. To "renew" a copy is to give it a new generation. A backend "accuses" its "siblings", the
-// other backends of its disk, when it shows that they are on a wrong copy of the disk.
+// other backends of its disk, when its own log proves that the mounted disk is a wrong copy.
 //
 // The rule is: the right copy contains every sync point of the generation that last served. [History.Contains] applies the rule,
 // and [Validator.Decide] turns the result into a verdict and an action. These invariants hold:
 //
 //  1. A sync point is published only after its position and its run are durable. A crash therefore never makes a disk lack
 //     a sync point.
-//  2. An observer advances a sync point only for the opening that has published or verified that sync point. A copy that
-//     is out of quorum publishes no sync point. A wrong copy therefore cannot erase the evidence against it.
+//  2. An observer advances a sync point only on a report from the right opening. That opening must have published the
+//     sync point, or have found it in its own log. A copy that is out of quorum publishes no sync point. A wrong copy
+//     therefore cannot erase the evidence against it.
 //  3. If one backend of a disk lacks a sync point, all backends on that copy of the disk count as rolled back.
 //  4. The verdict is stored on the wrong copy, in one write that renews its generation and accuses the disk's other
-//     backends. Nothing is stored against the backend itself, so the verdict does not affect another copy.
+//     backends. The verdict belongs to the copy and not to the backend, so it does not affect another copy of the same
+//     backend.
 //  5. A renewed copy is out of quorum until its refill ends. Until then, its predecessor (the copy that served before)
 //     is treated like a disk that was offline. The predecessor may return without a refill if an observer confirms it
 //     and no observer contradicts it.
@@ -35,6 +37,7 @@
 //     with [Validator.Recall], [Validator.RecordSyncPoints] and [Validator.Remember].
 //  3. Send [Validator.Report] to the other nodes, which call [Memory.Observe]. Pass each response to [Validator.RecordResponse],
 //     and then send the reports of [Validator.Acknowledge].
-//  4. Let a backend join quorums only while its verdict is [InQuorum]. Call [Validator.AdmitWrite] before a client's write.
+//  4. Let a backend join quorums only while its verdict is [InQuorum]. Call [Validator.AdmitWrite] before each write
+//     from a client.
 //  5. Perform the decided [Action] whenever a response arrives or the layout changes.
 package diskgen

@@ -64,10 +64,11 @@ func (h History) recent(end wire.LogPos) (runs wire.Runs) {
 // containsSyncPoint is like [History.Contains] for an observer's sync point.
 func (h History) containsSyncPoint(m *wire.Generation) bool { return h.Contains(m.Runs[0].ID, m.End) }
 
-// divergesFrom reports whether this log lacks a sync point and may also have writes of its own. It has no such writes
-// if it is a prefix of the log that reached the sync point. That is the case if, in both logs, the same run wrote the
-// bytes before this log's end position. A log that ends before all of the sync point's runs counts as diverged, because
-// a needless refill is safe and a wrong merge is not. A log without runs can be compared only by its position.
+// divergesFrom reports whether this log lacks a sync point and may also have writes of its own. This log has no such
+// writes if it is a prefix of the log that reached the sync point. That is the case if, in both logs, the same run
+// wrote the bytes before this log's end position. A log that ends before all of the sync point's runs counts as
+// diverged, because a needless refill is safe and a wrong merge is not. A log without runs can be compared only by its
+// position.
 func (h History) divergesFrom(m *wire.Generation) bool {
 	own := h.RunAt(h.End)
 	if own == 0 || m.Runs[0].ID == 0 || h.containsSyncPoint(m) {

@@ -9,7 +9,7 @@ import (
 type SyncPoint struct {
 	Birth foci.Birth  `json:"birth,omitzero"`
 	End   wire.LogPos `json:"end"`           // End is zero until the generation has been in quorum.
-	Runs  wire.Runs   `json:"runs,omitzero"` // Runs begins with the run that has reached End, or is zero if that run is unknown.
+	Runs  wire.Runs   `json:"runs,omitzero"` // Runs lists the latest runs, starting with the run that wrote up to End. It is zero if that run is unknown.
 	// Opening identifies the opening of the directory that may advance the sync point.
 	Opening uint64 `json:"start"`
 	New     bool   `json:"new,omitempty"` // New reports that the generation is not known to have been complete.
@@ -28,8 +28,8 @@ type Memory map[foci.BackendID]Known
 // Observe records another node's report about one of its backends, and reports whether the memory has changed. It also
 // returns the sync points from other openings of the backend, which the reporting node must check against its log.
 //
-// Observe accepts another generation only if the layout names that generation, or if the remembered directory has never been
-// complete and the reported directory has.
+// Observe accepts another generation in only two cases. Either the layout names that generation, or the reported
+// directory has been complete while the remembered directory never has.
 func (m Memory) Observe(gen *wire.Generation, p *Place) (syncPoints []wire.Generation, changed bool) {
 	return m.observe(gen, p, p.names(gen.Birth) || m[gen.Backend].New && !gen.New)
 }

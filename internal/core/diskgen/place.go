@@ -12,7 +12,8 @@ type Label struct {
 	IsDiverged bool
 }
 
-// Complete names the last directory of a backend that has served while no refill was running.
+// Complete names a backend's last complete directory, which is the last directory that served while no refill was
+// running.
 type Complete struct {
 	Birth foci.Birth `json:"birth"`
 	Since foci.Epoch `json:"since"` // Since is the first epoch at which the node saw the directory serve in that way.
@@ -27,8 +28,8 @@ type Place struct {
 	// ObsoleteBefore is an epoch at which the backend owned no data, or zero.
 	ObsoleteBefore foci.Epoch
 
-	// AdmitsReturn reports that the directory that served before the running refill may take its place again. Predecessor
-	// is that directory's generation, or zero if the layout has never named it.
+	// AdmitsReturn reports that the backend's previous directory, which served before the running refill, is allowed to
+	// serve again. Predecessor is that directory's generation, or zero if the layout has never named it.
 	AdmitsReturn bool
 	Predecessor  foci.Birth
 
@@ -43,12 +44,12 @@ type Place struct {
 
 // Screen returns the part of the verdict that needs only the label: [Obsolete], [Diverged], [Outdated], or else [Undecided].
 //
-// An outdated directory must not be merged with the other groups. It may hold the only copy of a failed write, and all
-// current owners may since have promised and confirmed other content for that object. In a merge, the failed write
-// would then replace content that readers have seen.
+// An outdated directory must not be merged with the other groups. It may hold the only copy of a failed write, which no
+// current owner has seen. Since then, all current owners may have promised and confirmed other content for that object.
+// In a merge, the failed write would then replace content that readers have seen.
 //
-// A directory is not outdated while its successor is being refilled, because it may have the only copy of some data.
-// Nothing is confirmed in place during a refill, so that merge is safe.
+// A directory is not outdated while its successor is being refilled, because the directory may have the only copy of
+// some data. Nothing is confirmed in place during a refill, so that merge is safe.
 func (p Place) Screen(l Label) Verdict {
 	// A directory gets its generation before the layout can name that generation. Until the layout does, the directory
 	// is either empty or the successor of the directory that the layout names. A machine that has been replaced can

@@ -13,7 +13,7 @@ type Copy struct {
 	Opening uint64 // Opening is random, and distinguishes this open from all others.
 	Label   Label
 	History History
-	// WasNamed reports that the layout named the directory's generation at the open.
+	// WasNamed reports that the layout named the directory's generation when the directory was opened.
 	WasNamed bool
 	// IsReplacement reports that the node needs no observer to know that data was lost. Either the node has created the
 	// directory in place of a lost directory, or it has found a gap in the log.
@@ -23,7 +23,8 @@ type Copy struct {
 	Accused         []foci.BackendID
 }
 
-// openCopy holds the evidence on one opening. No evidence outlives its opening, because the next open may find another copy.
+// openCopy holds the evidence on one opening. The evidence is discarded with its opening, because the next open may
+// find another copy.
 type openCopy struct {
 	Copy
 	birth foci.Birth // birth is the present generation.
@@ -42,7 +43,7 @@ type openCopy struct {
 	isDiverged bool // isDiverged reports that this backend or a sibling has diverged. It is never cleared.
 	isRenewed  bool // isRenewed reports that the directory has received a new generation since its open.
 	hasJoined  bool // hasJoined reports that enough nodes have responded for a new directory.
-	hasWritten bool // hasWritten reports that a client's write has been admitted.
+	hasWritten bool // hasWritten reports that the directory has been allowed to acknowledge a client's write.
 	isClosed   bool
 }
 
@@ -165,8 +166,8 @@ func (v *Validator) Remember(m Memory, reports, syncPoints []wire.Generation, pl
 }
 
 // observeOwn accepts more generations than [Memory.Observe]. It accepts a new directory, which is checked separately.
-// It also accepts a directory that is not older than the layout, because the node directory, which holds the memory,
-// may then have been restored from a backup.
+// It also accepts a directory that is not older than the layout. In that case the memory itself may be out of date,
+// because the node directory that holds it may have been restored from a backup.
 func (v *Validator) observeOwn(m Memory, gen *wire.Generation, p *Place) (syncPoints []wire.Generation, changed bool) {
 	isNewer := gen.New || v.copies[gen.Backend].Label.Created >= p.Epoch
 	return m.observe(gen, p, isNewer || p.names(gen.Birth) || m[gen.Backend].New)

@@ -14,12 +14,12 @@ type Verdict uint8
 const (
 	InQuorum   Verdict = iota
 	Undecided          // The directory is new, and too few nodes have responded.
-	Returning          // The directory served before the running refill, and the layout has not taken it back yet.
+	Returning          // The directory served before the running refill, and the layout does not name its generation again yet.
 	Replaced           // The backend has had another directory.
-	RolledBack         // The copy of the disk lacks a sync point.
+	RolledBack         // This copy of the disk lacks a sync point, so it has been rolled back.
 	Outdated           // Another directory has finished a refill in place of this directory.
 	Obsolete           // The backend has lost all its ranges since the directory was created.
-	Diverged           // The copy of the disk lacks a sync point, and has writes of its own.
+	Diverged           // This copy of the disk lacks a sync point, and has writes of its own.
 )
 
 // Lost reports whether the directory cannot serve under the present layout, whatever further responses say.
@@ -33,9 +33,9 @@ const (
 	Wait      Action = iota
 	Settle           // Record in the directory that it is no longer new, and call [Validator.Settled].
 	Renew            // Store a new generation, Accused and HasAcknowledged in one write, and call [Validator.Renewed].
-	Claim            // Make the layout name Birth and refill the directory. If HasAcknowledged is set, forbid a return.
-	Reinstate        // Let the other nodes respond. Then make the layout name Birth and drop the refill.
-	Forfeit          // Make the layout name an unused generation, and forbid a return.
+	Claim            // Make the layout name the generation in Birth, and refill the directory. If HasAcknowledged is set, forbid the previous directory to return.
+	Reinstate        // Wait for the other nodes to respond. Then make the layout name the generation in Birth, and drop the refill.
+	Forfeit          // Make the layout name an unused generation, and forbid the previous directory to return.
 	Close            // Close the directory, and leave its data untouched. First store the verdict if it is [Diverged].
 )
 
@@ -71,8 +71,8 @@ func (v *Validator) Decide(id foci.BackendID, p *Place) Decision {
 	return d
 }
 
-// spreadDivergence marks all open backends of a disk as diverged if any of them has diverged. It does so at once,
-// because a backend accuses no sibling after it has been closed.
+// spreadDivergence marks all open backends of a disk as diverged if any of them has diverged. It marks them all at
+// once, because a diverged backend is closed and can then no longer accuse its siblings.
 func (v *Validator) spreadDivergence(c *openCopy, p *Place) {
 	if c.isClosed {
 		return
@@ -150,8 +150,8 @@ func (c *openCopy) action(v Verdict, p *Place) Action {
 			return Renew
 		}
 	case RolledBack:
-		// Even a new directory needs another generation, because the observers would keep a sync point of its present
-		// generation that its log lacks.
+		// Even a new directory needs another generation, because the observers remember a sync point of its present
+		// generation, and its log lacks that sync point.
 		if c.isRenewed {
 			return Claim
 		}
@@ -205,10 +205,9 @@ func (c *openCopy) labelAtOpen() Label {
 	return l
 }
 
-// hasEnoughResponses reports whether enough nodes have responded to let a new directory join quorums,
-// given that no response has contradicted the directory. That requires either that all other nodes
-// have responded, or that a majority of nodes started with only new backends, so that no quorum can
-// remember an earlier directory.
+// hasEnoughResponses reports whether enough nodes have responded to let a new directory join quorums, given that no
+// response has contradicted the directory. Responses from all other nodes are enough. It is also enough if a majority
+// of the nodes started with only new backends, because no quorum can then remember an earlier directory.
 func (v *Validator) hasEnoughResponses(others []foci.NodeID) bool {
 	founding := 0
 	if v.isFounding {

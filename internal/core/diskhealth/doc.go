@@ -2,9 +2,9 @@
 // that are in flight. A [History] decides whether the disk has failed or is failing. [Sighting.Classify] classifies the path of a backend
 // that is not open, for package disklife. A [Guard] decides where a disk may be created.
 //
-// A disk is hung when a call has been in flight for [Patience] ticks and the disk has shown no
-// progress in that time, or when a call has been in flight for [Ceiling] ticks. The disk has
-// recovered when every call that was in flight at that moment has returned.
+// A disk is hung when a call has been in flight for [Patience] ticks and the disk has shown no progress in that time.
+// Even with progress, the disk is hung when a call has been in flight for [Ceiling] ticks. The disk has recovered when
+// every call that was in flight when the disk became hung has returned.
 //
 // A disk that may sleep is probed only shortly after its use, and once a day. The calls that wake it get more time.
 //

@@ -5,7 +5,8 @@ import "github.com/foci-store/foci"
 // Place describes the file system on which an empty or absent directory lies.
 type Place struct {
 	IsInMemory bool
-	// IsOverlay and IsAnonymous report a container's own files and its anonymous volume. Both are lost with the container.
+	// IsOverlay reports a container's own file system, and IsAnonymous reports an anonymous volume. Both are lost with
+	// the container.
 	IsOverlay, IsAnonymous bool
 	// Depth is the number of path elements between the mount point and the directory.
 	Depth int
@@ -45,7 +46,7 @@ type Guard struct {
 	// AllowsSystemDisk reports that the operator has turned the guard off. Setting names the flag or variable for that.
 	AllowsSystemDisk bool
 	Setting          string
-	// AcceptedDir is the one directory to which the operator has agreed at a prompt, or is empty.
+	// AcceptedDir is the one directory that the operator has accepted at a prompt. It is empty if there is none.
 	AcceptedDir string
 }
 

@@ -60,7 +60,8 @@ func (h *History) Damage(now time.Duration, segment uint64) {
 	}
 }
 
-// remember adds a fault unless its key is known, and reports whether it did. It keeps only the newest limit faults.
+// remember adds a fault unless its key is known, and reports whether it did. It keeps only the newest faults, up to the
+// number in the limit argument.
 func remember[K comparable](faults *map[K]time.Duration, key K, now time.Duration, limit int) bool {
 	if *faults == nil {
 		*faults = map[K]time.Duration{}
@@ -112,7 +113,7 @@ type Check struct {
 	IsGone     bool // IsGone reports that the backend's path does not lead to the backend's files.
 	ReadFails  bool // ReadFails reports that a test read has failed because of the device.
 	WriteFails bool // WriteFails reports that a test write has failed because of the device.
-	IsStopped  bool // IsStopped reports that an earlier error of the device keeps the backend from writing.
+	IsStopped  bool // IsStopped reports that the backend has stopped writing because of an earlier device error.
 }
 
 // Checked records a check, and reports whether the backend must be closed.

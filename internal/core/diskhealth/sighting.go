@@ -84,8 +84,8 @@ func (f Finding) IsProven() bool { return f >= Blank }
 var volatileTypes = []string{"tmpfs", "ramfs", "rootfs", "devtmpfs", "overlay", "autofs"}
 
 // Classify decides what to do about a backend. An empty directory may be the mount point of a disk that is merely
-// unmounted. A refill there would fill the wrong file system and make the cluster give up the real disk, so [Blank]
-// needs positive proof.
+// unmounted. A refill there would fill the wrong file system and make the cluster treat the real disk as lost, so
+// [Blank] needs positive proof.
 func (s *Sighting) Classify() Finding {
 	hasRecord := s.Recorded.Point != "" && s.Present.Point != ""
 	switch {

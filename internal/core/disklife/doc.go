@@ -11,12 +11,13 @@
 //
 //  1. Obsolete, outdated and partly erased data is never opened without an operator's order to merge it.
 //  2. The node writes nothing to the mount point of an absent disk, or to a foreign disk.
-//  3. The node never gives up a lost disk on its own. It creates a backend in place of a lost directory only after the
-//     layout has named the offer, or after it has recorded an operator's order. An offer belongs to one directory, and
-//     is used once.
+//  3. The node never replaces a lost disk by its own decision. It creates a backend in place of a lost directory only
+//     after the layout has named the offer, or after the node has recorded an operator's order. An offer belongs to one
+//     directory, and is used once.
 //  4. Only the obsolete data of a vacant backend is erased, and only when no [Hold] applies.
-//  5. An "extra" backend, which lies in the directory of a disk's "main" backend, is created only while the main backend is
-//     served from that directory. [Leftover] decides about the files of an extra backend that has left the layout.
+//  5. An "extra" backend lies in the directory of a disk's "main" backend. The extra backend is created only while the
+//     main backend is served from that directory. [Leftover] decides about the files of an extra backend that has left
+//     the layout.
 //
 // A [Machine] is volatile, and a starting node has the zero value. Everything that must survive a restart is in the
 // [Record] or on the disk, and is written before the action that depends on it.

@@ -10,7 +10,8 @@ import (
 const (
 	// statusPollLife is how long the result of a status poll stays valid.
 	statusPollLife = 10 * time.Second
-	// maxLateness limits how much of a pause between two inspections counts towards the delay. The node may have been suspended.
+	// maxLateness limits how much of a pause between two inspections counts towards healing's disk delay. A long pause
+	// may mean that the node was suspended.
 	maxLateness = time.Minute
 )
 
@@ -21,7 +22,7 @@ type Hold uint8
 const (
 	NoHold      Hold = iota
 	Failing          // The disk keeps causing errors.
-	Retired          // Healing would not take the disk back.
+	Retired          // Healing would not put the disk back into service.
 	HealingOff       // An operator has turned healing off.
 	Maintenance      // The node or the cluster is in maintenance.
 	Settling         // The disk has not yet worked for as long as healing's disk delay.

@@ -22,8 +22,8 @@ func (m Machine) AsMain() Main {
 	return Main{State: m.State, isSuperseded: m.State == Outdated && m.Seen.Content != diskhealth.Obsolete && !m.Seen.IsDiverged}
 }
 
-// Admits reports whether an existing extra backend with the given label may be open. Damage to the main backend's own files
-// does not affect an extra backend.
+// Admits reports whether the main backend's state allows an existing extra backend with the given label to be open.
+// Damage to the main backend's own files does not affect an extra backend.
 //
 // The backends of a wrong copy finish their refills one by one. The right disk may therefore return with an outdated main
 // backend, and with an extra backend that has the only copy of some data.
@@ -46,8 +46,8 @@ func seeExtra(f *Facts, found diskhealth.Finding) diskhealth.Finding {
 	return diskhealth.NoRecord
 }
 
-// awaitsMain reports whether an extra backend must wait for its main backend, and meanwhile takes on the main backend's
-// state.
+// awaitsMain reports whether an extra backend must wait for its main backend, and gives the waiting backend the main
+// backend's state.
 func awaitsMain(f *Facts, s Seen) bool {
 	switch {
 	case f.Main == nil, f.Main.IsServed:

@@ -66,7 +66,7 @@ const (
 	LogDamaged          // An operator has ordered the refill of a backend whose log is damaged.
 	Replaced            // The verdict on the open directory is [diskgen.Outdated].
 	Vacated             // The backend is vacant.
-	MainClosed          // The state of the disk's main backend does not admit extra backends.
+	MainClosed          // The state of the disk's main backend does not allow extra backends to be open.
 	Diverged            // The verdict on the open directory is [diskgen.Diverged].
 )
 

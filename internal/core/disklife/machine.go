@@ -92,7 +92,8 @@ type Machine struct {
 	awaitsMain bool
 }
 
-// Seen is the result of an inspection. Two inspections with the same result are taken to have seen the same directory.
+// Seen is the result of an inspection. If two inspections have the same result, the machine assumes that they saw the
+// same directory.
 type Seen struct {
 	Finding diskhealth.Finding
 	Content diskhealth.Content
@@ -140,9 +141,10 @@ func (m Machine) IsExplainedByInspection() bool {
 	return m.failure == Wait && m.Seen.Finding != diskhealth.Usable
 }
 
-// Step decides what to do about a backend that is not open, and that the layout lists or knows as vacant.
+// Step decides what to do about a backend that is not open. The layout must either list the backend or record it as
+// vacant.
 func (m *Machine) Step(f *Facts, h *diskhealth.History) Decision {
-	if r := f.Record.vacated(f.Layout); r != f.Record { // Record the vacancy now, because the disk may return after it has ended.
+	if r := f.Record.vacated(f.Layout); r != f.Record { // Record the vacancy now, because the disk may return after the vacancy has ended.
 		return Decision{Action: Save, Record: r}
 	}
 	s := m.see(f)
@@ -199,7 +201,7 @@ func (m *Machine) stepUsable(f *Facts, s Seen, h *diskhealth.History) Decision {
 		return Decision{Action: SetAside}
 	}
 	isDue := m.State == Unseen || f.Now >= m.retryAt && h.TryOpen(f.Now, f.Interval)
-	if !isDue && m.failure != Wait { // Keep only a failure's state. Any other state is stale, and may hold the offer of a removed disk.
+	if !isDue && m.failure != Wait { // Keep the state only if a failure caused it. Any other state is stale, and may hold the offer of a removed disk.
 		return Decision{}
 	}
 	*m = Machine{State: InUse, Seen: s}

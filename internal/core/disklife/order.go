@@ -20,7 +20,8 @@ const (
 // NeedsSettingAside reports whether a refill must first move the directory's files away.
 func (m Machine) NeedsSettingAside() bool { return m.State == Damaged || m.State == Outdated }
 
-// CanMerge reports whether the order Merge applies. Data from before a vacancy could bring deleted objects back.
+// CanMerge reports whether the order Merge applies. Merging data from before the backend became vacant could bring
+// deleted objects back.
 func (m Machine) CanMerge(l Listing) bool {
 	return m.State == Outdated && m.Seen.Content == diskhealth.Superseded && !l.HasVacancy
 }
@@ -59,7 +60,7 @@ const (
 	Impossible Change = iota // The state of the disk prevents a refill.
 	Unneeded                 // The directory has lost nothing.
 	Underway                 // The refill is already running, or healing has finished it.
-	NameOffer                // Take the vacant backend back with its offer.
+	NameOffer                // Put the vacant backend back into service, with the generation that its node offers.
 	NameNew                  // Name a new generation, because the directory has none yet.
 	NameOpen                 // Name the generation of the open directory.
 	AcceptLoss               // Let the running move finish with too few sources.

@@ -55,8 +55,8 @@ type Record struct {
 	SparedAt foci.Epoch `json:"spared_at,omitempty"`
 	// IsSpared reports that an extra backend has been a source of a move whose loss was accepted.
 	IsSpared bool `json:"spared,omitempty"`
-	// IsHandedOver reports that an extra backend had no ranges when it was last listed, and that it had not lost its
-	// ranges through healing.
+	// IsHandedOver reports that an extra backend had no ranges when the layout last listed it. The flag is not set if
+	// healing took the ranges away.
 	IsHandedOver bool `json:"handed_over,omitempty"`
 }
 

@@ -5,7 +5,7 @@
 //  1. One step runs at a time, so a client's request waits behind at most one step.
 //  2. While no client uses the device, steps follow each other without a pause.
 //  3. While clients use the device, background work pauses after each step, so that it takes only its minimum share of the time.
-//  4. Work yields to more important work in the same way, and also keeps a minimum share.
+//  4. Background work yields to more important background work in the same way, and also keeps a minimum share.
 //  5. A turn expires. A step that hangs, or that waits for other work, therefore does not stop the other work.
 //
 // A turn is measured in elapsed time, which includes the step's CPU time. The rules therefore also protect the

@@ -48,7 +48,7 @@ const (
 	// clientMemory is how long steps stay small after a client's request.
 	clientMemory = 5 * time.Second
 	// Client requests do not shrink the steps as long as they take less than 1/pollParts of the time, in bursts of up
-	// to pollBurst. This allowance covers the nodes' polls of a few cached records, which occur in every cluster.
+	// to pollBurst. This allowance is needed because the nodes of every cluster regularly poll a few cached records.
 	pollParts = 500
 	pollBurst = 4 * time.Millisecond
 
@@ -83,7 +83,7 @@ type request struct {
 // lastStep is the most recent step of a priority.
 type lastStep struct {
 	ended, took time.Duration
-	average     time.Duration // average is a moving average of took.
+	average     time.Duration // average is a moving average of the took field.
 	outranks    time.Duration // outranks is the time until which work of lower ranks yields.
 }
 

@@ -87,9 +87,9 @@ func (c *Census) Outnumbers(wrong []foci.Group) bool {
 	return c.count(func(r *Report) bool { return r.HasShard() && !slices.Contains(wrong, r.Group) }) >= int(c.Scheme.Code.Data)
 }
 
-// rulesOutFulls reports whether enough replicas have responded, and none of them holds a full copy. That proves that
-// the record has fewer full copies than invariant 1 requires of a record that depends on full copies. Responses from a
-// quorum are normally enough, but a wide code needs responses from all but m groups.
+// rulesOutFulls reports whether enough replicas have responded, and none of them holds a full copy. The record then has
+// too few full copies to satisfy invariant 1 by full copies alone. Responses from a quorum are normally enough, but a
+// wide code needs responses from all but m groups.
 //
 // While the bucket's groups change, all full copies may be in the groups of [Scheme.Keep], so enough of those groups must also
 // respond. This condition ends when one of those groups has left the bucket, because the new groups then hold full copies.
@@ -111,8 +111,9 @@ func (c *Census) rulesOutFulls() bool {
 	return len(c.Reports) >= needed && c.count(func(r *Report) bool { return r.Held && r.Shard.IsFull() }) == 0
 }
 
-// IsUnneeded reports whether no reader can need a record that cannot be decoded. That is true of a chunk that was freed or never
-// acknowledged, and of an object's record that has been replaced and partly dropped. The entry is a shard or stub of the record.
+// IsUnneeded reports whether no reader can need a record that cannot be decoded. That is true of a chunk that was freed
+// or never acknowledged. It is also true of an object's record that has been replaced and partly dropped. The entry is
+// a shard or stub of the record.
 func (c *Census) IsUnneeded(e *record.Entry) bool {
 	incomplete := c.isIncomplete(e.Shard.Code)
 	if e.Op == record.OpChunk {
@@ -123,8 +124,8 @@ func (c *Census) IsUnneeded(e *record.Entry) bool {
 }
 
 // isIncomplete reports whether the record cannot have been reduced to shards alone. The last full copies shrink only
-// once every position holds the record, so a single position that never stored the record proves that they did not
-// shrink. The argument is the code of the replica's own shard or stub.
+// once every position holds the record. If even one position has never stored the record, those copies therefore cannot
+// have shrunk. The argument is the code of the replica's own shard or stub.
 func (c *Census) isIncomplete(own record.Code) bool {
 	switch s := c.Scheme; {
 	case !s.reliesOnShards():
@@ -139,8 +140,8 @@ func (c *Census) isIncomplete(own record.Code) bool {
 // hasGap reports whether a position has never stored the record in the scheme's code.
 func (c *Census) hasGap() bool { return c.count(c.neverStored) > 0 }
 
-// neverStored reports whether a replica shows that its position has never stored the record. A shard of another position also
-// shows that, because such a shard is left over from an earlier coding of the bucket.
+// neverStored reports whether a replica shows that its position has never stored the record. A replica that holds
+// another position's shard counts too, because such a shard is left over from an earlier coding of the bucket.
 func (c *Census) neverStored(r *Report) bool {
 	if c.Scheme.ShardOf(r.Group).Form.IsStub() && !mutant.On(mutant.StubTakenAsGap) { // The group has no position.
 		return false

@@ -7,8 +7,8 @@
 // A code is wide if k > q.
 //
 // A bucket codes the records above its [Scheme.Threshold]. If the threshold falls, the replicas shrink the affected
-// full copies (replace them by shards) as they do for any other record. If it rises, they replace their shards by full
-// copies, which never lowers the fault tolerance.
+// full copies (replace them by shards) as they do for any other record. If the threshold rises, the replicas replace
+// the affected shards by full copies, which never lowers the fault tolerance.
 //
 // A bucket can change its code in place. two_codes.go has the states of that conversion, and recode.go has the steps for one record.
 //
@@ -18,8 +18,8 @@
 //     a full copy. While a bucket gains the groups that its code needs, a record keeps at least the full copies that it
 //     had.
 //  2. A quorum holds each acknowledged record in some form. Any max(q, k) groups can decode the record.
-//  3. A full copy replaces a shard, and a shard replaces a stub. Only the replica itself, or a change of the code,
-//     replaces a form by a smaller one.
+//  3. A full copy replaces a shard, and a shard replaces a stub. A form is replaced by a smaller form only by the
+//     replica itself or during a change of the code.
 //  4. A replica refuses the shard of another position. Repairs and transfers between groups copy a stub instead.
 //  5. Decoded content is checked against the record's hash before it is returned or stored.
 //  6. A replica keeps its shard even if the record cannot be decoded.

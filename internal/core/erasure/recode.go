@@ -80,7 +80,8 @@ func (c *Census) underOldCode() *Census {
 	return &old
 }
 
-// hasEnoughPositions reports whether enough positions have responded to rule out a needed full copy.
+// hasEnoughPositions reports whether enough positions have responded to prove that the record does not depend on a full
+// copy.
 func (c *Census) hasEnoughPositions() bool {
 	s := c.Scheme
 	return c.count(func(r *Report) bool { return slices.Contains(s.Groups, r.Group) }) >= s.Code.Needed(len(s.Groups))
@@ -100,8 +101,8 @@ type Replacement struct {
 
 // RecodeSteps returns the writes of each step. It returns nil if fewer than m+1 positions hold the record.
 //
-// Step 3 is left out unless the conversion itself writes every shard. The replicas then shrink their copies by the usual rule,
-// which waits for missing shards and verifies the existing shards.
+// Step 3 is left out unless the conversion itself writes every shard. Without step 3, the replicas shrink their copies
+// by the usual rule, which waits for missing shards and verifies the existing shards.
 func (c *Census) RecodeSteps(e *record.Entry) [][]Replacement {
 	s := c.Scheme
 	var copies, shards, shrinks []Replacement

@@ -10,8 +10,9 @@ import (
 type Replica struct {
 	Group foci.Group
 	Entry record.Entry // Entry has the form that the backend holds.
-	// Merging reports that the backend is taking over the record's token range, and has pulled from enough sealed owners.
-	// The census must then include the former owner in the backend's group, if that owner is available.
+	// Merging reports that the backend is taking over the record's token range, and has copied the range from enough
+	// former owners that have sealed it. The census must then include the former owner in the backend's group, if that
+	// owner is available.
 	Merging bool
 	// OtherMerges counts the bucket's other groups whose owner of the record is merging too. Those owners cannot respond.
 	OtherMerges int
@@ -53,7 +54,8 @@ func (a Action) Form(s *Scheme, g foci.Group) record.Shard {
 	return record.Shard{}
 }
 
-// Blocks reports whether a move, a stage or an expansion must wait while a record needs this action.
+// Blocks reports whether a move, a stage of the bucket's conversion or an expansion must wait while a record needs this
+// action.
 func (a Action) Blocks() bool { return a != Keep && a != Ignore }
 
 // HasWork reports whether the record's form may have to change under a scheme.
@@ -85,7 +87,7 @@ func (r *Replica) Decide(c *Census) Action {
 		return Wait
 	case s.IsRecoding() && !mutant.On(mutant.RecodedOneByOne):
 		return r.decideRecoding(c)
-	case r.fits(s) && r.Merging: // A move does not wait for the expansion of a small record.
+	case r.fits(s) && r.Merging: // A move does not wait until the shards of a small record have been replaced by full copies.
 		return r.verifyMoved(c)
 	case c.Spare() < 0 && !r.formerHas(c):
 		return r.GiveUp(c)
@@ -97,7 +99,7 @@ func (r *Replica) Decide(c *Census) Action {
 	return TakeFull
 }
 
-// formerHas reports whether the former owner holds the shard that the replica needs.
+// formerHas reports whether the token range's former owner holds the shard that the replica needs.
 func (r *Replica) formerHas(c *Census) bool {
 	return c.Scheme.keepsShards(r.Group) && c.count(func(f *Report) bool {
 		return !f.Backend.IsZero() && f.Held && !f.Damaged && f.Shard == c.Scheme.ShardOf(r.Group)

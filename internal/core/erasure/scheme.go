@@ -20,12 +20,13 @@ const (
 	Growing State = "growing"
 	// Coding means that writers store shards, and that replicas shrink their full copies.
 	Coding State = "coding"
-	// Expanding means that writers store full copies, and that the groups in [Scheme.Keep] expand their shards.
+	// Expanding means that writers store full copies, and that the groups in [Scheme.Keep] replace their shards by full
+	// copies.
 	Expanding State = "expanding"
 	// Leaving means that the bucket is moving to the groups in [Scheme.Keep], which have expanded their shards.
 	Leaving State = "leaving"
-	// Regrouping means that [Scheme.Other] is the larger code, and that the groups that only it uses are joining or
-	// leaving. No record depends on that code. Writers store shards.
+	// Regrouping means that groups are joining or leaving the bucket. [Scheme.Other] is the larger code, and only that
+	// code uses those groups. No record depends on that code. Writers store shards.
 	Regrouping State = "regrouping"
 	// Recoding means that the replicas convert their records from the code [Scheme.Other]. Writers store shards.
 	Recoding State = "recoding"
@@ -62,11 +63,12 @@ func (s *Scheme) Stop(keep []foci.Group) *Scheme {
 	return &Scheme{Code: s.Code, Groups: s.Groups, State: Expanding, Keep: sorted(keep), MinSize: s.MinSize}
 }
 
-// Advance returns the next scheme, which is s itself if the state is not complete, or nil if the bucket is replicated again.
-// If [Scheme.Remaining] lists groups for a new state, the caller must begin to move the bucket to those groups.
+// Advance returns the next scheme. The result is s itself if the current state has not finished, and nil if the bucket
+// is replicated again. If [Scheme.Remaining] lists groups for a new state, the caller must begin to move the bucket to
+// those groups.
 //
-// The moving argument reports whether the bucket's groups are changing. The expanded function reports whether all
-// backends of a group have expanded or recoded their shards since the state began.
+// The moving argument reports whether the bucket's groups are changing. The function argument named "expanded" reports
+// whether all backends of a group have expanded or recoded their shards since the state began.
 func (s *Scheme) Advance(current []foci.Group, moving bool, expanded func(foci.Group) bool) *Scheme {
 	current = sorted(current)
 	switch {
@@ -152,8 +154,8 @@ func (s *Scheme) keepsShards(g foci.Group) bool {
 	return !s.ShardOf(g).IsFull() && !slices.Contains(s.Keep, g)
 }
 
-// growsByShards reports whether a joining group may take a shard instead of a full copy. The result is false if one of the
-// original groups is going to leave with its full copies.
+// growsByShards reports whether a joining group may take a shard instead of a full copy. The result is false if one of
+// the bucket's groups from before the change is going to leave with its full copies.
 func (s *Scheme) growsByShards(g foci.Group) bool {
 	if s.HasTwoCodes() {
 		return s.ShardOf(g).Form.IsStub()
@@ -187,8 +189,8 @@ func (s *Scheme) Admit(g foci.Group, sent record.Shard) error {
 	return foci.Errorf(foci.Invalid, "group %d does not store shard %d of erasure code %v for this bucket", g, sent.Position, sent.Code)
 }
 
-// Replaces reports whether the write s replaces a replica's stored form of the record, which is given as held. If not,
-// the write is a duplicate.
+// Replaces reports whether the write s replaces a replica's stored form of the record, which is given in the held
+// argument. If not, the write is a duplicate.
 func Replaces(held record.Shard, s *wire.Store) bool {
 	sent := s.Record.Shard
 	switch {
@@ -215,8 +217,8 @@ const (
 	SendShardIfSafe
 )
 
-// ForPull returns the form in which a source sends a record. The source's group is from, and the receiver's group is to. The codable argument is the
-// result of [Scheme.Codes].
+// ForPull returns the form in which a source sends a record. The "from" argument is the source's group, and the "to"
+// argument is the receiver's group. The codable argument is the result of [Scheme.Codes].
 func (s *Scheme) ForPull(held record.Shard, codable bool, from, to foci.Group) Transfer {
 	switch {
 	case held.IsFull() && codable && s.growsByShards(to):

@@ -66,8 +66,8 @@ func (s *Scheme) StaysComplete(g foci.Group) bool {
 	return s.HasTwoCodes() && slices.Contains(s.Groups, g)
 }
 
-// MarkUnwritten turns a missing stub into an unwritten stub. With missing stubs, the chunk of a failed upload would look like
-// a lost chunk, and would block the change of groups forever.
+// MarkUnwritten turns a missing stub into an unwritten stub. Without this change, the chunk of a failed upload would
+// look like a lost chunk, and would block the change of groups forever.
 func MarkUnwritten(r *record.Record) {
 	if r.Shard.Form == record.FormMissing && !mutant.On(mutant.MergedAsMissing) {
 		*r = r.Stub(record.FormUnwritten)
@@ -109,5 +109,6 @@ func (s *Scheme) checkOther() error {
 	return nil
 }
 
-// Headroom returns the free space that a conversion between two codes leaves to the clients on a disk of the given size.
+// Headroom returns how much free space a conversion between two codes must leave for clients' writes, on a disk of the
+// given size.
 func Headroom(size uint64) uint64 { return min(max(size/50, 8*foci.MaxPayload), 8<<30) }

@@ -34,9 +34,9 @@ func (r *Replica) isSurplus(c *Census) bool {
 	})
 }
 
-// followsCopies reports whether m+1 groups have a full copy and precede the replica in [Scheme.CopyOrder]. Later groups
-// do not count, because they may be shrinking their copies at the same time. The result is false for a chunk, because
-// the writer of a chunk makes no surplus copies.
+// followsCopies reports whether m+1 of the groups that precede the replica in [Scheme.CopyOrder] have a full copy.
+// Later groups do not count, because they may be shrinking their copies at the same time. The result is false for a
+// chunk, because the writer of a chunk makes no surplus copies.
 func (r *Replica) followsCopies(s *Scheme, hasFull func(foci.Group) bool) bool {
 	if !s.IsWide() || r.Entry.Op == record.OpChunk {
 		return false

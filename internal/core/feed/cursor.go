@@ -12,9 +12,10 @@ import (
 type Cursor struct {
 	// Through is the last [Batch.Through]. It is zero until the feed has started.
 	Through int64
-	// Visible is how many replicas had to hold a record for every quorum to see it, when the feed started.
+	// Visible is the number of replicas that had to hold a record so that every quorum would see it. The number applies
+	// to the start of the feed.
 	Visible uint8
-	// Holders is how many replicas had to hold a record for every quorum to see it, at the time Through.
+	// Holders is like Visible, but applies to the time in Through.
 	Holders uint8
 	Groups  []GroupCursor
 }
@@ -25,10 +26,11 @@ type GroupCursor struct {
 	// Epoch is the last layout under which the follower had accounted for the group's former owners, or zero.
 	Epoch      foci.Epoch
 	Watermarks uint64 // Watermarks is the sum of the group's watermarks when the group was last drained.
-	// Shrunk reports that a backend with unread records has left the group, or has missed the feed's start, since the
-	// group was last drained.
+	// Shrunk reports that some records may have gone unread since the group was last drained. Either a backend with
+	// unread records has left the group, or a backend has missed the feed's start.
 	Shrunk bool
-	// Suspect reports that the group may have lost unread records, and that the other groups' logs have not covered the loss yet.
+	// Suspect reports that the group may have lost unread records, and that the other groups' logs have not made up for
+	// the loss yet.
 	Suspect  bool
 	Backends []BackendCursor
 }

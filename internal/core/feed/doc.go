@@ -12,9 +12,9 @@
 //  1. A record is settled only after it was reported while a quorum held it, or if it predates the feed. A read
 //     that follows the report therefore sees the record, or a later one.
 //  2. The saved cursor never advances past a record that is not settled.
-//  3. [Batch.Through] advances only if a quorum of each token range's owners had no more records, and every unsettled record
-//     that may have been acknowledged by that time has been reported.
-//  4. If a token range's owners with complete logs do not intersect every quorum, the follower reports a gap.
+//  3. [Batch.Through] advances to a time only under two conditions. A quorum of each token range's owners had no more
+//     records. In addition, every unsettled record that may have been acknowledged by that time has been reported.
+//  4. The follower reports a gap if some quorum of a token range has no owner with a complete log.
 //
 // The caller does the following, in order:
 //

@@ -17,8 +17,8 @@ type Layout interface {
 	Owner(g foci.Group, c *wire.Changed) foci.BackendID
 	// Owned returns the token ranges that a backend owns in a group.
 	Owned(g foci.Group, b foci.BackendID) []wire.TokenRange
-	// Covers reports whether every token range has at least need owners in the given groups. An owner is counted only if the
-	// counts function returns true for that owner.
+	// Covers reports whether every token range has enough owners in the given groups. The need argument is the required
+	// number. An owner is counted only if the counts function returns true for that owner.
 	Covers(groups []foci.Group, need int, counts func(foci.Group, foci.BackendID) bool) bool
 	// Switched reports whether owners may have changed after epoch e.
 	Switched(e foci.Epoch) bool
@@ -41,8 +41,8 @@ type Filter struct {
 // Batch is the result of a round.
 type Batch struct {
 	Changes []wire.Changed
-	// Through is a wall clock time. Except for gaps, every change that began after the feed's start and that a quorum
-	// acknowledged before that time has been reported.
+	// Through is a wall clock time. Except for gaps, the feed has reported every change that a quorum acknowledged
+	// before that time. Changes that began before the feed's start are excluded.
 	Through int64
 	Gap     bool // Gap reports that changes may be missing.
 	More    bool // More reports that a backend has unread records.
@@ -55,8 +55,8 @@ type Follower struct {
 	open   []*openRecord
 	recent recentSet
 	trails map[foci.Group]*trail // trails has an entry for each group of the last round.
-	// shortSince is when the follower first found that a token range has too few drained owners that are not suspect,
-	// or zero.
+	// shortSince is when the follower first found a token range with too few usable owners, or zero. An owner is usable
+	// if it is drained and not suspect.
 	shortSince time.Duration
 }
 
@@ -165,8 +165,8 @@ type recordKey struct {
 
 func keyOf(c *wire.Changed) recordKey { return recordKey{c.Key, c.Record, c.Kind == wire.ChangeLock} }
 
-// recentSet holds the versions of records that were settled lately, so that the follower sends no request when another
-// replica's log lists the same record.
+// recentSet holds the versions of recently settled records. The follower then needs no request when another replica's
+// log lists the same record.
 type recentSet struct {
 	current, previous map[recordKey]struct{}
 	bytes             int // bytes estimates the memory of current.

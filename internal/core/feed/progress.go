@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// gapPatience is how long the follower waits to drain further sound owners before it reports a gap. An owner is sound if
-// its group is not suspect in the token range.
+// gapPatience is how long the follower waits for more sound owners to be drained before it reports a gap. An owner is
+// sound if its group is not suspect in the token range.
 const gapPatience = 30 * time.Second
 
 // moveCursors moves the cursors of a group past this round's pages.
@@ -50,9 +50,9 @@ func (r *Round) undrained(g *GroupCursor) (all []wire.TokenRange) {
 
 // examine marks a group as suspect if the group may have lost records that the follower has not read.
 //
-// A new owner receives every record of its range, except for the tombstones that were destroyed earlier. Those remain
-// only in the former owner's log. If a range has changed owners twice, the follower may never have heard of a former
-// owner.
+// A new owner receives every record of its range, except for the tombstones that were destroyed earlier. Those
+// tombstones remain only in the former owner's log. If a range has changed owners twice, the follower may never have
+// heard of a former owner.
 func (r *Round) examine(g *GroupCursor) {
 	t := r.f.trails[g.Group]
 	var lost []wire.TokenRange
@@ -100,8 +100,8 @@ func (r *Round) holders() uint8 {
 	return uint8(n - n/2)
 }
 
-// conclude advances the time Through if a quorum of each token range's owners is drained. It reports a gap if too few of
-// those owners are sound.
+// conclude advances the Through time if a quorum of each token range's owners is drained. It reports a gap if too few
+// of those owners are sound.
 func (r *Round) conclude(now time.Duration) {
 	f, c := r.f, &r.f.cursor
 	var unread, suspect, unsound [][]wire.TokenRange // These lists have one element for each group.
@@ -113,8 +113,9 @@ func (r *Round) conclude(now time.Duration) {
 		}
 		unread, suspect, unsound = append(unread, lacking), append(suspect, t.lost), append(unsound, union(lacking, t.lost))
 	}
-	// The number of groups may have changed since the time Through. A quorum of an even number of groups contains a
-	// quorum of the set with one group more or one group fewer, so the lower number of holders is enough for both sets.
+	// The number of groups may have changed since the time in Through. Take a set with an even number of groups, and a
+	// second set with one group more or one group fewer. Each quorum of the first set contains a quorum of the second.
+	// The lower number of holders is therefore enough for both sets.
 	needDrained, need := r.quorum(), int(min(c.Holders, r.holders()))
 	if mutant.On(mutant.ThroughByOneGroup) && leavesEnough(suspect, len(suspect)) {
 		needDrained, need = 1, 1

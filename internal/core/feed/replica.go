@@ -16,7 +16,7 @@ import (
 type Log struct {
 	Birth foci.Birth
 	End   wire.LogPosition // End is the position after the last visible record.
-	// Intact is a position from which compaction has removed nothing.
+	// Intact is a log position after which compaction has removed nothing.
 	Intact wire.LogPosition
 }
 
@@ -67,7 +67,7 @@ func (p *Page) IsFull() bool { return len(p.reply.Records) == wire.MaxChanges }
 // Add adds a record of the bucket, unless the record changes nothing by itself. The record needs no payload, and its metadata
 // may be cut off as by [record.Standing].
 //
-// For a Keep fact, kept is the record that the fact names, or nil if the replica lacks that record.
+// For a Keep fact, the kept argument is the record that the fact names, or nil if the replica lacks that record.
 func (p *Page) Add(r, kept *record.Record) {
 	c := wire.Changed{Key: r.Name.Key, Kind: wire.ChangePut, Record: r.Version, At: r.Version, Size: r.Size, Fact: r.Op.IsFact()}
 	hasRevision := r.Op.IsBallot()
@@ -135,8 +135,9 @@ func (p *Page) describeKeep(c *wire.Changed, r, kept *record.Record) bool {
 	return h.Imported && !mutant.On(mutant.ImportsUnreported)
 }
 
-// dropFloor removes the page's last entry if it is an Erasure that merely follows from r and whose ID belongs to no
-// version. Such an Erasure comes with an object's first version, and with the tombstone that follows its last version.
+// dropFloor removes the page's last entry if that entry is an Erasure that is only a side effect of r. The ID of such
+// an Erasure belongs to no version. The Erasure comes with an object's first version, and with the tombstone that
+// follows its last version.
 func (p *Page) dropFloor(r *record.Record, h *record.VersionHeader) {
 	all := p.reply.Records
 	isFloor := h.PrevID.IsZero() || !r.Op.HoldsVersion() && h.Erased.ID == h.Prev && h.Prev != h.PrevID

@@ -11,7 +11,8 @@ import (
 const (
 	// patience is how long a phase waits for the remaining backends once every token range has a quorum.
 	patience = 250 * time.Millisecond
-	// startPatience is that time for the first round. A backend that misses the first round is later read from the start of its log.
+	// startPatience replaces patience in the first round. A backend that misses the first round is later read from the
+	// start of its log.
 	startPatience = 2 * time.Second
 	// maxOpen is the number of open records at which the follower stops reading a log.
 	maxOpen = 4 * wire.MaxChanges

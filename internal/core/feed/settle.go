@@ -23,8 +23,8 @@ type openRecord struct {
 	wire.Changed
 	pins  []pin
 	since time.Duration // since is when the record was first listed.
-	// clear is the wall clock time up to which this record lets Through advance. If the record was acknowledged before
-	// that time, the follower has already reported it after the acknowledgement.
+	// clear is a wall clock time. This record does not keep Through from advancing up to that time. If the record was
+	// acknowledged before that time, the follower has already reported it after the acknowledgement.
 	clear   int64
 	guessAt time.Duration // guessAt is the earliest time of the next report while the record is undecided.
 	vote    vote

@@ -10,8 +10,8 @@ import (
 )
 
 // trail records the token ranges in which a group may have unread or lost records. A [GroupCursor] records that only
-// for the whole group. One machine can have backends in every group, so excluding whole groups would stop the reported
-// time, or cause a gap, although every range has a quorum.
+// for the whole group. That is too coarse, because one machine can have backends in every group. Excluding whole groups
+// would then stop the Through time, or cause a gap, although every range has a quorum.
 //
 // A trail is not saved. After a restart, the cursor's flags apply to the whole ring.
 type trail struct {
@@ -99,8 +99,8 @@ func (t *trail) restart() []wire.TokenRange {
 	return missed
 }
 
-// leavesEnough reports whether at least need groups count for every token. The argument lacking has one element for each
-// group, with the disjoint ranges in which the group does not count.
+// leavesEnough reports whether enough groups count for every token. The need argument is the required number. The
+// argument lacking has one element for each group, with the disjoint ranges in which the group does not count.
 func leavesEnough(lacking [][]wire.TokenRange, need int) bool {
 	var firsts, lasts []uint64
 	for _, a := range slices.Concat(lacking...) {

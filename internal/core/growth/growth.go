@@ -59,9 +59,9 @@ func (h *History) Add(r Reading) {
 // PerDay returns the group's sustained growth in bytes per day, which is never negative. It reports false until a day has
 // been observed.
 //
-// The result is the higher of two rates. The rate of the whole history includes weekly jobs. The rate of the last four
-// days notices a new workload. The four-day rate counts only growth beyond the highest earlier size. Otherwise data
-// that is written and deleted again every week would look like growth.
+// The result is the higher of two rates. The first rate covers the whole history, and so includes weekly jobs. The
+// second rate covers the last four days, and so reflects a new workload. The four-day rate counts only growth beyond
+// the highest earlier size. Otherwise data that is written and deleted again every week would look like growth.
 func (h *History) PerDay() (bytes float64, known bool) {
 	if len(h.Hours) < day {
 		return 0, false

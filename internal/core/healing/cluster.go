@@ -118,7 +118,7 @@ type Backend struct {
 	Cause        Cause // Cause is the cause of the backend's last drain.
 	Failures     int   // Failures counts the backend's recent failures.
 	IsRetired    bool  // IsRetired means that only a blank disk may take the backend's place.
-	IsPastSwitch bool  // IsPastSwitch means that the drain has already given some ranges to new owners.
+	IsPastSwitch bool  // IsPastSwitch means that the drain has already made other backends the owners of some ranges.
 	IsCanceled   bool  // IsCanceled means that an operator has canceled the backend's drain or return.
 }
 

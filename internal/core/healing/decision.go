@@ -53,7 +53,8 @@ type Action struct {
 	Left    time.Duration // Left is the remaining time, for ShortenMaintenance.
 	// Targets lists the backends that may receive ranges, for Rebuild, Retire and Abandon.
 	Targets []foci.BackendID
-	// Batch lists all planned backends for which the action is due. The planner calls [Action.Include] for those that it covers.
+	// Batch lists all planned backends for which the action is due. The planner calls [Action.Include] for each of
+	// these backends that its plan covers.
 	Batch   []Subject
 	Updates []int // Updates holds indexes into [Cluster.Updates], for Record.
 

@@ -45,11 +45,11 @@ type step struct {
 }
 
 // Step observes the cluster, and returns the most urgent action that is safe, together with the reasons for all waits.
-// It modifies c: a disk is marked as failed if its recovery has made no progress for the node delay.
+// It modifies c: a disk is marked as failed if its recovery has made no progress for as long as NodeDelay.
 func (m *Machine) Step(now time.Duration, c *Cluster, p Planner) Decision {
 	m.observe(now, c)
 	s := &step{Machine: m, Cluster: c, planner: p, isOutage: c.isOutage()}
-	if s.isOutage { // After a power cut, the last machine to return gets a full delay.
+	if s.isOutage { // After a power cut, the last machine to return gets the full delay before it counts as failed.
 		m.restartDelays()
 	}
 	s.expireMaintenance()
@@ -157,7 +157,8 @@ func (s *step) isCanceled(b *Backend, problem string) bool {
 	return b.IsCanceled
 }
 
-// expireMaintenance ends the entries whose time is over. It also stores the remaining time whenever a quarter has passed.
+// expireMaintenance ends the entries whose time is over. It also stores the remaining time whenever a quarter of that
+// time has passed.
 func (s *step) expireMaintenance() {
 	s.decision.Maintenance = s.remainingMaintenance(s.Maintenance)
 	for i, e := range s.decision.Maintenance {
@@ -213,7 +214,8 @@ func (s *step) failure(b *Backend, cause Cause) Failure {
 	return Failure{Cause: cause, IsRetired: b.Disk.IsFailing, IsRelapse: s.disks[b.ID].served/relapseFactor < s.settleTime(b)}
 }
 
-// RebuildOf returns the action that a machine would ask its planner for, once the disk of b has failed for long enough.
+// RebuildOf returns the rebuild action for b. A machine would pass this action to its planner once the disk of b has
+// been failed for long enough.
 func (c *Cluster) RebuildOf(b *Backend) *Action {
 	s := &step{Machine: New(), Cluster: c}
 	s.observe(0, c)
@@ -222,8 +224,9 @@ func (c *Cluster) RebuildOf(b *Backend) *Action {
 	return a
 }
 
-// targets returns the other backends of b's group that can receive ranges, and for which the function returns true.
-// For a planned backend, it returns [step.targetDisks], and the planner chooses among them.
+// targets returns the other backends of b's group that can receive ranges. It includes only backends for which the
+// given function returns true. For a planned backend, it returns [step.targetDisks], and the planner chooses among
+// them.
 func (s *step) targets(b *Backend, isSuitable func(*Backend) bool) (ids []foci.BackendID) {
 	if b.IsPlanned {
 		return s.targetDisks()

@@ -10,9 +10,10 @@ const (
 )
 
 // isOutage reports whether so many machines or disks have failed that the likely cause is a partition or a power cut
-// (invariant 5). Maintenance, leaving disks and the failures that healing is already repairing do not count.
+// (invariant 5). Nodes in maintenance and disks that are leaving the cluster do not count. Neither do the failures that
+// healing is already repairing.
 func (c *Cluster) isOutage() bool {
-	isDown := make(map[*Node]bool) // The keys are the nodes that store data.
+	isDown := make(map[*Node]bool) // The map's keys are the nodes that store data.
 	isKnown := make(map[*Node]bool)
 	disks, failedDisks := make(map[*Backend]bool), make(map[*Backend]bool)
 	for _, b := range c.Backends {

@@ -12,8 +12,9 @@ import (
 // Update is a fact that the layout of an automatic cluster has yet to record, such as the size of a disk.
 type Update struct {
 	Key   string        // Key identifies the fact, and changes with the fact's value.
-	After time.Duration // After is how long the fact must last before the layout records it.
-	// Pause says why no round of moves may start meanwhile. It is empty if the fact cannot affect the moves.
+	After time.Duration // After is how long the fact must stay unchanged before the layout records it.
+	// Pause says why no round of moves may start until the fact is recorded. It is empty if the fact cannot affect the
+	// moves.
 	Pause string
 }
 
@@ -64,8 +65,8 @@ func (s *step) waitToPlace(o *Obstacle) {
 	s.addWait(Wait{Reason: o.Reason, Text: "the placement of the data is not final: " + o.Text, Fix: o.Fix})
 }
 
-// record writes each update to the layout once [Update.After] has passed. Recording moves no data, so it is never
-// suspended. The result is the reason why healing must pause, or nil.
+// record writes each pending update to the layout once [Update.After] has passed. Recording moves no data, so it is
+// never suspended. The result is the reason why healing must pause, or nil.
 func (s *step) record() (pause *Obstacle) {
 	a := &Action{Kind: Record, Text: "recording the sizes of disks and the places of nodes"}
 	former := s.updates
@@ -108,7 +109,7 @@ func (s *step) placementSuspension() *Obstacle {
 }
 
 // targetDisks returns the planned disks that may gain ranges. It omits a disk if a recent move has filled the disk or
-// has failed there.
+// if a recent move to the disk has failed.
 func (s *step) targetDisks() (ids []foci.BackendID) {
 	for _, b := range s.Backends {
 		if b.IsPlanned && b.IsMain() && s.now >= s.disks[b.ID].fullUntil {
@@ -138,7 +139,7 @@ func (s *step) joined(a *Action, b *Backend, isDue func(*Backend) bool) *Action 
 }
 
 // isHeldTooLong reports whether a held move of a planned disk should end, because it delays the next round of moves.
-// The copying may have taken days, so the move gets as much time as a node that is down.
+// The copying may have taken days, so healing waits for the move as long as it waits for a node that is down.
 func (s *step) isHeldTooLong(b *Backend, o *Obstacle) bool {
 	return b.IsPlanned && !o.Reason.EndsByItself() && s.disks[b.ID].held >= s.Policy.NodeDelay
 }
@@ -156,7 +157,7 @@ func (b *Backend) isExtra() bool { return b.Main != nil && b.Main != b }
 // disk returns the backend that stands for the disk of b.
 func (b *Backend) disk() *Backend { return cmp.Or(b.Main, b) }
 
-// followsMain reports whether an extra backend must give up its ranges because healing is emptying its disk.
+// followsMain reports whether an extra backend must give up its ranges because healing is moving all data off its disk.
 func (b *Backend) followsMain() bool {
 	return b.isExtra() && b.Main.Stage == Draining && (b.Main.IsAbsent() || b.Main.IsRetired)
 }
@@ -164,7 +165,7 @@ func (b *Backend) followsMain() bool {
 // isLeaving reports whether an operator is removing a planned disk, which is therefore not expected back after a failure.
 func (b *Backend) isLeaving() bool { return b.IsPlanned && b.IsBeingRemoved }
 
-// isBalancing reports whether the move to a backend serves only the placement.
+// isBalancing reports whether the move to a backend is only for automatic placement, and not for a repair.
 func (b *Backend) isBalancing() bool {
 	return b.IsPlanned && !slices.ContainsFunc(b.Move.Owners, func(o *Backend) bool { return o.Stage == Draining })
 }

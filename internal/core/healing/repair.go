@@ -78,10 +78,10 @@ func (s *step) repair(b *Backend) {
 	}
 }
 
-// mayRefill reports whether an empty disk can take over the ranges of its predecessor. A refill gives up the
-// predecessor's data, so the switched moves from the predecessor must finish first (invariant 3). The empty disk is
-// then taken back with its full share. The refill does not wait for moves that are stalled, because they may need the
-// empty disk as their target.
+// mayRefill reports whether an empty disk can take over the ranges of its predecessor. A refill treats the
+// predecessor's data as lost. The moves from the predecessor that have already switched must therefore finish first
+// (invariant 3). The empty disk then gets its full share of the ranges. The refill does not wait for moves that are
+// stalled, because they may need the empty disk as their target.
 func (s *step) mayRefill(b *Backend) bool {
 	if !b.IsEmpty() || b.IsBeingRemoved || b.Disk.State != Blank && b.IsRetired {
 		return false
@@ -101,7 +101,7 @@ func (s *step) refill(b *Backend, problem string) bool {
 	return s.decision.Action == a
 }
 
-// abandon ends or redirects a move whose target is absent, unless that would needlessly override an operator's
+// abandon ends or redirects a move whose target is absent, unless doing so would needlessly override an operator's
 // decision.
 func (s *step) abandon(b *Backend, cause Cause, problem string) {
 	m := b.Move
@@ -123,8 +123,9 @@ func (s *step) abandon(b *Backend, cause Cause, problem string) {
 	}
 }
 
-// endCopying ends the copying move to an absent target. If the move belongs to an operator's removal, other backends must
-// take its ranges. Draining backends that have recovered are the last resort, because their drain may depend on the same move.
+// endCopying ends a move that is still copying data to an absent target. If the move belongs to an operator's removal,
+// other backends must take its ranges. Draining backends that have recovered get those ranges only as a last resort,
+// because their drain may depend on the same move.
 func (s *step) endCopying(b *Backend, cause Cause, problem string) {
 	const remedy = "ending the move to it"
 	a := s.joined(s.drain(Abandon, b, cause), b, func(o *Backend) bool { return o.isHealingTarget() && s.isOverdue(o) })
@@ -139,8 +140,8 @@ func (s *step) endCopying(b *Backend, cause Cause, problem string) {
 	s.act(b, a, problem, remedy)
 }
 
-// redirect takes the ranges of a switched move away from its absent target. Backends that are draining or returning are
-// the last resort for the ranges that have no old owner.
+// redirect takes the ranges of a switched move away from its absent target. A range without an old owner goes to a
+// draining or returning backend only as a last resort.
 func (s *step) redirect(b *Backend, cause Cause, problem string) {
 	const remedy = "giving the ranges that it was taking over to other disks"
 	a := s.drain(Abandon, b, cause)
@@ -152,7 +153,8 @@ func (s *step) redirect(b *Backend, cause Cause, problem string) {
 	}
 }
 
-// stopFilling ends a copying move of healing that has filled its target up to the margin (invariant 4).
+// stopFilling ends a move that healing has started, if the move is still copying and has filled its target up to the
+// margin (invariant 4).
 func (s *step) stopFilling(b *Backend) {
 	if b.isFull(s.Policy.Margin) && !mutant.On(mutant.HealingFillsDisk) {
 		s.act(b, s.drain(Abandon, b, DiskFailed), b.String()+" is nearly full", "ending the move to it")
@@ -193,8 +195,8 @@ func (s *step) retire(b *Backend) {
 	}
 }
 
-// resolveRecovery ends the rebuild of a backend that has worked for long enough. After a switch, the drain continues if
-// possible, so that the backend returns empty and with its full share.
+// resolveRecovery ends the rebuild of a backend that has worked for long enough. If some ranges have already switched
+// to new owners, the drain continues if possible. The backend can then return empty and get its full share.
 func (s *step) resolveRecovery(b *Backend) {
 	problem := b.String() + " works again"
 	if b.IsPastSwitch && !b.IsCanceled && s.Policy.Enabled {
@@ -224,15 +226,16 @@ func (s *step) hasMoves(b *Backend) bool {
 	return slices.ContainsFunc(s.Backends, func(o *Backend) bool { return o.Group == b.Group && o.Move != nil })
 }
 
-// mustAwaitMoves is like [step.hasMoves], but ignores the copying moves to targets that are overdue. Such a move may need
-// b as its new target, and a draining backend cannot be a target.
+// mustAwaitMoves is like [step.hasMoves], but ignores a move that is still copying to an overdue target. Such a move
+// may need b as its new target, and a draining backend cannot be a target.
 func (s *step) mustAwaitMoves(b *Backend) bool {
 	return slices.ContainsFunc(s.Backends, func(o *Backend) bool {
 		return o.Group == b.Group && o.Move != nil && (o.Move.IsSwitched || !s.isOverdue(o))
 	})
 }
 
-// hasLiveMoves is like [step.hasMoves], but ignores stalled moves, which have switched to a target that is overdue.
+// hasLiveMoves is like [step.hasMoves], but ignores stalled moves. A move is stalled if it has switched and its target
+// is overdue.
 func (s *step) hasLiveMoves(b *Backend) bool {
 	return slices.ContainsFunc(s.Backends, func(o *Backend) bool {
 		return o.isPeerOf(b) && o.Move != nil && (!o.Move.IsSwitched || !s.isOverdue(o))

@@ -8,8 +8,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/remedy"
 )
 
-// takeBack gives a vacant backend a share again. The other returned backends of the group join the same change, so that
-// no range moves twice.
+// takeBack gives a vacant backend a share of the ranges again. The other returned backends of the group join the same
+// change, so that no range moves twice.
 func (s *step) takeBack(b *Backend) {
 	if b.Stage != Vacant || s.isSubject(b, TakeBack) || b.isOutOfQuorum() {
 		return
@@ -92,7 +92,8 @@ func (s *step) isInterrupted(b *Backend) bool {
 	return b.HasRanges && b.Disk.State != Serving && (!s.isOverdue(b) || b.Node.InMaintenance)
 }
 
-// guardSwitches holds the copying moves of healing that must not switch now, and releases the others.
+// guardSwitches checks healing's moves that are still copying. It holds each move that must not switch now, and
+// releases the other moves.
 func (s *step) guardSwitches() {
 	hold, release := &Action{Kind: Hold, isBalancing: true}, &Action{Kind: Release, isBalancing: true}
 	var held, released *Backend

@@ -20,16 +20,16 @@ const (
 	bad
 )
 
-// timer measures how long a node or a disk has failed, and how long it has worked. Short recoveries do not reset the
-// time of failure, so a disk that flaps is eventually rebuilt.
+// timer measures how long a node or a disk has been failing, and how long it has been working. Short recoveries do not
+// reset the time of failure, so a disk that flaps is eventually rebuilt.
 type timer struct {
 	last    condition
 	failed  time.Duration // failed is the sum of the recent periods of failure.
 	working time.Duration // working is the time since the last failure or gap in the observations.
 }
 
-// observe counts the elapsed time if the condition has not changed. A series of failures ends when a recovery has lasted
-// as long as the forget argument.
+// observe counts the elapsed time if the condition has not changed. A series of failures ends when the node or disk has
+// worked for the duration in the forget argument.
 func (t *timer) observe(c condition, elapsed, forget time.Duration) {
 	switch {
 	case c != t.last:
@@ -52,7 +52,7 @@ type diskTimers struct {
 	served  time.Duration // served is how long the backend has served since it got its ranges back.
 	// fullUntil is the time until which the backend gets no ranges, because a move of healing has filled it.
 	fullUntil time.Duration
-	fullSize  int64         // fullSize is the size that the disk had then.
+	fullSize  int64         // fullSize is the size that the disk had when the move filled it.
 	progress  string        // progress is the last value of [Disk.Progress].
 	stalled   time.Duration // stalled is how long a recovery has made no progress.
 	held      time.Duration // held is how long the move to the backend has been held.
@@ -146,7 +146,7 @@ func (b *Backend) isFull(margin int) bool {
 	return b.isHealingTarget() && b.Disk.State == Serving && b.Disk.Spare(margin) < 0
 }
 
-// restartDelays gives every failure its full delay again.
+// restartDelays restarts the delay of every failure from the beginning.
 func (m *Machine) restartDelays() {
 	for _, t := range m.nodes {
 		t.failed = 0

@@ -32,10 +32,11 @@ var troubles = map[Trouble]struct {
 
 var repairDirectory = remedy.Only("repair the disk of the node's own directory, or free space on that disk")
 
-// IsStuck reports whether a node with this trouble counts as down, because its hardware keeps it from following the layout.
+// IsStuck reports whether a node with this trouble counts as down, because its hardware keeps it from applying layout
+// changes.
 //
-// Healing waits for the other troubles. A clock or a key is corrected much faster than a node is rebuilt, and a node
-// with a diverged layout may hold writes that no other node has.
+// For any other trouble, healing waits and does not rebuild the node. A clock or a key is corrected much faster than a
+// node is rebuilt, and a node with a diverged layout may hold writes that no other node has.
 func (t Trouble) IsStuck() bool { return t == HungDirectory || t == UnsavedLayout || t == TooFewDisks }
 
 // absence describes a node that is not up, as the predicate of a sentence.
@@ -52,7 +53,7 @@ func (b *Backend) isOutOfQuorum() bool {
 	return isKnown && b.Disk.State == Recovering
 }
 
-// awaitRecovery explains why a backend that does not serve is not rebuilt either.
+// awaitRecovery records why healing does not rebuild a backend although the backend does not serve.
 func (s *step) awaitRecovery(b *Backend) {
 	switch {
 	case b.isOutOfQuorum():

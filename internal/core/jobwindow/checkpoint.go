@@ -8,10 +8,10 @@ import (
 
 // Position is the part of a job's progress that is saved in one write.
 type Position struct {
-	// Cursor resumes the feed, and CursorTime is no later than the feed's Through at that point.
+	// Cursor resumes the feed. CursorTime is no later than the Through time that the feed had at that cursor.
 	Cursor     string
 	CursorTime time.Time
-	// Comparison is the unfinished comparison, if any. NextComparison must follow it.
+	// Comparison is the unfinished comparison, if any. NextComparison is a comparison that must run after it.
 	Comparison, NextComparison Comparison
 	// Asked is the time of the latest request that was passed to [Window.Ask].
 	Asked time.Time
@@ -38,7 +38,7 @@ func (w *Window[C]) addCandidate() {
 	if n := len(w.candidates); n > 0 && w.candidates[n-1].seq == m.seq {
 		w.candidates = w.candidates[:n-1]
 	}
-	if len(w.candidates) == maxCandidates { // Drop every other candidate. That is safe, because a checkpoint falls back to an earlier one.
+	if len(w.candidates) == maxCandidates { // Drop every second candidate. That is safe, because a checkpoint then uses an earlier candidate.
 		for i := range maxCandidates / 2 {
 			w.candidates[i] = w.candidates[2*i+1]
 		}
@@ -48,7 +48,7 @@ func (w *Window[C]) addCandidate() {
 }
 
 // Checkpoint returns the newest position before which all work is delivered or in [Window.Records]. The revision
-// changes whenever the records gain or lose work, and is never 0.
+// changes whenever work is added to or removed from the retry records, and is never 0.
 func (w *Window[C]) Checkpoint() (p Position, revision uint64) {
 	oldest := w.seq + 1
 	for _, e := range w.entries {
@@ -72,7 +72,7 @@ type Record[C comparable] struct {
 	Reason   string
 	Attempts int
 	Failed   time.Time // Failed is the time of the first failure.
-	Since    time.Time // Since is no later than the acknowledgement of the oldest change.
+	Since    time.Time // Since is no later than the time at which the key's oldest undelivered change was acknowledged.
 	Full     bool      // Full reports that the key needs a full check.
 	Changes  []C
 }

@@ -7,7 +7,7 @@ import (
 
 // Comparison is a comparison of a mirror's whole source with its destination.
 type Comparison struct {
-	// Since is no later than the acknowledgement of any change that only this comparison will find.
+	// Since is a lower bound for the acknowledgement times of the changes that only this comparison will find.
 	Since time.Time
 	// Reason is empty if no comparison is needed.
 	Reason string
@@ -19,8 +19,8 @@ type Comparison struct {
 // Needed reports whether c stands for a comparison.
 func (c Comparison) Needed() bool { return c.Reason != "" }
 
-// Ask handles an administrator's request of the given time, unless the window has seen the request. All failing keys
-// are retried, and a mirror gets a comparison. Ask reports whether the request was new.
+// Ask handles the request that an administrator made at the given time, unless the window has already seen that
+// request. All failing keys are retried, and a mirror gets a comparison. Ask reports whether the request was new.
 func (w *Window[C]) Ask(asked, now time.Time) bool {
 	if !asked.After(w.head.Asked) {
 		return false
@@ -38,8 +38,8 @@ func (w *Window[C]) Ask(asked, now time.Time) bool {
 	return true
 }
 
-// BeginComparison returns the comparison to run or to resume, if any. No comparison runs during a grace period,
-// because a former runner could overwrite a key that the comparison has passed.
+// BeginComparison returns the comparison to run or to resume, if any. No comparison runs during a grace period, because
+// a former runner could overwrite a key that the comparison has already checked.
 func (w *Window[C]) BeginComparison(now time.Time) (Comparison, bool) {
 	if w.recheck.inGrace(now) {
 		return Comparison{}, false
@@ -78,7 +78,7 @@ func (w *Window[C]) Compared() {
 // recheck holds the keys that a former runner may overwrite.
 type recheck struct {
 	at     time.Time // at is the end of the grace period.
-	cursor string    // cursor is the position to keep until all keys are submitted.
+	cursor string    // cursor is the feed position that checkpoints keep until all of the keys are submitted.
 	since  time.Time // since is no later than the earliest change that the former runner can undo.
 	seen   map[string]bool
 	keys   []string

@@ -24,8 +24,9 @@ func (w *Window[C]) releaseDeferred(now time.Time) {
 	heap.Init(&w.delayed)
 }
 
-// leaveToComparison replaces a mirror's deferred entry by a comparison if the entry does not fit into the retry records,
-// and reports whether it did so. Such entries would otherwise fill the window and stop the feed.
+// leaveToComparison handles a mirror's deferred entry that does not fit into the retry records. It drops the entry and
+// schedules a comparison instead, and reports whether it did so. Such entries would otherwise fill the window and stop
+// the feed.
 //
 // An entry with a full check is never replaced. Such entries pause the running comparison, which would otherwise find
 // the same keys again and again.
@@ -41,8 +42,8 @@ func (w *Window[C]) leaveToComparison(e *entry[C], now time.Time) bool {
 	delete(w.entries, e.key)
 	w.failing--
 	w.Lost(since, "too many keys had to wait for the destination", now)
-	// Discard the candidates after the dropped items. Their positions lack the new comparison, so saving one would lose
-	// those items.
+	// Discard the candidates after the dropped items. Their positions do not include the new comparison, so saving such
+	// a position would lose the dropped items.
 	w.candidates = slices.DeleteFunc(w.candidates, func(m candidate) bool { return m.seq >= seq })
 	w.addCandidate()
 	return true

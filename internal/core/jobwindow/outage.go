@@ -13,7 +13,7 @@ const (
 	trialInterval = 20 * time.Millisecond
 )
 
-// roundBackoff spaces the rounds of trials during an outage.
+// roundBackoff sets the delays between the rounds of trials during an outage.
 var roundBackoff = backoff.Policy{First: 10 * time.Second, Max: time.Hour}
 
 // outage describes the failures since the last success.
@@ -62,7 +62,7 @@ func (w *Window[C]) pickInOutage(now time.Time) *entry[C] {
 	return e
 }
 
-// scheduleRound begins another round of trials if one is due. The destination may have returned, and may still fail for
+// scheduleRound begins another round of trials if one is due. The destination may be up again and yet still fail for
 // most keys. Probes alone would then need a long time to reach a key that succeeds.
 func (w *Window[C]) scheduleRound(now time.Time) {
 	switch o := &w.outage; {
@@ -75,8 +75,8 @@ func (w *Window[C]) scheduleRound(now time.Time) {
 	}
 }
 
-// promoteTrial moves the first entry that still needs a trial to the front of the retry queue, and reports whether there
-// is such an entry. The entry would otherwise wait for one probe of each key before it.
+// promoteTrial moves the first entry that still needs a trial to the front of the retry queue, and reports whether
+// there is such an entry. The entry would otherwise have to wait until every key ahead of it had been probed.
 func (w *Window[C]) promoteTrial() bool {
 	q, o := w.queues[retryLane], &w.outage
 	if q[0].round != w.round {

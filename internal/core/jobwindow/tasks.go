@@ -31,11 +31,12 @@ const (
 	delayPerKey   = 100 * time.Millisecond
 	// fewKeys is the largest number of refused keys that are all retried within unblamedDelay.
 	fewKeys = int(unblamedDelay / delayPerKey)
-	// maxStrikes is the number of failures, each after another key's success, at which a key counts as refused.
+	// maxStrikes is the number of failures at which a key counts as refused. A failure counts only if another key has
+	// succeeded since the previous failure.
 	maxStrikes = 3
 )
 
-// retryBackoff spaces probes, and the attempts of keys that have not been refused.
+// retryBackoff sets the delays between probes, and between the attempts of keys that have not been refused.
 var retryBackoff = backoff.Policy{First: firstDelay, Max: maxDelay}
 
 // Task is one attempt to deliver the work of a key.
@@ -68,8 +69,8 @@ func (w *Window[C]) Next(now time.Time) (Task[C], bool) {
 	return w.start(e), true
 }
 
-// pick prefers the feed, whose latency users notice. Comparisons and retries get between a quarter and three
-// quarters of the tasks, so that neither side starves.
+// pick prefers the feed, whose latency users notice. Comparisons and retries get between a quarter and three quarters
+// of the tasks, so that neither they nor the feed starve.
 func (w *Window[C]) pick() *entry[C] {
 	quarter := w.cfg.Concurrency / 4
 	other := checkLane
@@ -171,7 +172,7 @@ type Result struct {
 	Reason  string
 	// Done is the number of leading changes that a task has delivered before its failure.
 	Done int
-	// Pause is the time for which the destination wants no further request, for any key.
+	// Pause is how long the destination has asked the job to send no further request, for any key.
 	Pause time.Duration
 }
 

@@ -11,8 +11,8 @@ type Config[C comparable] struct {
 	Concurrency int
 	// MaxTask limits the changes of one task. If one key has more changes, a mirror replaces them by a full check.
 	MaxTask int
-	// MaxPending is the number of changes without a retry record at which reading stops. A mirror can hold half as
-	// many full checks in addition.
+	// MaxPending limits the changes that have no retry record. The window stops reading the feed at this limit. A
+	// mirror can hold half as many full checks in addition.
 	MaxPending int
 	// MaxRecordBytes limits the estimated size of the retry records, and separately the size of the list of keys to
 	// check after a takeover.
@@ -48,7 +48,7 @@ type item[C comparable] struct {
 	full     bool
 	recorded bool      // recorded reports that the retry records include the item.
 	seq      uint64    // seq orders the item among the candidates.
-	since    time.Time // since is no later than the acknowledgement of the change.
+	since    time.Time // since is no later than the time at which the change was acknowledged.
 }
 
 // entry is the undelivered work of one key. An entry is running, in one queue, or in the heap of delayed entries.
@@ -71,10 +71,11 @@ type entry[C comparable] struct {
 	refusals     int // refusals counts the attempts with the outcome Refused.
 	firstFailure time.Time
 	lastFailure  time.Time
-	// successes is Window.successes at the last failure. strikes counts the failures that followed another key's success.
+	// successes is the value that Window.successes had at the entry's last failure. strikes counts the failures that
+	// followed another key's success.
 	successes uint64
 	strikes   int
-	round     uint64 // round is Window.round at the last failure.
+	round     uint64 // round is the value that Window.round had at the entry's last failure.
 }
 
 // Window is the state of one job. It is not safe for concurrent use.
@@ -155,15 +156,15 @@ func (w *Window[C]) Read(b Batch[C], now time.Time) {
 	w.addCandidate()
 }
 
-// Lost reports that changes after since may be missing at the destination and will not come from the feed. A mirror
-// gets a comparison, and a notification rule gets a gap event.
+// Lost tells the window that changes after the given time may be missing at the destination and will not come from the
+// feed. A mirror gets a comparison, and a notification rule gets a gap event.
 func (w *Window[C]) Lost(since time.Time, reason string, now time.Time) {
 	if !w.isMirror() {
 		w.add(GapKey, item[C]{change: w.cfg.Gap(since, now), since: since}, feedLane)
 		return
 	}
 	c := &w.head.Comparison
-	if w.comparing { // The running comparison may have passed the affected keys.
+	if w.comparing { // The running comparison may already have checked the affected keys.
 		c = &w.head.NextComparison
 	}
 	if !c.Needed() || since.Before(c.Since) {
@@ -214,7 +215,7 @@ func (w *Window[C]) backdate(it *item[C], since time.Time) {
 	}
 }
 
-// collapse replaces the items behind the running task by one full check.
+// collapse replaces the items that wait behind the running task by one full check.
 func (w *Window[C]) collapse(e *entry[C]) {
 	all := item[C]{full: true, seq: w.seq, since: e.items[e.taken].since}
 	wasRecorded := false

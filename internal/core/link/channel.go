@@ -137,7 +137,7 @@ func (m *Machine) Doomed(conn Conn) {
 	}
 }
 
-// closeAll closes every channel. Their slots are marked as wanted, so new channels are dialled.
+// closeAll closes every channel. It marks their slots as needing a channel, so new channels are dialled.
 func (m *Machine) closeAll(out []Effect, why error) []Effect {
 	m.each(func(where Slot, s *slot) {
 		if s.conn != 0 {

@@ -66,8 +66,8 @@ func (m *Machine) Inbound(out []Effect, now time.Duration, change int) []Effect 
 // staleDialAge is the age at which a dial in progress may be abandoned for a new one.
 const staleDialAge = 200 * time.Millisecond
 
-// Revive records that the peer is alive, so that the next dial happens without delay. If a dial in
-// progress fails afterwards, it counts as the first failure.
+// Revive records that the peer is alive, so that the next dial happens without delay. If a dial in progress fails
+// afterwards, the count of failures starts again at one.
 func (m *Machine) Revive(out []Effect, now time.Duration) []Effect {
 	m.addrs.Backoffs(func(b *path.Backoff) { b.RetryAt, b.Failures = min(b.RetryAt, now), min(b.Failures, 1) })
 	m.failures = min(m.failures, 1)
@@ -79,9 +79,8 @@ func (m *Machine) Revive(out []Effect, now time.Duration) []Effect {
 	return m.dial(out, now)
 }
 
-// candidate reports whether a slot should be dialled. While the link is not up, the ping slots probe
-// the peer in each route table. Other slots are then dialled only if requests wait for them and no
-// dial has failed yet.
+// candidate reports whether a slot should be dialled. While the link is not up, the ping slots probe the peer in each
+// route table. During that time, another slot is dialled only if requests wait for it and no dial has failed yet.
 func (m *Machine) candidate(where Slot, s *slot) bool {
 	if !s.vacant() || !m.wants(where, s) || mutant.On(mutant.NoRedial) && m.state == Down {
 		return false

@@ -23,7 +23,6 @@
 // dialled in that table for each of its slots. The old channel is retired: it gets no new
 // requests, and is closed when its requests have finished.
 //
-// A peer is up while a channel to it is open. When the last one is lost the peer is suspect and
-// dialled in each of its route tables. If these dials fail, the peer is down, and requests to it
-// fail as unreachable.
+// A peer is up while a channel to it is open. When the last channel is lost, the peer becomes suspect, and the link
+// dials it in each of its route tables. If these dials fail, the peer is down, and requests to it fail as unreachable.
 package link

@@ -19,10 +19,10 @@ type Pulse struct {
 	Pings path.Pings
 }
 
-// Beat checks the liveness of all channels. The caller calls it at a fixed interval. If a pinged
-// peer sends nothing on any channel, all channels are closed and the peer becomes suspect. A single
-// silent channel is closed on its own. When a ping channel is closed in this way, the other
-// channels in its route table are closed too if they have been silent for equally long.
+// Beat checks the liveness of all channels. The caller calls it at a fixed interval. If a pinged peer sends nothing on
+// any channel, all channels are closed and the peer becomes suspect. If only one channel is silent, only that channel
+// is closed. If it is a ping channel, the other channels in its route table that have been silent for equally long are
+// closed too.
 func (m *Machine) Beat(out []Effect, now time.Duration, pulses []Pulse) []Effect {
 	if m.removed {
 		return out
@@ -76,8 +76,8 @@ func (m *Machine) Beat(out []Effect, now time.Duration, pulses []Pulse) []Effect
 	return m.Tick(out, now)
 }
 
-// measure samples each route table's throughput since the last beat. It counts only busy channels of
-// classes that use several tables together.
+// measure samples each route table's throughput since the last beat. It counts only busy channels of the classes that
+// spread their requests over several route tables.
 func (m *Machine) measure(now time.Duration, pulses []Pulse) {
 	interval := now - m.beatAt
 	m.beatAt = now

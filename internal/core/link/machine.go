@@ -32,7 +32,7 @@ type Timing struct {
 	// The default is 4 s.
 	Patience time.Duration
 	Return   time.Duration // how long a failed route table must be healthy before channels return to it; default path.DefaultReturn
-	Quiet    int           // the peer is silent after this many beats with a ping unanswered and nothing received; default 12
+	Quiet    int           // the peer counts as silent after this many beats in which a ping is unanswered and nothing arrives; default 12
 }
 
 // State is the state of the peer as observed by the link.

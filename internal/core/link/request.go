@@ -103,9 +103,9 @@ func (m *Machine) flush(out []Effect, class foci.Class) []Effect {
 	return m.flushSome(out, class, len(m.waiting[class]))
 }
 
-// flushShare is like flush, for a channel that has just opened. A class may spread its requests over
-// several route tables. If channels in the other tables are still being dialled, flushShare leaves
-// their share of the requests queued, until the next beat at the latest.
+// flushShare is like flush, but is called for a channel that has just opened. A class may spread its requests over
+// several route tables. If channels in the other tables are still being dialled, flushShare leaves their share of the
+// requests queued, until the next beat at the latest.
 func (m *Machine) flushShare(out []Effect, class foci.Class) []Effect {
 	missing, spread := 0, m.addrs.Spread(class)
 	if spread < 2 {
@@ -133,8 +133,8 @@ func (m *Machine) flushSome(out []Effect, class foci.Class, n int) []Effect {
 	return out
 }
 
-// waitsExpire reports whether waiting requests expire after Patience. If no channel is open, the
-// link's state decides when they fail instead.
+// waitsExpire reports whether waiting requests expire after Patience. They do not expire while no channel is open. The
+// link's state then decides when they fail.
 func (m *Machine) waitsExpire() bool { return m.open > 0 || m.addrs.Len() == 0 }
 
 // expire fails the requests that have waited too long for a channel of their class

@@ -13,7 +13,7 @@ type slot struct {
 	conn            Conn   // the open channel; 0: none
 	dialing         uint64 // the attempt in progress; 0: none
 	dialledAt       time.Duration
-	dialled         route.Address // dialled is the address of the last dial.
+	dialled         route.Address // dialled is the address that was last dialled for the slot.
 	addr            route.Address // addr is the address of the open channel.
 	wanted          bool
 	tried           bool // a dial failed since the peer became suspect
@@ -87,7 +87,7 @@ func (m *Machine) wants(where Slot, s *slot) bool {
 		}
 	}
 	if where.Index > 0 && m.slots[where.Class][0].wanted && where.Index < m.addrs.Spread(where.Class) {
-		return true // keep one channel in each table that the class uses
+		return true // keep one channel in each route table that the class uses
 	}
 	return s.wanted || m.member && (m.cfg.Eager || where.Class == foci.State)
 }

@@ -25,8 +25,8 @@ type Fetch struct {
 	quorum *ring.Quorum
 	gather gather
 
-	// unasked holds the sources of each remaining group, in the order in which they are asked. The last
-	// element has a second source for each merging backend, which responds once the merge has ended.
+	// unasked holds the sources of each remaining group, in the order in which they are asked. The last element has a
+	// second source for each merging backend, because such a backend can respond once its merge has ended.
 	unasked [][]*source
 	sources map[foci.BackendID][]*source
 	order   []foci.BackendID // order lists the keys of sources, so that a simulated run is repeatable.
@@ -100,8 +100,8 @@ func (w *Walk) Fetch(q wire.List, cfg quorum.Config, rule *ring.Quorum, isDown f
 // isConsistent reports whether the listing's quorums overlap those of all writes.
 func (f *Fetch) isConsistent() bool { return 2*f.quorum.Need > len(f.quorum.Groups) }
 
-// Result passes the page to the walk. Call it once, after the machine is done. If again is true, there is
-// no page yet, and the caller must run a new Fetch for the same request under its newest layout.
+// Result passes the page to the walk. Call it once, after the machine is done. If the result named "again" is true,
+// there is no page yet, and the caller must run a new Fetch for the same request under its newest layout.
 func (f *Fetch) Result() (again bool, err error) {
 	if f.again || f.Err() != nil {
 		return f.again, f.Err()
@@ -128,7 +128,8 @@ func (f *Fetch) Begin(now time.Duration) {
 	f.askEnough(now)
 }
 
-// shareOf returns the keys for which the n-th of the needed groups sends metadata.
+// shareOf returns the subset of the keys for which a group sends metadata. The group is the n-th of the groups that the
+// listing needs.
 func shareOf(n, need int) wire.Share {
 	switch {
 	case need == 1:
@@ -183,7 +184,7 @@ func (f *Fetch) best(b foci.BackendID, counts func(*source) bool) *source {
 	return nil
 }
 
-// coverage returns the coverage that the backends would have with the sources that meet a condition.
+// coverage returns the coverage that the backends would have if only the sources that meet a condition counted.
 func (f *Fetch) coverage(counts func(*source) bool) func(foci.BackendID) ring.Coverage {
 	return func(b foci.BackendID) ring.Coverage {
 		if s := f.best(b, counts); s != nil {
@@ -244,7 +245,7 @@ func (f *Fetch) Answered(now time.Duration, request wire.Aimed, a *quorum.Answer
 // confirmOmissions begins the second phase, or skips it if it is not needed.
 func (f *Fetch) confirmOmissions(now time.Duration) {
 	if !f.omitted || !f.isConsistent() || mutant.On(mutant.OmissionByQuorum) {
-		f.gather.q.Mode &^= wire.ListMayOmit // A refill must include its tombstones, because no later phase would confirm their omission.
+		f.gather.q.Mode &^= wire.ListMayOmit // A refill must include its tombstones, because no later phase would check omitted tombstones with the other owners.
 		f.beginRefills(now)
 		return
 	}
@@ -268,8 +269,8 @@ func (f *Fetch) waitBriefly(now, least time.Duration) {
 	f.WakeAt(now + min(least+now-f.began, (f.Config().Deadline-now)/2))
 }
 
-// keepTombstones ends the Fetch, so that the page is fetched with its tombstones. Later pages try to omit
-// tombstones at growing intervals, because each attempt may wait for the same owner.
+// keepTombstones ends the Fetch, so that the page is fetched with its tombstones. Later pages try again to omit
+// tombstones, but less and less often, because each attempt may wait for the same unavailable owner.
 func (f *Fetch) keepTombstones() {
 	f.again, f.walk.omitFrom = true, 2*f.walk.asked
 	f.Finish(nil)

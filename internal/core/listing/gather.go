@@ -21,8 +21,8 @@ import (
 //
 //  1. A refill starts where the backend's last response ended, so the joined responses have no gap.
 //  2. Every request is sent after the page was requested, and no key is kept for a later page.
-//  3. The page covers at least as many entries as the request's limit, unless the keys run out or
-//     a backend cuts its response short or stops responding. An entry is a key or a common prefix.
+//  3. The page covers at least as many entries as the request's limit. It can be shorter if the keys run out, if a
+//     backend cuts its response short, or if a backend stops responding. An entry is a key or a common prefix.
 //  4. A page takes at most [MaxRounds] rounds, and at most [wire.MaxListed] keys from each backend.
 //
 // Only the cost depends on the shares. A wrong share causes refills, but never a wrong result.
@@ -76,9 +76,8 @@ func (w *Walk) size(q *wire.List, backends []*source) {
 	}
 }
 
-// wanted estimates how many entries the next page should cover. The result exceeds one response if
-// the listing is long or has many removed keys, because a group of many backends can return that
-// many entries in one round.
+// wanted estimates how many entries the next page should cover. The result is more than one response can hold if the
+// listing is long or has many removed keys, because a group of many backends can return that many entries in one round.
 func (w *Walk) wanted(l *level) float64 {
 	var items int
 	switch {
@@ -118,7 +117,8 @@ func (g *gather) refillable(s *source) bool {
 	return s.More && !s.stopped && !s.failed && len(s.Keys) < int(g.q.Limit)
 }
 
-// refills begins a round. It returns the backends whose keys end before the page has enough entries, and sets their limits.
+// refills begins a round. It returns the backends whose responses end too early to give the page enough entries, and
+// sets their limits.
 func (g *gather) refills() (short []*source) {
 	g.rounds++
 	if g.rounds > MaxRounds || !slices.ContainsFunc(g.sources, g.refillable) {
@@ -152,9 +152,8 @@ func (g *gather) refills() (short []*source) {
 	return short
 }
 
-// observed estimates a backend's density from the entries that all backends have covered. The last
-// argument is the highest of those entries. The estimate includes two standard errors, because the
-// sample may be small.
+// observed estimates a backend's density from the entries that all backends have covered. The argument named "last" is
+// the highest of those entries. The estimate includes two standard errors, because the sample may be small.
 func (g *gather) observed(s *source, last string, covered int) float64 {
 	own := float64(sort.Search(len(s.Keys), func(k int) bool { return g.entryOf(s.Keys[k].Key) > last }))
 	return max(s.density, (own+2*math.Sqrt(own))/float64(covered))

@@ -24,9 +24,8 @@ type occurrence struct {
 	from *source
 }
 
-// merge combines the backends' pages. If any backend has more keys, the truncated result is true, and the
-// endKey result is the earliest end of such a backend's page. The entries stop at that key, so that no
-// key is skipped.
+// merge combines the backends' pages. If any backend has more keys, the truncated result is true, and the endKey result
+// is the lowest key at which such a backend's page ends. The entries stop at that key, so that no key is skipped.
 func (f *Fetch) merge() (entries []entry, endKey string, truncated bool) {
 	q := &f.gather.q
 	var runs [][]occurrence

@@ -33,8 +33,8 @@ type Item struct {
 	Prefix       bool // Key is a common prefix; the other fields are zero
 	ReplicaState record.ReplicaState
 	Tag          wire.Tag // Tag identifies the content that ReplicaState describes, or is Untagged.
-	// Alone reports that a quorum of owners knows of no noncurrent version, so a scan of the version set would find
-	// none. It is set only with Options.Markers.
+	// Alone reports that no owner in a quorum knows of a noncurrent version, so a scan of the version set would find no
+	// such version. It is set only with Options.Markers.
 	Alone bool
 
 	Described bool                 // Header is valid, and so is Meta if Options.Describe is set
@@ -65,7 +65,7 @@ const (
 type Walk struct {
 	o     Options
 	outer level
-	inner *level // nested walk that looks for a live key under outer's first common prefix; nil = none
+	inner *level // nested walk that looks for a live key under the outer walk's first common prefix; nil = none
 	items []Item
 	count int // count is the number of items produced.
 	asked int // asked is the number of pages requested.
@@ -80,9 +80,9 @@ type level struct {
 	startKey          string  // startKey holds the key after which the next page starts.
 	last              bool    // there is no next page
 	queue             []entry // entries of the page that are still to be processed
-	// resumeKey is where the search for a live key under the current common prefix starts, or is empty
-	// if no search is needed. It is set to the first removed key after which a backend skipped the
-	// rest of the prefix.
+	// resumeKey is where the search for a live key under the current common prefix starts, or is empty if no search is
+	// needed. It is set when a backend has returned a removed key and skipped the rest of the prefix, and holds the
+	// first such key.
 	resumeKey string
 
 	// These fields describe the latest page, and size the requests for the next page.

@@ -11,7 +11,7 @@
 //  2. Read the lock's object with [Decode], or call [New] if there is none. Call
 //     [Lock.Request], and store [Lock.Encode] by compare-and-set. Repeat this step after a
 //     conflict.
-//  3. Until [Lock.Holder] returns its entry, read the sessions in [Lock.Ahead] and pass them to
-//     [Lookout.Saw]. Remove ended sessions with [Lock.Expire], again by compare-and-set.
+//  3. Until [Lock.Holder] returns the client's entry, read the sessions in [Lock.Ahead] and pass them to [Lookout.Saw].
+//     Remove ended sessions with [Lock.Expire], again by compare-and-set.
 //  4. Call [Lock.Release], and store the result in the same way.
 package lockstate

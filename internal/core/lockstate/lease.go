@@ -30,7 +30,7 @@ type Lease struct {
 // session was sent.
 func Begin(ttl, sentAt time.Duration) Lease { return Lease{TTL: ttl, renewedAt: sentAt} }
 
-// Renewed records that a renewal succeeded. The argument is when the renewal was sent.
+// Renewed records that a renewal succeeded. The argument is the time at which the renewal was sent.
 func (l *Lease) Renewed(sent time.Duration) { l.renewedAt = max(l.renewedAt, sent) }
 
 // End returns when the owner must stop using its locks: 0.8 TTL after it sent its last

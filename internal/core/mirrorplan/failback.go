@@ -12,10 +12,10 @@ import (
 //
 //  1. A plan drops a version from the source only if that version has "arrived": the destination has certainly had it.
 //     Any other version may be missing at the destination merely because it was never copied.
-//  2. A plan fetches no copy that the source has, and no copy that the mirror keeps of a version that the source has
-//     deleted.
-//  3. After the plan, a read of the source returns what a read of the destination returns, unless the source has a newer
-//     write that has not arrived.
+//  2. A plan fetches no copy whose version the source already has. Nor does it fetch a copy that the mirror has kept
+//     after the source deleted the version.
+//  3. After the plan, a read of the source returns what a read of the destination returns, unless the source has a
+//     newer write that has not arrived at the destination.
 //  4. Once all of its steps are done, the next plan is empty.
 
 // Local is a version or a delete marker in the source of a failback.
@@ -55,8 +55,8 @@ type Failback struct {
 	Revives bool
 	// Overwrite lets the destination win a conflict.
 	Overwrite bool
-	// Arrived is a time before which only the mirror wrote to the destination, and Now is a time before the destination was
-	// read. Both are in ns since 1970.
+	// Arrived is a time before which only the mirror wrote to the destination. Now is a time that precedes the read of
+	// the destination. Both are in ns since 1970.
 	Arrived, Now int64
 }
 
@@ -75,7 +75,8 @@ type FailbackPlan struct {
 	Drops []int
 	// Pairs lists the copies that hold a version or a delete marker of the source, oldest copy first.
 	Pairs []Pair
-	// Unsent reports that the source has a write that may never have arrived. The plan leaves that write alone.
+	// Unsent reports that the source has a write that may never have reached the destination. The plan leaves that
+	// write alone.
 	Unsent bool
 	// Conflict reports that both sides have replaced the content, and that the source did so last.
 	Conflict bool
@@ -128,7 +129,7 @@ type returner struct {
 	*Failback
 	FailbackPlan
 	roles   []role // roles has one element for each copy.
-	holds   []int  // holds has for each paired copy the index of its version.
+	holds   []int  // holds has the index of the source's version for each paired copy.
 	held    []bool // held reports for each version whether a copy holds it.
 	dropped []bool
 }
@@ -170,7 +171,7 @@ func (r *returner) matchExact() {
 	}
 }
 
-// findDrops finds the versions that have arrived and are gone.
+// findDrops finds the versions that once reached the destination and are missing there now.
 func (r *returner) findDrops() {
 	for j, v := range r.Source {
 		switch {
@@ -184,8 +185,8 @@ func (r *returner) findDrops() {
 	}
 }
 
-// hidesCopy reports whether the source's delete marker j would hide a copy, so that the destination must have stored
-// the marker. MinIO ignores a marker that hides nothing.
+// hidesCopy reports whether the source's delete marker j would hide a copy. Only then is the destination certain to
+// have stored the marker. MinIO ignores a marker that hides nothing.
 func (r *returner) hidesCopy(j int) bool {
 	return j > 0 && (r.dropped[j-1] || r.held[j-1] && !r.Source[j-1].Marker)
 }
@@ -235,7 +236,7 @@ func (r *returner) chooseIDs() {
 	}
 }
 
-// ceilings returns, for each copy, the ID timestamp of the next later copy whose ID is already fixed, or math.MaxInt64.
+// ceilings returns, for each copy, the ID timestamp of the nearest newer copy that already has an ID, or math.MaxInt64.
 func (r *returner) ceilings() []int64 {
 	all, next := make([]int64, len(r.Copies)), int64(math.MaxInt64)
 	for i, c := range slices.Backward(r.Copies) {
@@ -257,7 +258,7 @@ func (r *returner) fixCurrent() {
 	if last < 0 || r.roles[last] == fresh {
 		return
 	}
-	top := len(r.Source) - 1 // top becomes the index of the source's current version, or -1.
+	top := len(r.Source) - 1 // The variable top becomes the index of the source's current version, or -1.
 	for top >= 0 && r.dropped[top] {
 		top--
 	}

@@ -13,9 +13,9 @@ import (
 type scan struct {
 	top  int          // top is the index of the newest source version that a scanned copy holds, or -1.
 	high foci.Version // high is the highest [Remote.High] so far.
-	// diverged reports that a client has written content since the copy that holds top.
+	// diverged reports that a client has written content since the copy of the version that the top field names.
 	diverged bool
-	// stray reports that the newest content is a copy that the mirror keeps, or that it has added out of order.
+	// stray reports that the newest content is a copy that the mirror has either kept or added out of order.
 	stray bool
 	// frontier is the index of the newest content that needs no fetch. Clients only append, so the markers below it need
 	// no fetch either.
@@ -65,8 +65,8 @@ func (r *returner) matchContent(s *scan, i int) {
 }
 
 // isRestored reports whether a client made a copy from an older copy. isRestored uses the times if they are known.
-// Otherwise it uses the order of the copies: the mirror repeats only a version that is current in the source and hidden at
-// the destination, and never lowers [Stamp.High].
+// Otherwise it uses the order of the copies, and two facts about the mirror. The mirror copies a version again only if
+// that version is current in the source and hidden at the destination. The mirror also never lowers [Stamp.High].
 func (r *returner) isRestored(s *scan, i int) bool {
 	c := &r.Copies[i]
 	switch {

@@ -36,9 +36,9 @@ type Copy struct {
 	Marker      bool
 	Fingerprint Sum
 	Stamp       *Stamp
-	// Adopted reports that the mirror did not write the copy: it is either a delete marker that is older than the
-	// mirror, or content that has the mirror's stamp although someone else wrote it. A plan may replace or hide such
-	// content, but never deletes it.
+	// Adopted reports that the mirror did not write the copy. The copy is either a delete marker that is older than the
+	// mirror, or content that someone else wrote with the mirror's stamp. A plan may replace or hide such content, but
+	// never deletes it.
 	Adopted bool
 
 	// A [Plan] does not depend on the remaining fields.
@@ -64,8 +64,8 @@ func (k *Key) Owns(c *Copy) bool {
 	return c.Stamp != nil && c.Stamp.Path[len(c.Stamp.Path)-1] == k.Mirror
 }
 
-// Boundary reports whether a plan for the versions at or above floor can ignore everything below a copy. No copy below a boundary
-// holds a newer version than the boundary holds.
+// Boundary reports whether a plan can ignore everything below a copy. The plan covers the versions at or above the
+// floor argument. No copy below a boundary holds a newer version than the boundary holds.
 func (k *Key) Boundary(c *Copy, floor foci.Version) bool {
 	return k.Owns(c) && c.Stamp.Version == c.Stamp.High && !floor.Less(c.Stamp.Version)
 }
@@ -121,10 +121,10 @@ type Plan struct {
 	Steps []Step
 	// Pairs lists the copies that hold a version of the source, including copies that others wrote.
 	Pairs []Pair
-	// Kept lists this mirror's copies of deleted versions, and Foreign lists all other content without a
-	// pair. Both hold indexes of Key.Copies.
+	// Kept lists this mirror's copies of deleted versions, and Foreign lists all other content that holds no version of
+	// the source. Both hold indexes of Key.Copies.
 	Kept, Foreign []int
-	// Skipped lists the indexes of the versions that cannot be copied and that the destination lacks.
+	// Skipped lists the indexes of the versions that are missing at the destination but cannot be copied.
 	Skipped []int
 	// Blocked reports that the source's current state cannot become current at the destination, because
 	// that would replace or hide a write of someone else.

@@ -55,8 +55,8 @@ func (k *Key) Plan() Plan {
 }
 
 // findEchoes finds the "echoes": the versions that a loop of mirrors has brought back. A version that a client has
-// restored from the destination is not an echo, although it has this mirror's stamp. A mirror between Foci clusters
-// leaves the stamp unchanged too, but it also keeps the copy's ID.
+// restored from the destination is not an echo, although it has this mirror's stamp. Like such a client, a mirror
+// between Foci clusters leaves the stamp unchanged. Unlike the client, that mirror also keeps the copy's ID.
 func (p *planner) findEchoes() {
 	p.echo = make([]bool, len(p.Source))
 	var copies map[string]*Copy
@@ -197,9 +197,9 @@ func (p *planner) mark() {
 	p.entries = append(p.entries, entry{copy: -1, marker: true, source: -1})
 }
 
-// addMissing appends the versions that the destination lacks, and the delete markers that are newer than
-// all copies. In a loop, each side would count the other side's markers again, so only a key that no
-// other mirror has touched gets a marker on top of a marker.
+// addMissing appends the versions that the destination lacks, and the delete markers that are newer than all copies. In
+// a loop, each side would count the other side's markers again. A marker is therefore added on top of a marker only if
+// no other mirror has touched the key.
 func (p *planner) addMissing() {
 	top, have := p.top()
 	want := 0
@@ -225,7 +225,7 @@ func (p *planner) removeDeleted() {
 	var low foci.Version
 	var below *entry
 	var ours, surplus []int // indexes of entries
-	have, next := 0, 0      // next is the first version above low.
+	have, next := 0, 0      // next is the first version above the position in the variable low.
 	closeRun := func(high foci.Version, top bool) {
 		want := 0
 		for ; next < len(p.Source) && (top || !high.Less(p.Source[next].ID)); next++ {

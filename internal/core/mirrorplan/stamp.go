@@ -44,7 +44,8 @@ type Stamp struct {
 	// Version and Sum identify the copied version in the source; see [Version].
 	Version foci.Version
 	Sum     Sum
-	// High is the highest ID of the source that the mirror had copied, including this copy.
+	// High is the highest source version ID that the mirror had copied when it wrote this copy, including the ID of
+	// this copy's version.
 	High   foci.Version
 	Origin Origin
 	// KeySeal and ETagSeal bind the stamp to its object, because clients copy metadata to other keys and

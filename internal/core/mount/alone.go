@@ -12,10 +12,11 @@ import (
 //
 // The lease is not stored. It follows from two rules:
 //
-//  1. A mount lists the sessions. If all others have ended, the mount has the lease for nameLeaseTime from the
+//  1. A mount lists the sessions. If all other sessions have ended, the mount has the lease for nameLeaseTime from the
 //     start of that listing.
-//  2. A new session stores its object and then lists the sessions. Unless all others have ended, the session removes
-//     and replaces no name until every lease from before its start has expired.
+//  2. A new session stores its object and then lists the sessions. If any other session has not ended, the new session
+//     must wait before it removes or replaces a name. It waits until every name lease from before its start has
+//     expired.
 //
 // The lease does not cover attributes or missing names, so a new session can create and write files at once.
 // The [treeLease] covers some names while there are other sessions.
@@ -61,8 +62,8 @@ func (nl *nameLease) checkSessions(t *task) {
 	if nl.now >= nl.aloneUntil {
 		nl.aloneSince = nl.now // Another session may have come and gone since the last lease.
 	}
-	// The name lease must not outlast this session's lease, because a new session does not wait for the name lease of a
-	// session that has been recovered as dead.
+	// The name lease must not outlast this session's lease, because other mounts may then recover this session as dead.
+	// A new session does not wait for the name lease of a recovered session.
 	nl.aloneUntil = min(asked+duration, nl.session.leaseEnd())
 	nl.removalsFrom, nl.listSessionsAt = longAgo, asked+duration/4
 }

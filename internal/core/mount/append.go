@@ -13,9 +13,9 @@ func (c *Call) WriteIfAtEnd(h *Handle, off int64, data []byte) (end int64, err e
 	return c.write(h, off, data, true)
 }
 
-// Append writes one part of an append, and returns the offset after it. If more is set, the mount keeps the file's
-// lease for the next Append on the handle, so that no other mount writes between the parts. The mount waits at most
-// one TTL for that call.
+// Append writes one part of an append, and returns the offset after it. If the argument named "more" is true, the mount
+// keeps the file's lease for the next Append on the handle, so that no other mount writes between the parts. The mount
+// waits at most one TTL for that call.
 func (c *Call) Append(h *Handle, data []byte, more bool) (end int64, err error) {
 	m := c.m
 	if hold := h.hold; hold != nil && hold.restarts == m.session.restarts && c.restarts == m.session.restarts {

@@ -38,7 +38,7 @@ type fetched struct {
 	// validAt is the time as of which the rows are current. They include every change that any mount made to the page
 	// before that time.
 	validAt time.Duration
-	// replayed holds the blocks that the rows refer to, and that may exist only in the holder's journal.
+	// replayed holds the blocks that the rows refer to but that may exist only in the lease holder's journal.
 	replayed map[fsformat.BlockID][]byte
 	shed     []string // shed holds the keys of the inline rows that Rows lacks; see [shedding].
 }
@@ -67,7 +67,7 @@ type page struct {
 
 	// These fields serve the [loader].
 	loading   bool
-	wantSince time.Duration // wantSince is the validAt that calls are waiting for.
+	wantSince time.Duration // wantSince is the minimum validAt that the waiting calls need.
 	wantLease bool
 	blockedBy fsformat.SessionID // blockedBy is the session whose lease the load is waiting for, or 0.
 	// lastHolder is the session whose recall list may have tickets for this page, or 0. Only a directory's first page has tickets.
@@ -79,7 +79,7 @@ type page struct {
 	pins               int
 	heldSince, usedAt  time.Duration
 	recalled, promised bool          // promised reports that the recall came from a mount that wants the lease.
-	yieldUntil         time.Duration // yieldUntil is the time until which the released lease is left for that mount to take.
+	yieldUntil         time.Duration // yieldUntil is the time until which this mount leaves the released lease for the recalling mount to take.
 	contendedUntil     time.Duration // contendedUntil is the time until which the last recall counts as recent.
 	releasedTenure     uint64        // releasedTenure is the Tenure of the mount's last lease.
 	turn               turn          // turn is used only in the first page of a directory.
@@ -201,7 +201,7 @@ func (pc *pageCache) pageOf(ino Ino) fsformat.PageID {
 	return ino.Page()
 }
 
-// timeLeft returns how much longer the content of a page is within the attribute timeout.
+// timeLeft returns how much longer the attribute timeout allows a page's cached content to be used.
 func (pc *pageCache) timeLeft(p *page) time.Duration {
 	if p.held() || p.validAt == never || pc.cfg.MaxStale > 0 && mutant.On(mutant.KernelRestartsStaleness) {
 		return pc.cfg.AttrTimeout

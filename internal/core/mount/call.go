@@ -13,8 +13,8 @@ import (
 // helpers that collect and check end the attempt by panicking with an abort, which the method's deferred
 // finish turns into its error.
 //
-// A call that waits for a page keeps the leases that sort before that page, and unpins all others. Mounts
-// therefore cannot wait for each other in a cycle, and a call does not lose its progress.
+// A call that waits for a page keeps its leases on the pages that sort before that page, and unpins all other leases.
+// Mounts therefore cannot wait for each other in a cycle, and a call does not lose its progress.
 type Call struct {
 	m     *Machine
 	start time.Duration
@@ -28,7 +28,7 @@ type Call struct {
 	unprivileged bool
 	deleting     bool // deleting reports that the call deletes a file, which must work during a stall.
 	locking      bool // locking reports that the call changes a lock, which must work beyond the quota.
-	// beyondClose reports that the call has made a change to an inode that no later close will wait for.
+	// beyondClose reports that the call has changed an inode, and that no later close will wait for that change.
 	beyondClose bool
 	// ignoresContent reports that the attempt neither reads nor changes inline rows of the pages that it leases.
 	ignoresContent bool
@@ -39,21 +39,21 @@ type Call struct {
 	waitKind     WaitKind
 	waitHolder   fsformat.SessionID
 
-	used, pinned  []*page // used and pinned are the pages whose users and pins count this call.
+	used, pinned  []*page // used and pinned list the pages that count this call in their users field and their pins field.
 	staleLink     int
 	suspect       Ino // suspect is the inode that the last retry was for, and retries counts those retries.
 	retries       int
 	listed        uint64 // listed is the name hash up to which ReadDir has found only empty pages.
 	lockWait      lockWait
 	freezeOptions FreezeOptions
-	unlocking     bool // unlocking reports that the call drops locks or clears Inode.Keeper. A failure would leave them behind.
+	unlocking     bool // unlocking reports that the call drops locks or clears Inode.Keeper. If the call failed, the locks or the Keeper value would stay behind.
 	progress
 }
 
 // progress holds the state that a call keeps across its attempts in the current session.
 type progress struct {
 	restarts    uint64
-	admitted    bool   // admitted reports that the call has passed the limits on memory.
+	admitted    bool   // admitted reports that the call has passed the check of the memory limits.
 	syncSlot    uint64 // syncSlot-1 is the slot that the call waits for. syncSlot is 0 before the first attempt.
 	closeWaited bool   // closeWaited reports that Flush has finished waiting, with the result closeErrno.
 	closeErrno  Errno
@@ -225,8 +225,9 @@ func (c *Call) waitForStore() {
 	c.waitOn(WaitJournal, 0)
 }
 
-// refusal returns the error for a call that would wait for writes to a full store, and 0 otherwise. A refused
-// block counts only once it has been refused again during the call, because the caller may just have freed space.
+// refusal returns the error for a call that would wait for writes to a full store, and 0 otherwise. An earlier refusal
+// of a block counts only if the store refuses the block again during the call, because the caller may just have freed
+// space.
 func (c *Call) refusal() Errno {
 	if m := c.m; m.stall.active() && m.stall.blockRefusedAt >= c.start {
 		return m.stall.errno

@@ -13,12 +13,12 @@ import (
 // block. These invariants hold:
 //
 //  1. Every byte of a carried block is in the slot of its write, even if the block has been stored meanwhile.
-//  2. A carried block is sealed and stored before its page is stored with the changes of the block's first slot. The
-//     exception is a page that also has the changes of the slot that frees the block.
+//  2. A page may be stored with the changes of a carried block's first slot only after that block has been sealed and
+//     stored. The exception is a page that also has the changes of the slot that frees the block.
 //
 // The slots after a page's Applied therefore hold all committed bytes of each block that the store may lack. A mount
-// and its recoveries can store the same block in any order, because their copies differ only in uncommitted bytes
-// at the end.
+// and the mounts that recover its session can store the same block in any order, because their copies differ only in
+// uncommitted bytes at the end.
 
 // carriedPart is data that waits for its slot.
 type carriedPart struct {
@@ -60,7 +60,8 @@ func (b *batch) carry(block *block, off int) {
 	b.partBytes += len(part.Data) + partOverhead
 }
 
-// carryNewBlocks moves the blocks of a closed batch into its slot, if that leaves no upload to wait for.
+// carryNewBlocks moves the blocks of a closed batch into its slot, provided that the batch then has no upload left to
+// wait for.
 func (u *uploader) carryNewBlocks(b *batch) {
 	b.blocks = slices.DeleteFunc(b.blocks, func(block *block) bool { return block.done })
 	size := 0

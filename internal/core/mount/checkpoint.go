@@ -32,7 +32,7 @@ type checkpointer struct {
 
 	unstoredPages []*page // unstoredPages holds the new pages in the order of their creation.
 
-	trimWanted uint64 // trimWanted is the last slot whose trimming a task is waiting for.
+	trimWanted uint64 // trimWanted is the highest slot that a task is waiting to have trimmed.
 	trimming   int    // trimming counts the tasks that are deleting slots.
 
 	untrimmed       untrimmed
@@ -146,7 +146,7 @@ type image struct {
 	page    *page
 	header  fsformat.Page // header holds the fields other than the rows.
 	encoded []byte
-	shed    []string // shed holds the keys of the rows that encoded lacks.
+	shed    []string // shed holds the keys of the rows that are missing from the encoded field.
 	// mustSave reports that snapshots need the stored rows. The rows must first be saved for the generations in the
 	// field save.
 	mustSave bool

@@ -17,7 +17,7 @@ import (
 //  3. The [defragmenter] rewrites the sparse blocks. That is an ordinary change of extents, so snapshots, recoveries
 //     and other mounts need no special handling for it.
 //
-// The queue is not stored. [Call.Compact] frees the space that a crashed mount has left.
+// The queue is not stored. [Call.Compact] frees the space that a crashed mount had yet to free.
 type compactor struct {
 	*env
 	catalog *catalogView

@@ -30,7 +30,8 @@ type Config struct {
 	// MaxStale, if not 0, is how old any result may be, including that of an open. It implies ReadOnly, and replaces
 	// AttrTimeout.
 	MaxStale time.Duration
-	// WriteBack lets closes and [Durable] operations return before the flush. A close still waits while space is low.
+	// WriteBack lets closes and [Durable] operations return before the flush. While space is low, a close waits for the
+	// flush anyway.
 	WriteBack bool
 	// Limited bounds the memory and the CPU time of a short session that only maintains snapshots. If the stored
 	// objects exceed a limit, the machine panics, and only Stop and Stats may be called afterwards.

@@ -32,7 +32,7 @@ const (
 // rewritePlan says which data of a stripe moves to a new block.
 type rewritePlan struct {
 	old []fsformat.Extent // old holds all extents of the blocks to replace.
-	// whole makes the new block cover the gaps between the old extents too, so that the extents merge into one.
+	// whole makes the new block also cover the gaps between the old extents, so that the extents merge into one extent.
 	whole bool
 	// frees reports that the rewrite frees more space than it takes. Such a rewrite may briefly exceed the quota,
 	// because punching holes could otherwise never free space in a full file system.
@@ -179,8 +179,8 @@ func (d *defragmenter) rewrite(t *task, ref stripeRef, makePlan planner) error {
 	return t.call(d.calls, func(c *Call) error { return c.installRewrite(ref, plan, data, unreadable) })
 }
 
-// beginRewrite plans the rewrite of a stripe, without the blocks that wait for their upload. It adds the content of
-// the plan's carried blocks to carried.
+// beginRewrite plans the rewrite of a stripe, without the blocks that wait for their upload. It adds the content of the
+// plan's carried blocks to the argument named "carried".
 func (c *Call) beginRewrite(ref stripeRef, makePlan planner, carried map[fsformat.BlockID][]byte) (plan rewritePlan, err error) {
 	defer c.finish(&err)
 	m := c.m

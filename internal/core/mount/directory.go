@@ -30,7 +30,7 @@ func (c *Call) checkName(name string) {
 	c.require(fsformat.ValidName(name), EINVAL)
 }
 
-// leaf returns the page of a directory that holds a name hash. obtain reads or leases a page.
+// leaf returns the page of a directory that holds a name hash. The obtain function reads or leases a page.
 func (c *Call) leaf(dir Ino, hash uint64, obtain func(fsformat.PageID) *page) *page {
 	c.require(dir.IsDir(), ENOTDIR)
 	id := dir.Page()
@@ -133,8 +133,8 @@ func (c *Call) Lookup(dir Ino, name string) (a Attr, err error) {
 	}
 }
 
-// ReadDir returns up to limit entries whose offsets are greater than after. It returns none at the end of
-// the directory, and never returns "." or "..".
+// ReadDir returns up to limit entries whose offsets are greater than the argument named "after". It returns none at the
+// end of the directory, and never returns "." or "..".
 func (c *Call) ReadDir(dir Ino, after uint64, limit int) (entries []DirEntry, err error) {
 	defer c.finish(&err)
 	c.enter()

@@ -37,7 +37,7 @@ func (c *Call) ReadDirPage(id fsformat.PageID) (entries []DirEntry, split bool, 
 // JournaledPages returns a change token for each page of a directory that the journals of other sessions change. Every further
 // change of a page gives it a new change token. The mount must be read-only.
 //
-// The change tokens cover the journal of every session that leases a page that the mount has read. Such a page is
+// If the mount has read a page, the change tokens cover the journal of the session that leases the page. Such a page is
 // therefore unchanged as long as its change token and the version of its object both stay the same. Get the change
 // tokens before the versions, because a checkpoint moves changes from the journal to the object.
 func (c *Call) JournaledPages(dir Ino) (tokens map[fsformat.PageID]string, err error) {

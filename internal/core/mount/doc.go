@@ -26,7 +26,8 @@
 //
 //   - A page is a stored object that holds rows of metadata. A block is an immutable object that holds file data.
 //   - A stripe is a fixed-size range of a file. Its extents map the range to blocks.
-//   - A session is one life of a mount, which heartbeats keep alive. Only the session with a page's lease may change the page.
+//   - A session is a mount's registration in the file system, and lasts as long as the mount sends heartbeats. Only the
+//     session with a page's lease may change the page.
 //   - A recall asks a session to release a lease. A tenure is the sequence number of a page's lease.
 //   - A slot is one object of a session's journal, and holds one batch of changes.
 //   - A recovery ends a dead session. It seals the journal by filling the first empty slot, and then replays the slots.
@@ -80,8 +81,8 @@
 //  2. Parts pass five kinds of values to each other: pages, batches, blocks, peers and open files. Any part or call
 //     that holds such a value may change it.
 //  3. A part has a field for each part that it uses, and uses only parts that are listed above it. There are three
-//     exceptions. The scheduler passes requests to the retrier, space wakes the janitor through trash, and four
-//     parts run calls through a callSource.
+//     exceptions. The scheduler passes requests to the retrier. The part named space wakes the janitor through the part
+//     named trash. Four parts run calls through a callSource.
 //  4. A Call may use every part, and no part refers to the Machine except as its callSource.
 //
 // To add a part, give it a field in Machine, create it in wiring.go, and list it above. If the part has a task that

@@ -5,14 +5,15 @@ package mount
 // journal, as on NFS:
 //
 //  1. A close waits for the changes of its file; see [Call.Flush].
-//  2. Any other call that makes a change waits for that change; see [Durable]. Creating a file, writing to it and
-//     changing its attributes before its close need no wait, so that a copy of a small file costs one slot.
+//  2. Any other call that makes a change waits for that change; see [Durable]. A call need not wait if it creates a
+//     file, writes to the file or changes its attributes before the file is closed. Copying a small file therefore
+//     costs only one slot.
 //  3. A removal does not wait. A crash can only bring the file back, and removals must work during a [stall].
 //
 // All calls that arrive while a slot is in flight share the next slot.
 
-// Durable returns an operation that performs change, and then waits until the change is committed. change is not
-// attempted again once it has succeeded, so an interrupted operation can continue in a new call.
+// Durable returns an operation that calls the change function, and then waits until the change is committed. The
+// function is not called again once it has succeeded, so an interrupted operation can continue in a new call.
 //
 // An error does not imply that nothing has changed. As after a failed close, the mount keeps a change that has found
 // no space, and stores it later.
@@ -24,9 +25,10 @@ func Durable(change func(*Call) error) func(*Call) error {
 // durableChange holds the progress of an operation that [Durable] has returned.
 type durableChange struct {
 	change func(*Call) error
-	// begun reports that change has been attempted. applied reports that change has succeeded, which may take several steps.
+	// begun reports that the change function has been called. applied reports that it has succeeded, which may take
+	// several steps.
 	begun, applied bool
-	mustWait       bool   // mustWait reports that a step has made a change to an inode that no later close will wait for.
+	mustWait       bool   // mustWait reports that a step has changed an inode, and that no later close will wait for that change.
 	slot           uint64 // slot is the journal slot that holds the change.
 	// restarts and losses are the values of session.restarts and lossReport.count at the time of the change.
 	restarts, losses uint64

@@ -52,7 +52,7 @@ type Priority uint8
 // The priorities.
 const (
 	Normal    Priority = iota // all limits apply
-	Accepted                  // file data that was accepted before the store was known to be full
+	Accepted                  // file data that the mount accepted before it knew that the store was full
 	Essential                 // metadata, without which files cannot be deleted
 )
 

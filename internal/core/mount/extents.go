@@ -13,7 +13,7 @@ func clip(e fsformat.Extent, from, to int) fsformat.Extent {
 	return fsformat.Extent{Off: start, Len: min(e.End(), to) - start, Block: e.Block, BlockOff: e.BlockOff + start - e.Off}
 }
 
-// overlapping returns the bounds of the extents that overlap [from, to).
+// overlapping returns the index range of the extents that overlap [from, to).
 func overlapping(extents []fsformat.Extent, from, to int) (first, end int) {
 	first, _ = slices.BinarySearchFunc(extents, from+1, func(e fsformat.Extent, off int) int { return cmp.Compare(e.End(), off) })
 	for end = first; end < len(extents) && extents[end].Off < to; end++ {

@@ -72,7 +72,8 @@ func (f *flusher) storeSlot(t *task, n uint64, slot *fsformat.Slot) {
 	f.checkpoints.noteCommit(slot, len(data))
 }
 
-// writeSlot commits a slot. If the slot already holds a seal, the session is lost.
+// writeSlot commits a slot. If the slot already holds a seal, a recovery has ended the session, and the session is
+// lost.
 func (f *flusher) writeSlot(t *task, n uint64, data []byte) {
 	key := f.session.id.SlotKey(n)
 	if mutant.On(mutant.UnknownSlotFailed) && t.send(Request{Kind: Swap, Key: key, Data: data, Priority: Essential}).Status == Unavailable {

@@ -23,7 +23,7 @@ type freezeView struct {
 	recovery *recoverer
 
 	current   fsformat.Freeze // current is the freeze of any mount, or the zero value.
-	inAdvance bool            // inAdvance reports that current is a notice, and that this mount has stopped its changes for it.
+	inAdvance bool            // inAdvance reports that the current field holds a notice, and that this mount has already stopped making changes because of the notice.
 }
 
 // stopsChanges reports whether a freeze forbids changes.
@@ -81,7 +81,7 @@ func (v *freezeView) watch(t *task, obj object) {
 }
 
 // requireCatalog reads the catalog, and waits until the catalog is intact. A mount that missed a snapshot would
-// overwrite that snapshot's pages. A mount that has no changes yet stops instead of waiting.
+// overwrite that snapshot's pages. If the mount has no changes yet, it stops permanently instead of waiting.
 func (v *freezeView) requireCatalog(t *task) {
 	for !v.catalog.read(t) {
 		if !v.session.ready {

@@ -20,7 +20,8 @@ import (
 // These invariants make an advance acknowledgment as reliable as an acknowledgment of the freeze itself:
 //
 //  1. The slow mount makes no change as long as the freeze object is the notice or the announced freeze.
-//  2. An announced freeze only replaces its own notice, by compare-and-set. Each attempt has a new freeze ID.
+//  2. An announced freeze is stored only in place of its own notice, by compare-and-set. Each attempt has a new freeze
+//     ID.
 
 const (
 	// firstPause limits the first attempt. It is enough unless a mount is dead, stalled or slow.
@@ -120,8 +121,9 @@ func (f *freezer) awaitLiveMounts(t *task, retry bool) Errno {
 	}
 }
 
-// awaitHeartbeats waits until the other sessions have sent a heartbeat or have been recovered. Unless all is set, it
-// waits only for overdue heartbeats. It fails with ENOSPC if a mount is stalled, and with EIO if a session is damaged.
+// awaitHeartbeats waits until the other sessions have sent a heartbeat or have been recovered. Unless the argument
+// named "all" is true, it waits only for overdue heartbeats. It fails with ENOSPC if a mount is stalled, and with EIO
+// if a session is damaged.
 func (f *freezer) awaitHeartbeats(t *task, all bool) Errno {
 	var over, damaged, stalled bool
 	job := f.spawn(func(t *task) {
@@ -212,7 +214,8 @@ func (f *freezer) poll(t *task, limit time.Duration, hasAcknowledged func(*fsfor
 	return s, result
 }
 
-// watchPeer inspects a session again and again, until the session has ended or is damaged, or until done reports true.
+// watchPeer inspects a session again and again, until the session has ended or is damaged, or until the done function
+// returns true.
 func (f *freezer) watchPeer(t *task, p *peer, longestPause time.Duration, done func() bool) {
 	for polls := 0; !p.ended && !p.damaged && !done(); polls++ {
 		f.awaited = p
@@ -232,7 +235,7 @@ func (f *freezer) create(t *task, freeze fsformat.Freeze) bool {
 	return false
 }
 
-// replace writes the freeze object, provided that the object is as this mount has left it.
+// replace writes the freeze object, provided that the object has not changed since this mount's last write.
 func (f *freezer) replace(t *task, freeze fsformat.Freeze) (ok bool) {
 	f.revision, ok = t.swap(fsformat.FreezeKey, f.revision, freeze.Encode())
 	f.notePause(ok && !freeze.Thawed)

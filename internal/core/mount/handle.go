@@ -12,8 +12,8 @@ import (
 type Handle struct {
 	ino  Ino
 	file *openFile // file is nil after Release.
-	// losses is the value of lossReport.count when the handle was opened or an fsync of it last reported a loss.
-	// lossesAtClose is the value when a close last reported a loss.
+	// losses is the value of lossReport.count when the handle was opened, or when an fsync of the handle last reported
+	// a loss. lossesAtClose is the value when a close last reported a loss.
 	losses, lossesAtClose uint64
 
 	hold    *Call // hold pins the lease between the parts of an append.
@@ -55,10 +55,10 @@ type openFile struct {
 	lost      Errno // lost is the error of every operation after the file has lost changes or locks.
 }
 
-// lossReport describes the last time that the mount lost changes. As with write-back errors on Linux, each handle
-// that was open then reports the loss once. If no such handle reports the loss, a later handle reports it.
+// lossReport describes the last time that the mount lost changes. As with write-back errors on Linux, each handle that
+// was open then reports the loss once. If no such handle reports the loss, a handle that is opened later reports it.
 //
-// A report by a close does not replace the report by an fsync, because the kernel discards the result of the
+// A loss that a close has reported is reported again by the next fsync, because the kernel discards the result of the
 // closes that exec and exit make.
 type lossReport struct {
 	count                     uint64
@@ -114,7 +114,7 @@ func (fs *openFiles) failHandles() {
 // maxIncomplete limits how many incomplete files the mount remembers from earlier sessions.
 const maxIncomplete = 1 << 16
 
-// noteIncomplete remembers the files that lose uncommitted writes when the session ends, and that have no open
+// noteIncomplete remembers the closed files that lose uncommitted writes when the session ends. Such a file has no open
 // handle to report the loss. The program that wrote such a file may be about to rename it over a good file.
 func (fs *openFiles) noteIncomplete() {
 	if len(fs.incomplete) > maxIncomplete {
@@ -208,7 +208,7 @@ func (c *Call) OpenCached(ino Ino, path []Link) (h *Handle, a Attr, err error) {
 	c.checkPath(path)
 	n := c.readNode(ino)
 	h = c.m.files.newHandle(ino, c.currentSince())
-	if !c.m.stall.active() && !c.m.cfg.ReadOnly && !ino.IsDir() { // A file opened during a stall is no original, because no copy of it can be written.
+	if !c.m.stall.active() && !c.m.cfg.ReadOnly && !ino.IsDir() { // A file that is opened during a stall does not count among the originals, because no copy of it can be written.
 		h.file.original = true
 	}
 	return h, c.attr(n), nil

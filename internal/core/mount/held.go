@@ -32,7 +32,7 @@ const (
 )
 
 // dispose deletes the blocks and pages of some trash. An item that a snapshot needs is not deleted. It moves to a "held
-// list", which belongs to the newest such snapshot, so that the janitor does not read them again before that snapshot
+// list", which belongs to the newest such snapshot. The janitor then does not read the item again until that snapshot
 // is removed. dispose returns the pages that it has to try again, and the files that it could not delete together with
 // their pages. The catalog must have reached the trash's generation.
 func (j *janitor) dispose(t *task, g fsformat.Trash) (left fsformat.Garbage) {
@@ -56,7 +56,7 @@ func (j *janitor) dispose(t *task, g fsformat.Trash) (left fsformat.Garbage) {
 	return left
 }
 
-// deleteBlocks deletes the blocks that no snapshot needs, and returns the others.
+// deleteBlocks deletes the blocks that no snapshot needs, and returns the remaining blocks.
 func (j *janitor) deleteBlocks(t *task, blocks []fsformat.BlockID, h holders) (held []fsformat.BlockID) {
 	for _, s := range h {
 		j.limits.spend(len(blocks), 1+len(s.NextBlocks))

@@ -12,14 +12,17 @@ import (
 // incarnation stops the mount when its file system has been removed, even if a restore has brought it back. A restored
 // file system has the same superblock, and its page numbers and block names recur with other content.
 //
-// A removal deletes the superblock first and then all other objects. A restore needs an empty bucket. If a check finds
-// the mount's file system, every response that arrived before the check began therefore came from that file system.
+// Removing a file system deletes the superblock first and then all other objects. A restore needs an empty bucket. If a
+// check finds the mount's file system, every response that arrived before the check began therefore came from that file
+// system.
 //
-//  1. A writable mount needs no check while its leases are valid, because a removal waits until all sessions have
-//     been silent for a TTL. Otherwise the mount checks that its session object exists, which no backup contains.
+//  1. A writable mount needs no check while its leases are valid, because the removal of a file system waits until all
+//     sessions have been silent for a TTL. Without valid leases, the mount checks that its session object exists. No
+//     backup contains a session object, so a restore cannot bring the object back.
 //  2. A read-only mount checks the origin or the version of the superblock's object; see hasSuperblock.
 //  3. A mount uses an object only after a check, or if the object was written well before the last check.
-//  4. A writable mount without valid leases checks before each write. Its deletions would damage a restored file system.
+//  4. A writable mount without valid leases checks before each write. Its deletions would otherwise damage a restored
+//     file system.
 type incarnation struct {
 	*env
 	session *session
@@ -62,8 +65,8 @@ func (in *incarnation) disown() { in.ownID = 0 }
 // interrupt forgets a check whose task has been stopped.
 func (in *incarnation) interrupt() { in.checking = false }
 
-// isCertain reports whether an object that has just been read belongs to the mount's file system without a check.
-// The version of a missing object is zero.
+// isCertain reports whether an object that has just been read certainly belongs to the mount's file system, so that no
+// check is needed. The version of a missing object is zero.
 func (in *incarnation) isCertain(v foci.Version) bool {
 	if in.cfg.ReadOnly {
 		return !v.IsZero() && v.Time < in.horizon
@@ -118,9 +121,9 @@ func (in *incarnation) hasSession(t *task) bool {
 
 // hasSuperblock reports whether the bucket still holds the mount's file system.
 //
-// If the origin is unchanged or random, hasSuperblock compares the origins. Otherwise it compares object versions. A
-// restore gives the superblock a new version, but so do an upgrade, an aborted removal and the confirmation of a
-// compare-and-set. Only a restore also gives new versions to all other objects.
+// If the origin is unchanged or random, hasSuperblock compares the origins. Otherwise it compares object versions. The
+// superblock gets a new version from a restore, but also from an upgrade, from an aborted removal of the file system
+// and from the confirmation of a compare-and-set. Only a restore also gives new versions to all other objects.
 func (in *incarnation) hasSuperblock(t *task) bool {
 	horizon := in.wall - int64(maxClockError)
 	renameVersion, renameReadAt := in.renameVersion, in.renameReadAt
@@ -146,8 +149,9 @@ func (in *incarnation) hasSuperblock(t *task) bool {
 	return true
 }
 
-// readSuperblock waits for a missing superblock, because a removal puts the superblock back if a mount has started
-// meanwhile. The wait ends after two TTLs, or once the removal has reached the rename page.
+// readSuperblock reads the superblock, and waits if it is missing. The removal of a file system puts the superblock
+// back if it finds that a mount has started meanwhile. The wait ends after two TTLs, or once the removal has reached
+// the rename page.
 func (in *incarnation) readSuperblock(t *task) Response {
 	for waited := time.Duration(0); ; waited += in.cfg.pollInterval() {
 		r, _ := t.do(Request{Kind: Get, Key: fsformat.SuperKey})

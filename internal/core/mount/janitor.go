@@ -41,7 +41,7 @@ func (j *janitor) run(t *task) {
 		t.wait(func() bool { return j.trash.passWanted }, j.now+j.cfg.JanitorInterval)
 		j.exclusively(t, func() {
 			j.trash.beginPass()
-			isUrgent := j.space.isShort() && !j.cfg.Limited // A node's session writes no data, so it has no reason to skip the grace period.
+			isUrgent := j.space.isShort() && !j.cfg.Limited // A session that a node runs writes no data, so it has no reason to skip the grace period.
 			j.emptyTrash(t, isUrgent, isUrgent)
 			if j.now >= j.freeAt || j.space.isShort() && j.freedEdits != j.catalog.current.Edits {
 				j.freeSnapshots(t)
@@ -59,9 +59,9 @@ func (j *janitor) exclusively(t *task, f func()) {
 	j.emptying = false
 }
 
-// emptyTrash processes the trash objects whose grace period has passed, or all of them if early is set. It
-// leaves the trash of other live sessions to those sessions, unless foreign is set. It reports whether it
-// deleted anything.
+// emptyTrash processes the trash objects whose grace period has passed, or all of them if the early argument is true.
+// It leaves the trash of other live sessions to those sessions, unless the foreign argument is true. It reports whether
+// it deleted anything.
 func (j *janitor) emptyTrash(t *task, early, foreign bool) (deleted bool) {
 	j.withheld = map[fsformat.PageID]bool{}
 	t.list(fsformat.TrashPrefix, "", func(keys []string) bool {
@@ -106,7 +106,7 @@ func (j *janitor) processTrash(t *task, key string) (deleted bool) {
 		return false // The mount does not know all snapshots that may need this trash. The next pass reads the catalog.
 	}
 	j.limits.requireRoom(2 * itemCost * g.Len())
-	left := fsformat.Trash{Generation: g.Generation} // left holds the files that are open, and whatever could not be deleted.
+	left := fsformat.Trash{Generation: g.Generation} // The variable left holds the files that are open, and the items that could not be deleted.
 	left.Garbage = j.dispose(t, g)
 	shrunk := left.Len() < g.Len()
 	left.Inodes, deleted = j.reapAll(t, left)
@@ -150,9 +150,9 @@ func (j *janitor) reapAll(t *task, g fsformat.Trash) (left []Ino, deleted bool) 
 	return left, deleted
 }
 
-// call runs a file system operation that needs the given page. When space is short, call gives up with ErrWait
-// after a while, because a stalled mount may keep the page until the janitor has deleted the rest of the trash.
-// A patient session also gives up if a silent mount has the page.
+// call runs a file system operation that needs the given page. When space is short, call gives up with ErrWait after a
+// while, because a stalled mount may keep the page's lease until the janitor has deleted the rest of the trash. A
+// patient session also gives up if a silent mount has the page's lease.
 func (j *janitor) call(t *task, id fsformat.PageID, attempt func(*Call) error) error {
 	deadline := j.now + j.cfg.heartbeatInterval()
 	var err error
@@ -262,12 +262,13 @@ func (c *Call) reap(ino Ino, freed *fsformat.Garbage) (reaped bool, err error) {
 	return true, nil
 }
 
-// reclaimRounds limits the passes of Reclaim, which busy mounts could otherwise keep from ending. The first
-// pass removes inodes, and the second deletes their blocks.
+// reclaimRounds limits the passes of Reclaim, because busy mounts could otherwise keep Reclaim running forever. The
+// first pass removes inodes, and the second deletes their blocks.
 const reclaimRounds = 4
 
-// Reclaim recovers all dead sessions and empties the trash. If all is set, it ignores the grace period. It
-// takes up to one TTL to tell a dead session from a live one, or up to [Config.SilenceLimit] in a patient session.
+// Reclaim recovers all dead sessions and empties the trash. If the argument named "all" is true, it ignores the grace
+// period. It takes up to one TTL to tell a dead session from a live one, or up to [Config.SilenceLimit] in a patient
+// session.
 func (c *Call) Reclaim(all bool) (err error) {
 	defer c.finish(&err)
 	c.enterWritable()

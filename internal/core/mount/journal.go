@@ -17,7 +17,8 @@ import (
 //
 //  1. A batch contains only complete operations, and no operation is committed before an earlier one. The only
 //     exception is a deletion during a [stall].
-//  2. A slot is written only after every block that it refers to, except for the blocks that slots carry.
+//  2. A slot is written only after every block that it refers to has been stored, except for carried blocks, whose data
+//     is in the slots themselves.
 //  3. Only one slot is in flight, and it is resent until its outcome is known.
 //
 // A row that changes many times within a batch is therefore written only once.
@@ -28,7 +29,7 @@ type journal struct {
 
 	batch       *batch
 	committed   uint64 // committed is the last slot whose batch is known to be stored.
-	written     uint64 // written is the last slot that is known to be stored. It exceeds committed only during a stall.
+	written     uint64 // written is the last slot that is known to be stored. It exceeds the committed field only during a stall.
 	flushWanted uint64 // flushWanted is the last slot that a call or a task is waiting for.
 	// firstGeneration and lastGeneration are the generations of the first and the last stored slot.
 	firstGeneration, lastGeneration fsformat.Generation
@@ -77,8 +78,8 @@ func (j *journal) extendBatch(n int) *batch {
 	return b
 }
 
-// garbage returns the list for the blocks, pages and inodes that a change makes unreachable. They stay
-// readable for the grace period unless due is set.
+// garbage returns the list for the blocks, pages and inodes that a change makes unreachable. They stay readable for the
+// grace period unless the due argument is true.
 func (j *journal) garbage(due bool) *fsformat.Garbage {
 	b := j.extendBatch(garbageBytes)
 	if due {
@@ -200,8 +201,8 @@ func (j *journal) mergeBatch(b *batch) (unlinks []unlink, reaped []Ino) {
 	return unlinks, reaped
 }
 
-// shrinkBatch removes from the open batch the deletions that a slot has committed ahead of it. Any number of files can
-// therefore be deleted during a stall, and other mounts can lease the pages that have no further changes.
+// shrinkBatch removes from the open batch the deletions that an earlier slot has already committed. Any number of files
+// can therefore be deleted during a stall, and other mounts can lease the pages that have no further changes.
 func (j *journal) shrinkBatch(slot *fsformat.Slot) {
 	b := j.batch
 	for _, change := range slot.Changes {

@@ -35,7 +35,7 @@ type limits struct {
 	minute   time.Duration // minute is the start of the minute to which steps belongs.
 }
 
-// requireRoom checks that some bytes fit beside the retained memory.
+// requireRoom checks that the given bytes fit within the memory limit, in addition to the retained memory.
 func (l *limits) requireRoom(bytes int) {
 	if l.enabled && l.retained+int64(bytes) > maxRetained {
 		panic(errMemory)

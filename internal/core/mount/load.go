@@ -55,12 +55,12 @@ func (p *page) wanted() bool {
 	return p.lease == noLease && (p.wantLease || p.wantContent || p.state == pageUnknown || p.validAt < p.wantSince)
 }
 
-// load reads a page and takes its lease, for as long as calls are waiting for either. If another session has
-// the lease, load recalls it. A reader is satisfied once that lease has ended, even if the session has taken a
-// new one, because the release stored every change that was made before the read began.
+// load reads a page and takes its lease, for as long as calls are waiting for either. If another session has the lease,
+// load recalls it. A reader waits only until that lease has ended, even if the session has taken a new lease since. The
+// release has stored every change that was made before the read began.
 func (l *loader) load(t *task, p *page) {
 	s := p.fetched
-	var blocked *fetched // blocked is the last read that found the page leased.
+	var blocked *fetched // The variable blocked holds the last read that found the page leased.
 	polls := 0
 	for p.wanted() {
 		if p.wantLease && l.now < p.yieldUntil {

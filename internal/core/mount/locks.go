@@ -31,9 +31,9 @@ type Lock struct {
 // maxLocks is the number of locks that one file may have.
 const maxLocks = 4096
 
-// lockOrigins assigns each locked range of a file to the handle through which its owner last locked the range.
-// The owner ID alone does not say which locks end with a handle, because the kernel may give the ID of a closed
-// file to a new file before it releases the closed file's handle.
+// lockOrigins records a handle for each locked range of a file. It is the handle through which the range's owner last
+// locked the range. The owner ID alone does not say which locks end with a handle. The kernel may give the ID of a
+// closed file to a new file before it releases the closed file's handle.
 type lockOrigins map[*Handle][]fsformat.Lock
 
 func (o *lockOrigins) add(h *Handle, l fsformat.Lock) {
@@ -58,7 +58,7 @@ type lockWait struct {
 	attempts int
 	until    time.Duration
 	unlocks  uint64
-	holder   fsformat.SessionID // holder had the conflicting lock in the last attempt.
+	holder   fsformat.SessionID // holder is the session that had the conflicting lock in the last attempt.
 }
 
 func (c *Call) storedLock(l Lock) fsformat.Lock {
@@ -141,8 +141,8 @@ func (c *Call) saveLocks(h *Handle, n *node, locks []fsformat.Lock) {
 	h.file.locks = slices.DeleteFunc(locks, func(l fsformat.Lock) bool { return l.Session != m.session.id })
 }
 
-// SetLock takes or releases a lock. On a conflict it waits if wait is set, and otherwise fails with EAGAIN. As
-// on Linux, a flock that conflicts first releases the owner's existing flock.
+// SetLock takes or releases a lock. On a conflict it waits if the wait argument is true, and otherwise fails with
+// EAGAIN. As on Linux, a flock that conflicts first releases the owner's existing flock.
 //
 // Locks are rows of the inode's page. A mount can therefore take a lock only after the previous holder has stored
 // all its changes, and the returned attributes are current.

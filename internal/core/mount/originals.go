@@ -16,12 +16,12 @@ type originals struct {
 	released, releasedEarlier map[Ino]time.Duration
 	// closedIn is the last slot with changes to a file whose close has succeeded without waiting.
 	closedIn uint64
-	// closedSince is a lower bound for the times of the successful closes that closedIn covers.
+	// closedSince is no later than any of the successful closes whose changes are in the slots up to closedIn.
 	closedSince time.Duration
 }
 
 const (
-	// originalAge is the longest time from the release of an original to the close of its copy.
+	// originalAge is the longest expected time between the release of an original's handle and the close of its copy.
 	originalAge = time.Minute
 	// maxOriginals limits each of the two maps.
 	maxOriginals = 1 << 14

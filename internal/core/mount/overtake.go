@@ -28,8 +28,8 @@ type unlink struct {
 	after fsformat.Inode // after is the file's inode after the removal.
 }
 
-// noteUnlink lets the removal of a name overtake a stalled batch. A removal that was made before space became low
-// stays in order. The removal of one of the [originals] also stays in order.
+// noteUnlink lets the removal of a name overtake a stalled batch. Two kinds of removal never overtake: a removal that
+// was made before space became low, and the removal of one of the [originals].
 func (c *Call) noteUnlink(l Link, at place, n *node) {
 	m := c.m
 	if !m.space.isLow() || l.Ino.IsDir() || m.originals.mayBeReplaced(l.Ino, c.start) {
@@ -101,7 +101,7 @@ func (o *overtaking) inodeRow(ino Ino) string {
 	return o.get(o.pageOf(ino), ino.RowKey(fsformat.InodeRow))
 }
 
-// unlink adds the removal of a name, unless the file's remaining names are all uncommitted.
+// unlink adds the removal of a name to the slot, unless the file's remaining names are all uncommitted.
 func (o *overtaking) unlink(u unlink) bool {
 	file, dir := fsformat.DecodeInode(o.inodeRow(u.Ino)), fsformat.DecodeInode(o.inodeRow(u.Dir))
 	if file.Nlink--; file.Nlink == 0 {

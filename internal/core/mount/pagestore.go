@@ -14,8 +14,8 @@ type pageStore struct {
 	session *session
 }
 
-// fetch reads a page's object. If known is not nil and still current, fetch reuses its rows, unless calls are
-// waiting for rows that were dropped from known.
+// fetch reads a page's object. The argument named "known" is a cached copy of the page, or nil. If that copy is still
+// current, fetch reuses its rows, unless calls are waiting for rows that the copy has dropped.
 func (ps *pageStore) fetch(t *task, id fsformat.PageID, known *fetched) fetched {
 	var s fetched
 	if known != nil && known.state == pageLoaded &&

@@ -22,7 +22,7 @@ type patrol struct {
 	peers    *peerTable
 	recovery *recoverer
 
-	relieved bool // relieved reports that an older mount was alive in the last round.
+	relieved bool // relieved reports that an older mount was alive in the last round, so that this mount need not scan.
 }
 
 func (pa *patrol) run(t *task) {

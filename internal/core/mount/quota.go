@@ -15,11 +15,12 @@ import (
 //  2. Any other change may save a page until the file system exceeds the quota by 1/changeShare.
 //  3. A page is saved at most once for each snapshot. Refusing new snapshots therefore limits the copies of rule 1.
 //     Manual snapshots are refused once the file system exceeds the quota by 1/snapshotShare. Scheduled and temporary
-//     snapshots continue, because they expire, and only a new scheduled snapshot makes an old one expire.
+//     snapshots are still allowed, because they expire. Moreover, an old scheduled snapshot expires only when a new one
+//     is taken.
 type quotaDebt struct {
 	quota, excess int64 // quota and excess come from the last [SpaceReport].
-	// savedOverQuota holds the size of this mount's copies beyond the quota, by the span that needs them. The reports
-	// show those copies only after a delay.
+	// savedOverQuota holds the size of the page copies that this mount has saved beyond the quota. The key is the span
+	// of generations that needs the copies. The space reports show those copies only after a delay.
 	savedOverQuota map[fsformat.Span]int64
 	refusalLogged  bool // refusalLogged reports that rule 2 has refused a change since the quota last had room.
 }
@@ -49,8 +50,8 @@ func (q *quotaDebt) noteSavedOverQuota(s fsformat.Span, size int64) {
 	q.savedOverQuota[s] += size
 }
 
-// refuseCopy returns the error for a change whose saved page finds no room. An errno cannot name the remedy, so the
-// first refusal by the quota is also logged.
+// refuseCopy returns the error for a change that needs a saved copy of a page, when there is no room for the copy. An
+// errno cannot name the remedy, so the first refusal by the quota is also logged.
 func (s *space) refuseCopy() Errno {
 	if s.errno == EDQUOT && !s.refusalLogged {
 		s.refusalLogged = true

@@ -86,14 +86,14 @@ func (c *Call) Read(h *Handle, off int64, buf []byte) (count int, pieces []Piece
 // holeCheck is the state of a read that has found a hole in a map page.
 type holeCheck struct {
 	rounds int
-	// epoch and changes identify the content that the inode had in the last round. The field since is when that content
-	// arrived.
+	// epoch and changes identify the content that the inode had in the last round. The field named "since" is the time
+	// at which that content arrived.
 	epoch, changes uint64
 	since          time.Duration
 }
 
-// maxHoleChecks is the number of rounds after which a read takes the inode's lease, to hold up a writer that keeps
-// both pages changing. A read-only mount cannot do that, and repeats the check until the writer pauses.
+// maxHoleChecks is the number of rounds after which a read takes the inode's lease, to pause a writer that keeps both
+// pages changing. A read-only mount cannot do that, and repeats the check until the writer pauses.
 const maxHoleChecks = 3
 
 // confirmHole makes sure that the inode is as new as a map page in which the call has found a hole. Otherwise
@@ -154,8 +154,8 @@ func (c *Call) Locate(h *Handle, off, length int64) (pieces []Piece) {
 	return pieces
 }
 
-// Seek returns the first offset from off on that is in a hole, or that has data if hole is false. The end of the
-// file counts as a hole. Seek fails with ENXIO if there is no such offset.
+// Seek returns the first offset at or after off that is in a hole. If the hole argument is false, it returns the first
+// such offset that has data. The end of the file counts as a hole. Seek fails with ENXIO if there is no such offset.
 func (c *Call) Seek(h *Handle, off int64, hole bool) (found int64, err error) {
 	defer c.finish(&err)
 	c.enter()

@@ -10,10 +10,11 @@ import (
 // copies, turns the copies into shards, and frees their space by compaction. A fast writer therefore fills the disks
 // long before the file system is full. The mount handles that with these rules:
 //
-//  1. Calls may use the pending space, but that space is never certain. While little space is free right now, the mount
-//     therefore holds little unstored data, and a close waits for the flush.
-//  2. If the store refuses a write while room is expected, the mount repeats the write with the same priority. Calls
-//     wait, and the nodes keep their reserve for shards and for compaction.
+//  1. Calls may count on the space that is about to be freed (the "pending" space), but that space is never certain.
+//     While little space is free right now, the mount therefore holds little unstored data, and a close waits for the
+//     flush.
+//  2. If the store refuses a write while the mount expects space to become free, the mount repeats the write with the
+//     same priority. Calls wait, and the nodes keep their reserve for shards and for compaction.
 //  3. If no block is stored for roomPatience, the mount ignores the pending space until a block is stored again.
 type reclaiming struct {
 	coded        bool

@@ -88,8 +88,8 @@ func (r *slotRange) pages() (ids []fsformat.PageID) {
 	return slices.Compact(ids)
 }
 
-// recoverOwn recovers and sweeps a session that this mount has abandoned. It sweeps even if another mount
-// has done so, because this mount may have written blocks since then.
+// recoverOwn recovers and sweeps a session that this mount has abandoned. It sweeps even if another mount has already
+// swept the session, because this mount may have written blocks since then.
 func (rc *recoverer) recoverOwn(t *task, id fsformat.SessionID) {
 	p := rc.peers.get(id)
 	for obj := rc.peers.read(t, p); !p.ended && !p.damaged; obj = rc.peers.read(t, p) {
@@ -207,7 +207,7 @@ func (rc *recoverer) createMissing(t *task, journal *slotRange, ids []fsformat.P
 	return pages
 }
 
-// replay applies the journal to one page and confirms the page. The lease stays with the dead session, so
+// replay applies the journal to one page and marks the page as confirmed. The lease stays with the dead session, so
 // that other mounts see either none or all of the replayed changes.
 func (rc *recoverer) replay(t *task, p *peer, journal *slotRange, s fetched) {
 	for s.state == pageLoaded && !p.ended {
@@ -291,7 +291,8 @@ func (rc *recoverer) awaitHeartbeat(t *task, p *peer) {
 	}
 }
 
-// cleanSessions runs check on all other sessions, and deletes what the ended ones have left behind.
+// cleanSessions calls the check function for every other session, and deletes the objects that ended sessions have left
+// behind.
 func (rc *recoverer) cleanSessions(t *task, check func(*task, *peer)) {
 	inParallel(t, rc.peers.list(t), func(t *task, p *peer) {
 		if check(t, p); p.record.State == fsformat.Recovered {

@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// logRow adds the new value of a row to a change. In format 2 it adds a patch for a stripe, if a patch can express
-// the change and is shorter.
+// logRow adds the new value of a row to a change. In format 2 it adds a patch instead for a stripe's row, if a patch
+// can express the change and is shorter.
 func (j *journal) logRow(change *fsformat.PageChange, row fsformat.Row, old string) {
 	if j.catalog.format2() && row.Kind() == fsformat.StripeRow {
 		before, after := fsformat.DecodeExtents(old), fsformat.DecodeExtents(row.Value)
@@ -22,7 +22,7 @@ func (j *journal) logRow(change *fsformat.PageChange, row fsformat.Row, old stri
 	change.Rows = append(change.Rows, row)
 }
 
-// newExtents returns the extents that are in after but not in before.
+// newExtents returns the extents that are in the "after" list but not in the "before" list.
 func newExtents(before, after []fsformat.Extent) (added []fsformat.Extent) {
 	for _, e := range after {
 		for len(before) > 0 && before[0].Off < e.Off {

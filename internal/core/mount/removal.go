@@ -22,8 +22,8 @@ type bulkRemoval struct {
 const (
 	// removalCheckpoints and removalIdleTimes limit step 1, in units of Config.CheckpointInterval and Config.IdleRelease.
 	removalCheckpoints, removalIdleTimes = 8, 24
-	// inodesPerItem is the number of removed files that count as one item towards maxGarbageItems. A block costs the
-	// janitor one request, but files share their pages.
+	// inodesPerItem is the number of removed files that count as one item towards maxGarbageItems. The janitor needs
+	// one request for each block, but fewer for files, because files share their pages.
 	inodesPerItem = 8
 )
 

@@ -10,8 +10,8 @@ import (
 // A stored page lists its saved copies, and is not deleted while a snapshot contains the page. A snapshot's reader
 // therefore needs at most two reads for a page, however many snapshots there are.
 
-// advance updates the history of a page whose rows change in generation g. If a snapshot needs the stored rows,
-// advance returns the span under which the caller must save them first.
+// advance updates the history of a page whose rows change in generation g. If a snapshot needs the stored rows, advance
+// returns a span of generations. The caller must first save the rows under that span.
 func (v *catalogView) advance(h *fsformat.History, g fsformat.Generation) (save fsformat.Span, needed bool) {
 	if g <= h.Generation {
 		return save, false

@@ -10,12 +10,12 @@ import (
 // Files that were created together share a page, so mounts that write different files can compete for one lease. In
 // format 2, a mount ends that competition by moving the files that it writes to pages of their own.
 //
-//  1. One slot creates the own page, and replaces the file's rows in the shared page with a [fsformat.MovedRow].
+//  1. One slot creates the file's own page, and replaces the file's rows in the shared page with a [fsformat.MovedRow].
 //  2. A file never moves back, so a cached MovedRow needs no revalidation.
-//  3. The MovedRow and the own page stay until the janitor reaps the file.
+//  3. The MovedRow and the file's own page stay until the janitor reaps the file.
 
-// separateFiles moves the open files that this mount changes out of a page, if another mount has recently recalled
-// the page. The mount must just have taken the lease, so that no call or task refers to the rows.
+// separateFiles moves the open files that this mount changes out of a page, if another mount has recently recalled the
+// page. Call it right after taking the lease, while no call or task refers to the rows.
 func (a *allocator) separateFiles(p *page) {
 	if a.now >= p.contendedUntil || p.ID.Kind != fsformat.InodePage || p.ID.IsOwnPage() {
 		return
@@ -48,7 +48,7 @@ func (a *allocator) moveToOwnPage(shared *page, ino Ino) {
 	a.journal.setRow(shared, ino.RowKey(fsformat.MovedRow), fsformat.MovedValue)
 }
 
-// pageOf returns the page that holds an inode's rows. obtain reads or leases a page.
+// pageOf returns the page that holds an inode's rows. The obtain function reads or leases a page.
 func (c *Call) pageOf(ino Ino, obtain func(fsformat.PageID) *page) *page {
 	if p := c.m.cache.page(ino.Page()); p.HasMoved(ino) {
 		c.seen = append(c.seen, p)

@@ -119,7 +119,7 @@ func (s *session) recordBalance(inodes int64) { s.record.Inodes = inodes }
 // leaseEnd returns the time until which the last heartbeat lets the mount use its leases.
 func (s *session) leaseEnd() time.Duration { return s.beatSent + s.cfg.leaseTime() }
 
-// leasesValid reports whether no other mount can have decided yet that this session is dead.
+// leasesValid reports whether it is still too early for any other mount to have declared this session dead.
 func (s *session) leasesValid() bool { return s.now < s.leaseEnd() }
 
 // countChange records that this session has changed the inode's content at the inode's Ctime.

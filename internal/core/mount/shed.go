@@ -38,7 +38,8 @@ type pageContent struct {
 	restoring   bool          // restoring reports that a task is reading the content of the leased page.
 }
 
-// coldAfter is how long a page must be unused before the cache drops it in favor of other pages' content.
+// coldAfter is how long a page must be unused before the cache drops the entire page instead of shedding the content of
+// other pages.
 const coldAfter = time.Minute
 
 // markSheddable records the content of a page without a lease.

@@ -12,7 +12,8 @@ const silenceTTLs = 30
 // SilenceLimit returns the default of [Config.SilenceLimit] for a lease TTL.
 func SilenceLimit(ttl time.Duration) time.Duration { return silenceTTLs * ttl }
 
-// isExpired reports whether the mount may recover a session that it has just read. The read was sent at asked.
+// isExpired reports whether the mount may recover a session that it has just read. The asked argument is the time at
+// which the read was sent.
 func (rc *recoverer) isExpired(p *peer, asked time.Duration, patient bool) bool {
 	// After an outage of the store, every session has missed heartbeats. The time therefore counts only
 	// while this mount's own heartbeats succeed.
@@ -20,8 +21,8 @@ func (rc *recoverer) isExpired(p *peer, asked time.Duration, patient bool) bool 
 	if !rc.session.leasesValid() || quiet < rc.cfg.Super.TTL {
 		return false
 	}
-	// The heartbeat's timestamp shows the silence from before this session began. A wrong wall clock can shorten the
-	// wait only to the TTL.
+	// The heartbeat's timestamp shows the silence from before this session began. A wrong wall clock cannot make the
+	// wait shorter than one TTL.
 	return !patient || !p.record.IsMount() || max(quiet, rc.peers.beatAge(p)) >= rc.cfg.SilenceLimit
 }
 

@@ -14,7 +14,7 @@ import (
 //  2. [Call.TakeSnapshot] adds a temporary snapshot to the catalog and raises the generation. A heartbeat then
 //     proves that the freeze has lasted.
 //  3. The end of the freeze lets the mounts continue. Each of them reads the catalog first.
-//  4. A name makes the snapshot permanent and visible.
+//  4. Giving the snapshot a name makes it permanent and visible.
 //
 // These invariants hold for a snapshot S that has passed step 2:
 //
@@ -86,7 +86,7 @@ func (c *Call) RemoveSnapshot(generations ...fsformat.Generation) (err error) {
 
 // tidyCatalog reads the catalog, and removes the temporary snapshots of ended sessions.
 //
-// If a session has an ID but no object yet, a snapshot does not list the session, and would keep all of the
+// A snapshot does not list a session that had an ID but no session object yet. Such a snapshot would keep all of the
 // session's future blocks. tidyCatalog adds the mount's own session to such snapshots.
 func (j *janitor) tidyCatalog(t *task) {
 	if !j.catalog.read(t) {

@@ -23,7 +23,7 @@ type space struct {
 	stall *stall
 	trash *trash
 
-	available int64         // available includes the space that is pending.
+	available int64         // available includes the pending space, which the store is about to free.
 	errno     Errno         // errno is the error for a call that needs more than is available.
 	refusedAt time.Duration // refusedAt is when the mount last failed for lack of space.
 
@@ -53,8 +53,8 @@ const (
 	reportLife = 3 * time.Second
 	// reportWait limits the wait for a new report, so that a node which does not respond cannot slow down every close.
 	reportWait = time.Second
-	// While space is low, a mount's unstored data is limited to 1/dirtyShare of the free space, or to minDirty if
-	// that is more. The data of several mounts then fits into the nodes' reserve.
+	// While space is low, a mount's unstored data is limited to 1/dirtyShare of the free space, but the limit is at
+	// least minDirty. The data of several mounts then fits into the nodes' reserve.
 	dirtyShare, minDirty = 32, 2 << 20
 )
 

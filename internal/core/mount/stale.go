@@ -9,8 +9,8 @@ import (
 // A mount of a snapshot and a mount with [Config.MaxStale] open cached files without any request. Two rules limit
 // what their callers can see:
 //
-//  1. A result includes all changes that were committed MaxStale before the call began. The time for which the kernel
-//     may cache the result counts towards that bound.
+//  1. A result includes all changes that were committed at least MaxStale before the call began. The time for which the
+//     kernel may cache the result counts towards that bound.
 //  2. The mount proves once in each TTL that it may read the file system, and that its snapshot exists. A proof lasts
 //     for accessTime. Without a proof, calls wait and the kernel's cached results have expired.
 

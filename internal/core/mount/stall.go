@@ -2,8 +2,8 @@ package mount
 
 import "time"
 
-// stall holds the state of a session whose journal waits for a block that the store has no space for. The mount
-// keeps its data and its session, fails the calls that need space, and sends the block again and again.
+// stall holds the state of a stalled session. Its journal waits for a block, and the store has no space for that block.
+// The mount keeps its data and its session, fails the calls that need space, and sends the block again and again.
 //
 // A deletion frees space only once it is committed, so it must not wait behind that block. The [flusher] therefore
 // postpones the waiting batch:

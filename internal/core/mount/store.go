@@ -47,9 +47,9 @@ func (t *task) getChanged(key string, known revision) object {
 	return object{revision: revision{r.Version, xxhash.Sum64(r.Data)}, data: r.Data, asked: asked}
 }
 
-// swap replaces an object if it has the content of the old revision. It returns the new revision and true
-// on success. It returns false if the object has other content. An attempt with an unknown outcome may
-// then have been applied before that content replaced it.
+// swap replaces an object if it has the content of the old revision. It returns the new revision and true on success.
+// It returns false if the object has other content. Even then, an attempt with an unknown outcome may have been applied
+// and later overwritten by the other content.
 func (t *task) swap(key string, old revision, data []byte) (revision, bool) {
 	return t.swapInOrder(key, old, data, version.Order{})
 }

@@ -78,7 +78,7 @@ func (c *Config) mapKey(s stripeRef) string {
 	return s.ino.IndexKey(fsformat.MapRow, s.index/c.Super.MapStripes)
 }
 
-// findStripe returns a stripe of a file. obtain reads or leases a map page.
+// findStripe returns a stripe of a file. The obtain function reads or leases a map page.
 func (c *Call) findStripe(n *node, index uint32, obtain func(*node, fsformat.PageID) *page) stripe {
 	s := stripe{stripeRef: stripeRef{n.ino, index}, page: n.page}
 	if key := c.m.cfg.mapKey(s.stripeRef); key != "" {

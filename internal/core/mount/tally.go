@@ -13,8 +13,8 @@ import (
 //
 //  1. Each slot holds the balance. Heartbeats and recovery copy it from the last slot into the session object.
 //  2. The object of a crashed session stays forever. A session that ends cleanly first adds its balance to the
-//     [fsformat.Tally], which then lists the session for as long as its session object may exist, so that the balance
-//     is not counted twice.
+//     [fsformat.Tally], which then lists the session for as long as its session object may exist. That entry keeps the
+//     balance from being counted twice.
 //  3. The count is the sum of all balances and a constant. [Call.CountInodes] finds that constant for a file system
 //     that was upgraded or restored.
 type tally struct {
@@ -26,7 +26,7 @@ type tally struct {
 
 	balance int64 // balance includes the changes that are not committed.
 
-	otherInodes int64 // otherInodes is the count without this session's balance, if known is set.
+	otherInodes int64 // otherInodes is the count without this session's balance. It is valid only if the known field is true.
 	known       bool
 	expiry      time.Duration // expiry is when otherInodes must be read again.
 	reader      *task         // reader is the task that is reading otherInodes, or nil.

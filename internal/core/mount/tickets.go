@@ -13,8 +13,9 @@ import (
 //  1. A mount that waits for the lease of a directory's first page adds a ticket to the holder's recall list. A ticket
 //     is a recall that names the tenure of the waiting mount's own last lease. That is not the current tenure, so the
 //     holder ignores the ticket.
-//  2. Before a mount takes the released lease, it reads that list. If a ticket's tenure is lower than the mount's own
-//     last tenure, the ticket's owner has gone longer without the lease, so the mount gives way until the page changes.
+//  2. Before a mount takes the released lease, it reads the former holder's recall list. If a ticket's tenure is lower
+//     than the mount's own last tenure, the ticket's owner has gone longer without the lease. The mount then leaves the
+//     lease to that owner until the page changes.
 //  3. The owner of the ticket may have stopped waiting, so a mount gives way only once, for at most the longest turn.
 
 // longestTurn is the longest time for which a mount keeps a directory despite a recall.

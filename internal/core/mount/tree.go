@@ -12,7 +12,7 @@ import (
 // separate lookup for each name, so one revalidation can serve a whole path only if its result lasts for some time.
 //
 //  1. A mount reads the tree object. If the object lists no other session, the mount has the lease for treeLeaseTime
-//     from the start of that read. The lease covers the pages that were read since the mount first saw the tree
+//     from the start of that read. The lease covers a page only if the mount read the page after it first saw the tree
 //     object's present content.
 //  2. Before a session removes or renames a directory, it adds itself to the object, and waits until every earlier
 //     lease has expired. Any number of sessions can be listed, so they do not wait for each other.
@@ -34,7 +34,7 @@ type treeLease struct {
 	quiet      bool
 	quietSince time.Duration
 
-	listedUntil time.Duration // listedUntil is when the session may leave the tree object's list.
+	listedUntil time.Duration // listedUntil is the time after which the session may leave the tree object's list.
 	// listed reports that the object lists this session. The earlier leases have expired at changesFrom.
 	listed      bool
 	changesFrom time.Duration
@@ -125,8 +125,8 @@ func (tl *treeLease) stayListed() {
 	tl.listedUntil = tl.now + tl.cfg.Super.TTL/2
 }
 
-// covers reports whether the last lease covers a page, and if so, whether the lease had expired at the given
-// time. It starts a renewal if that may help.
+// covers reports whether the last tree lease covers a page. If so, it also reports whether that lease had expired at
+// the given time. It starts a renewal if that may help.
 func (tl *treeLease) covers(p *page, at time.Duration) (covered, expired bool) {
 	age := at - tl.readAt
 	covered = tl.quiet && p.validAt >= tl.quietSince

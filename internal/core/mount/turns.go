@@ -6,12 +6,12 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// turn lets mounts that change the same directory pass it on as a whole. Every change needs the directory's first page
-// and one leaf. If each page moved on its own, a mount would lose the first page while it collects the leaves, and would
-// make only a few changes per lease.
+// turn lets mounts that change the same directory pass all of its leases on together. Every change needs the
+// directory's first page and one leaf. If each page moved on its own, a mount would lose the first page while it
+// collects the leaves, and would make only a few changes per lease.
 //
-//  1. A turn begins when a mount takes a recalled first page back, and another mount has leased the page in between.
-//     Readers take no leases, so they cause no turns.
+//  1. A turn begins when a mount leases a directory's first page again after a recall, provided that another mount has
+//     leased the page in between. Readers take no leases, so they cause no turns.
 //  2. During the turn, recalls of the directory's pages wait. A mount that keeps changing the directory leases the
 //     remaining leaves in parallel.
 //  3. Turns are timed in units called pauses; see pauseSwaps. A recall ends the turn once the directory has not changed
