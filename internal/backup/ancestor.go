@@ -14,8 +14,8 @@ import (
 	"github.com/foci-store/foci/internal/remote/job"
 )
 
-// ancestorRecord holds the [archive.Ancestor] of a restored cluster. Backups leave out its bucket, so the next restored
-// cluster does not inherit the record.
+// ancestorRecord holds the [archive.Ancestor] of a restored cluster. Backups leave out the bucket of this record, so
+// the next restored cluster does not inherit the record.
 var ancestorRecord = foci.Name{Bucket: job.Bucket, Key: "ancestor"}
 
 // noteAncestor records the backup from which the cluster was restored, unless the cluster received only part of the
@@ -34,7 +34,7 @@ func (r *restoring) noteAncestor(ctx context.Context) error {
 }
 
 // confirmedAncestor returns the cluster's ancestor. It returns nil if there is none, or if a restored item still waits
-// for confirmation. A trial restore leaves its jobs held, and so has no ancestor.
+// for confirmation. After a trial restore nobody confirms the restored jobs, so a trial cluster has no ancestor.
 //
 // An error must not fail the backup. The only effect of a missing ancestor is that [Choose] asks the user for a backup
 // ID.
@@ -53,8 +53,9 @@ func confirmedAncestor(ctx context.Context, s *client.Session) *archive.Ancestor
 // succeeds reports whether a cluster has taken the place of the original. Each argument holds all backups of one cluster,
 // oldest first.
 //
-// The original must have made no backup after the restored backup, because the successor would lack that data. The
-// original must also have made no backup after the successor's first backup, because both clusters would then be alive.
+// Two conditions must hold. First, the restored backup must be the original's last one, or the successor would lack
+// newer data. Second, the original must have made no backup after the successor's first backup. Such a backup would
+// show that both clusters are alive.
 func succeeds(successor, original []*repo.Manifest) bool {
 	i := slices.IndexFunc(successor, func(m *repo.Manifest) bool { return m.Ancestor != nil })
 	if i < 0 {

@@ -22,7 +22,7 @@ import (
 
 // Browser lists and reads the content of a backup. It needs no cluster, and writes nothing to the backup.
 //
-// Its methods continue after damage. Call [Browser.Report] last, to learn what they have left out.
+// Its methods skip damaged data and continue. Call [Browser.Report] last, to learn what they have skipped.
 type Browser struct {
 	Options
 	from     Source
@@ -99,15 +99,16 @@ func (b *Browser) named(ctx context.Context, sel Selection, visit func(foci.Name
 		case sel.has(name):
 			err = visit(name, o)
 		}
-		if isDamage(err) { // A source continues after its own damage, but must stop at an error from the visitor.
+		if isDamage(err) { // A source skips damage that it finds itself, but it must stop when the visitor returns an error.
 			return &stopError{err}
 		}
 		return err
 	}
 }
 
-// outlines calls visit for the selected objects of a unit, whose records may lack their payloads. If unwrap is nil, encrypted
-// records also lack their metadata. In a repository, outlines skips an object if the filter want rejects its entry.
+// outlines calls visit for the selected objects of a unit, whose records may lack their payloads. If unwrap is nil,
+// encrypted records also lack their metadata. In a repository, outlines skips an object if the want function rejects
+// the object's catalog entry.
 func (b *Browser) outlines(ctx context.Context, unit int, sel Selection, unwrap archive.UnwrapFunc, want func(*repo.Entry) bool, visit func(foci.Name, savedObject) error) error {
 	each := b.named(ctx, sel, visit)
 	s, ok := b.from.(*stored)
@@ -174,7 +175,8 @@ func (b *Browser) Buckets(ctx context.Context) ([]BucketSummary, error) {
 	return slices.SortedFunc(maps.Values(all), func(x, y BucketSummary) int { return strings.Compare(x.Name, y.Name) }), nil
 }
 
-// countUnit passes the totals of a unit's buckets to add, in any number of calls. Zero totals stand for a bucket's marker.
+// countUnit passes the totals of a unit's buckets to the add function, in any number of calls. A call with zero totals
+// reports a bucket's marker.
 //
 // A catalog has the totals for each bucket tag, so one object of each tag is read to learn the bucket's name. The
 // records of the reserved bucket are all read, because an empty bucket is visible only through its marker there.
@@ -226,8 +228,8 @@ func storedSize(e *repo.Entry) (n int64) {
 	return n
 }
 
-// requireBucket is called if a selection matches nothing. It returns nil if the selection is an empty bucket of the backup,
-// or if damage may be the reason.
+// requireBucket is called if a selection matches nothing. It returns nil if the selection is an empty bucket of the
+// backup, or if damage may have hidden the matching objects.
 func (b *Browser) requireBucket(ctx context.Context, sel Selection) error {
 	if e, ok := b.m.Exports[sel.Bucket]; ok {
 		return &foci.Error{

@@ -30,8 +30,9 @@ type Content struct {
 	Open func() (io.Reader, error)
 }
 
-// Read calls visit concurrently for the selected objects that have content. The content is readable only during the call.
-// Read notes the objects that are damaged or need another customer key, and continues. It fails with NotFound if nothing matches.
+// Read calls visit concurrently for the selected objects that have content. The content is readable only during the
+// call. If an object is damaged or needs another customer key, Read adds it to the report and continues. It fails with
+// NotFound if nothing matches.
 func (b *Browser) Read(ctx context.Context, q Reading, visit func(*Content) error) error {
 	b.noteOmissions(q.Selection)
 	if err := b.check(Listing{Bucket: q.Bucket, Versions: q.Version != ""}); err != nil {
@@ -126,7 +127,8 @@ func plainContent(ctx context.Context, name foci.Name, o savedObject, v *savedVe
 // storedContent opens the stored bytes of a version. It implements [ssec.Source].
 type storedContent func() io.Reader
 
-// Range reads the content from its beginning, because only the list of parts of a multipart object is read at an offset.
+// Range always reads the content from its beginning. That is enough, because the only read at an offset is for a
+// multipart object's list of parts.
 func (open storedContent) Range(off, length int64) io.ReadCloser {
 	r := open()
 	_, _ = io.CopyN(io.Discard, r, off) // The reader repeats its error.

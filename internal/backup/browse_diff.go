@@ -24,12 +24,12 @@ type Difference struct {
 }
 
 // Diff calls visit for the selected items that differ between two backups, in the order of their names. It compares the
-// records and not their content, so an object that was written again can count as modified although it has the same content.
-// Diff notes the damage of both backups in the report of newer.
+// records and not their content, so an object that was written again can count as modified although it has the same
+// content. Diff notes the damage of both backups in the report of the newer backup's browser.
 func Diff(ctx context.Context, older, newer *Browser, l Listing, visit func(Difference) error) error {
 	l.Recursive, older.failures = true, newer.failures
-	// Each item of the older backup is entered as Removed. If the newer backup has the same item, that entry sorts
-	// right after it.
+	// Each item of the older backup is entered as Removed. If the newer backup has the same item, the newer entry sorts
+	// right after the older one.
 	items := &sorter[Difference]{compare: func(a, b Difference) int {
 		return cmp.Or(compareItems(a.Item, b.Item), cmp.Compare(b.Change, a.Change))
 	}}
@@ -77,7 +77,7 @@ func Diff(ctx context.Context, older, newer *Browser, l Listing, visit func(Diff
 	return newer.requireMatch(ctx, l)
 }
 
-// listForDiff calls add for the selected items, but may skip the objects that the other backup has too.
+// listForDiff calls add for the selected items, but may skip the objects that are the same in both backups.
 func (b *Browser) listForDiff(ctx context.Context, l Listing, other *Browser, add func(Item) error) error {
 	covered := b.from.report().Buckets
 	if l.Bucket == "" && !slices.Equal(covered, other.from.report().Buckets) || l.Bucket != "" && len(covered) > 0 && !slices.Contains(covered, l.Bucket) {

@@ -68,7 +68,7 @@ type Listing struct {
 	// Prefix selects the keys that begin with it. In a file system, it is the path of a file or a directory,
 	// which may begin with .snapshots/NAME.
 	Prefix string
-	// Recursive lists every key. Otherwise the keys that are equal up to the next slash are one folder.
+	// Recursive lists every key. Otherwise keys that share their text up to the next slash are listed as one folder.
 	Recursive bool
 	// Versions lists all versions and delete markers.
 	Versions bool
@@ -129,7 +129,7 @@ func (b *Browser) check(l Listing) error {
 // listObjects calls add concurrently for the selected objects, in any order. A folder may be repeated. If the argument
 // except is not nil, listObjects may skip the objects that have the same records in that backup.
 func (b *Browser) listObjects(ctx context.Context, l Listing, except Source, add func(Item) error) error {
-	var unwrap archive.UnwrapFunc // Only the IDs of encrypted versions need keys.
+	var unwrap archive.UnwrapFunc // A listing needs encryption keys only to read the IDs of encrypted versions.
 	if l.Versions {
 		unwrap = b.unwrap(ctx)
 	}
@@ -155,7 +155,8 @@ func (b *Browser) listObjects(ctx context.Context, l Listing, except Source, add
 	})
 }
 
-// differentFrom returns a filter for the entries of a unit. The filter may reject the entries that the other backup has too.
+// differentFrom returns a filter for the entries of a unit. The filter may reject the entries that are the same in both
+// backups.
 func differentFrom(ctx context.Context, from, other Source, unit int) (func(*repo.Entry) bool, error) {
 	a, _ := from.(*stored)
 	b, _ := other.(*stored)
@@ -224,7 +225,7 @@ func (v *savedVersion) item(name foci.Name, entries map[int]record.Entry) Item {
 	item.Stamp = xxh3.Hash(stamps)
 	switch {
 	case v.ID.Nonce == 0: // The version is encrypted.
-	case !v.Null: // A version gets a new record when it becomes current again, and keeps Written.
+	case !v.Null: // A version gets a new record when it becomes current again, but its Written time stays the same.
 		written := v.Written.Bytes()
 		item.Sum = xxh3.Hash(append(written[:], v.meta...))
 	case known:

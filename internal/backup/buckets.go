@@ -51,7 +51,7 @@ func (c *cluster) describe(ctx context.Context, m *archive.Description, selected
 		return err
 	}
 	for name, b := range entries {
-		if b.FileSystem && m.FileSystem(name) == nil { // A restore would create an ordinary bucket for the settings.
+		if b.FileSystem && m.FileSystem(name) == nil { // If the settings were saved, a restore would create an ordinary bucket for them.
 			continue
 		}
 		if len(selected) > 0 && !slices.Contains(selected, name) {
@@ -90,9 +90,9 @@ func (c *cluster) describe(ctx context.Context, m *archive.Description, selected
 	return nil
 }
 
-// entriesOf returns the entries that describe the buckets of a backup. If the defaults give a bucket without settings
-// an erasure code or compression, each such bucket gets an implicit entry, so that a cluster with other defaults can
-// restore it unchanged.
+// entriesOf returns the entries that describe the buckets of a backup. A bucket without settings of its own may get an
+// erasure code or compression from the cluster's defaults. Each such bucket gets an implicit entry, so that a cluster
+// with other defaults can restore the bucket unchanged.
 func entriesOf(ctx context.Context, s *client.Session, l *layout.Snapshot, selected []string) (layout.Buckets, error) {
 	entries, needsNames := layout.Buckets{}, l.HasDefaultBucket() || l.DefaultCompression.IsOn()
 	for name, b := range l.Buckets {
@@ -197,9 +197,9 @@ func (r *restoring) placement(bucket string) client.BucketOptions {
 	return client.BucketOptions{}
 }
 
-// createPlaced creates the named bucket, unless the operator or an earlier run has created it. The argument from names
-// the bucket in the backup whose replicas or code to use. If the cluster refuses that redundancy, the bucket gets the
-// default replicas.
+// createPlaced creates the named bucket, unless the operator or an earlier run has created it. The new bucket gets the
+// replica count or the erasure code of the backup's bucket that the from argument names. If the cluster refuses that
+// redundancy, the bucket gets the default replicas.
 func (r *restoring) createPlaced(ctx context.Context, from, name string) error {
 	if r.client.Bucket(name).Creating {
 		return r.client.AwaitBucket(ctx, name)
@@ -214,7 +214,7 @@ func (r *restoring) createPlaced(ctx context.Context, from, name string) error {
 	}
 	o := r.placement(from)
 	plain := client.BucketOptions{Erasure: client.ErasureOff}
-	if saved.HistoryLimit != nil { // A history limit that is set later would not bring back the history that has expired by then.
+	if saved.HistoryLimit != nil { // Set the history limit now. Setting it later would not bring back the history that had expired in the meantime.
 		plain.Retention = &client.Retention{Versions: saved.HistoryLimit.Versions, Age: saved.HistoryLimit.Age}
 	}
 	plain.Compression, plain.Why = client.CompressionOff, restoreReason // Override the cluster's default. The saved setting is applied later.
@@ -231,8 +231,9 @@ func (r *restoring) createPlaced(ctx context.Context, from, name string) error {
 	return r.createPlain(ctx, name, plain) // An empty bucket may have no marker, and would otherwise be missing.
 }
 
-// createPlain creates a bucket with the default replicas. The tombstones of a removed bucket can tie the name to the default
-// code, and the bucket then gets that code, so that the restore need not wait until the tombstones have expired.
+// createPlain creates a bucket with the default replicas. The tombstones of a removed bucket can tie the name to the
+// default erasure code. In that case the bucket gets that code, so that the restore need not wait until the tombstones
+// have expired.
 func (r *restoring) createPlain(ctx context.Context, name string, o client.BucketOptions) error {
 	refusal := r.client.CreateBucket(ctx, name, o)
 	if foci.KindOf(refusal) != foci.Invalid || !r.peer.Layout().IsFollower(name) {

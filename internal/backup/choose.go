@@ -29,9 +29,9 @@ type Choice struct {
 
 // Choose returns the newest backup that fits a choice. Without a bucket, it prefers a backup of the whole cluster.
 //
-// Choose fails with Conflict if the backups come from several clusters. The newest backup could then be that of an empty
-// replacement for the lost cluster, or that of a trial restore. The exception is a cluster that has taken the place of all
-// the others; see [succeeds].
+// Choose fails with Conflict if the backups come from several clusters. The newest backup could then be that of an
+// empty replacement for the lost cluster, or that of a trial restore. Choose does not fail if one of the clusters has
+// taken the place of all the other clusters; see [succeeds].
 func Choose(ctx context.Context, s repo.Store, c Choice) (Source, error) {
 	if c.ID != "" {
 		return OpenRepository(ctx, s, c.ID)
@@ -98,7 +98,7 @@ func (c *Choice) candidates(all []repo.Backup) (clusters [][]*repo.Manifest) {
 	return clusters
 }
 
-// withoutPredecessors returns the candidates of the clusters that have no successor among the candidates.
+// withoutPredecessors drops the candidates of each cluster whose successor also has candidates, and returns the rest.
 func (c *Choice) withoutPredecessors(candidates [][]*repo.Manifest, all []repo.Backup) [][]*repo.Manifest {
 	clusters := byCluster(all)
 	// A backup that does not fit the choice still shows that its cluster was alive.
@@ -156,8 +156,8 @@ func byCluster(all []repo.Backup) (clusters [][]*repo.Manifest) {
 	return clusters
 }
 
-// damageAfter returns the error of a damaged manifest whose backup is newer than the given backup and could have been
-// the right choice.
+// damageAfter looks for a backup that has a damaged manifest, is newer than the given backup, and could have been the
+// right choice. It returns the error of that manifest.
 func (c *Choice) damageAfter(all []repo.Backup, id string) error {
 	for _, b := range slices.Backward(all) {
 		stamp, _, _ := strings.Cut(b.ID, "-")

@@ -23,7 +23,7 @@ const (
 	bulkHedge      = time.Second      // delay before a chunk is also requested from the next group
 )
 
-// retryBackoff spaces the attempts of a request.
+// retryBackoff sets the delays between the attempts of a request.
 var retryBackoff = backoff.Policy{First: 20 * time.Millisecond, Max: 2 * time.Second}
 
 // cluster sends the requests of a backup or restore, with retries.

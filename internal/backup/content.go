@@ -20,7 +20,7 @@ type savedVersion struct {
 	size                 int64
 	meta                 []byte
 	writer               foci.Writer // writer made the last change to the content.
-	granting             []byte      // granting is the original metadata, set if the ACL's grants were removed from meta.
+	granting             []byte      // granting is the metadata as the backup has it. It is set only if the ACL's grants were removed from the meta field.
 	encryption           client.Encryption
 	records              []int // records holds the positions of the put and its appends.
 }

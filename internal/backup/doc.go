@@ -11,8 +11,8 @@
 //
 // # How a range is read
 //
-// A bucket on n groups has a quorum of q = n/2+1. An acknowledged write is on q groups, so any n−q+1 owners of its
-// token range include an owner that has the write. SaveTo takes the union of that many owners:
+// A bucket on n groups has a quorum of q = n/2+1. An acknowledged write is on q groups, so among any n−q+1 owners of
+// its token range, at least one has the write. SaveTo merges the data of that many owners:
 //
 //  1. It lists the objects of each owner.
 //  2. It reads the object logs from one owner.
@@ -32,9 +32,10 @@
 //  2. It lists the objects in the leaves that differ, with their sums.
 //  3. It reads each object whose sum differs, and deletes the entries of the objects that no owner lists.
 //
-// The invariant is that an entry's records are at least as new as its sum. An object is therefore listed before
-// it is read. If the owners disagree, or if other owners serve the read, the entry gets a sum that matches no state, and
-// the next backup reads the object again. An acknowledged write is on one of the owners, and changes that owner's sum.
+// The invariant is that an entry's records are at least as new as its sum. An object is therefore listed before it is
+// read. If the owners disagree, or if the read goes to other owners than the listing did, the entry gets a sum that
+// matches no state. The next backup then reads the object again. No acknowledged write is missed, because it is on at
+// least one of the owners and changes that owner's sum.
 //
 // # File systems
 //
@@ -52,9 +53,9 @@
 //
 // # Access
 //
-// A restore never widens access. It passes each record that can grant access or delete data to package held, where the
-// record waits for a confirmation. partial_settings.go has the rules for one bucket, and lost_restrictions.go has the
-// rules for damage.
+// A restore never widens access. If a record can grant access or delete data, the restore passes it to package held.
+// The record has no effect until an administrator confirms it. partial_settings.go has the rules for one bucket, and
+// lost_restrictions.go has the rules for damage.
 //
 // # Damage
 //

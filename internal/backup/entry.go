@@ -18,7 +18,7 @@ const minRecheck = 24 * time.Hour
 // previous entry lacks, so a new version or a new tag does not copy the other versions.
 type entryWriter struct {
 	part    *partEditor
-	known   map[repo.Key]repo.Piece // known holds the chunks so far and the reusable pieces, by tag.
+	known   map[repo.Key]repo.Piece // known holds the chunks that were added so far and the reusable pieces of the previous entry, by tag.
 	name    foci.Name
 	records []addedRecord
 	erased  []record.Erasure
@@ -137,7 +137,7 @@ func (w *entryWriter) finish(key repo.Key, sum record.Sum) repo.Entry {
 	for _, r := range w.records {
 		e.Pieces = append(w.appendChunks(e.Pieces, r.manifests), r.piece)
 	}
-	if len(e.Pieces) == 1 { // Most objects have one record, which is never reused. Its tag would enlarge the catalog by a third.
+	if len(e.Pieces) == 1 { // Most objects have one record, which is never reused. Storing a tag for that record would enlarge the catalog by a third.
 		e.Pieces[0].Tag = repo.Key{}
 	}
 	if w.hasReplacedContent() {
@@ -150,7 +150,7 @@ func (w *entryWriter) finish(key repo.Key, sum record.Sum) repo.Entry {
 	return e
 }
 
-// appendChunks appends the chunks of a manifest record that no earlier manifest record has listed.
+// appendChunks appends a manifest record's chunks, except those that an earlier manifest record has listed.
 func (w *entryWriter) appendChunks(pieces []repo.Piece, manifests record.ManifestList) []repo.Piece {
 	for _, m := range manifests {
 		for i := range m.Chunks() {

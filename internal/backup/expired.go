@@ -12,7 +12,7 @@ import (
 // that never existed.
 type expiry struct {
 	since foci.Version // since is the version below which the history has expired.
-	ended bool         // ended reports that expired content was saved. Omitting a later record would then leave a gap.
+	ended bool         // ended reports that a record with expired content has been saved. From then on no record is omitted, because that would leave a gap.
 }
 
 // omits must be called for the records in version order. Voids and records with fencing tokens are always saved.

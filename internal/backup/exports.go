@@ -13,11 +13,12 @@ import (
 	"github.com/foci-store/foci/internal/filesys/volume"
 )
 
-// An export's S3 settings are ordinary records. A restore stores those records first, and the confirmation turns the empty
-// bucket into the export, so that no file is visible without the policy that restricts it.
+// An export's S3 settings are ordinary records. A restore stores those records first, for an empty bucket. Only the
+// administrator's confirmation turns that bucket into the export, so no file is visible without the policy that
+// restricts it.
 
-// restoreExports stores the exports of the restored file systems as held items. It removes the settings of the other
-// exports, which would look like empty buckets.
+// restoreExports stores the exports of the restored file systems as held items. If an export's file system was not
+// restored, it removes the export's settings, which would look like an empty bucket.
 func (r *restoring) restoreExports(ctx context.Context) error {
 	for _, name := range slices.Sorted(maps.Keys(r.m.Exports)) {
 		e := r.m.Exports[name]

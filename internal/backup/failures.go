@@ -13,7 +13,8 @@ import (
 // and lists those items.
 var ErrIncomplete = errors.New("all other items are complete")
 
-// maxListedFailures limits the failures that a report lists. The error counts all of them.
+// maxListedFailures limits the failures that a report lists. The count in the returned error still includes all
+// failures.
 const maxListedFailures = 10_000
 
 // failures collects the items that a backup or restore has to leave out.

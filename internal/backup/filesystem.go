@@ -34,7 +34,7 @@ type FileSystemReport struct {
 	OmittedSnapshots int `json:"omitted_snapshots,omitempty"`
 }
 
-// blocksPerFile is how many blocks are read at a time for each unit of Options.Parallel.
+// blocksPerFile, multiplied by Options.Parallel, is the number of blocks that are read at a time.
 const blocksPerFile = 8
 
 // fileSystems returns the sorted names of the buckets that hold file systems.

@@ -88,7 +88,8 @@ func (r *restoring) createFileSystemBucket(ctx context.Context, from, name strin
 
 // loadFileSystem stores the intact objects of one unit in a bucket.
 func (r *restoring) loadFileSystem(ctx context.Context, unit int, bucket string) error {
-	// Every run reads a damaged unit, to list its losses. An earlier run may have made the file system mountable.
+	// Every run reads a damaged unit again, in order to report the lost objects. An earlier run may have made the file
+	// system mountable.
 	complete := false
 	if r.damaged[unit] {
 		var err error
@@ -151,7 +152,7 @@ func (r *restoring) exists(ctx context.Context, n foci.Name) (found bool, err er
 }
 
 // requireMountable fails with Corrupt if damage has destroyed an object that every mount of the file system needs. The
-// loss of any other object makes only the calls on some files fail.
+// loss of any other object affects only some files, whose calls then fail.
 func (r *restoring) requireMountable(ctx context.Context, s *archive.FileSystem, bucket string) error {
 	if _, salvaged := r.salvaged.Load(bucket); !salvaged {
 		return nil

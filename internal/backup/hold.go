@@ -16,8 +16,9 @@ import (
 	"github.com/foci-store/foci/internal/s3/account"
 )
 
-// gate stands between a backup and a loader, and diverts the records that must wait for a confirmation; see package held.
-// Only the last record of an object tells whether the object grants anything, so the gate collects each such object.
+// gate stands between a backup and a loader, and diverts the records that must wait for a confirmation; see package
+// held. Only the last record of an object tells whether the object grants anything, so the gate buffers all records of
+// an object that may have to wait.
 type gate struct {
 	*restoring
 	loader *loader
@@ -121,8 +122,9 @@ func writtenVersion(base *record.Record) foci.Version {
 	return base.Version
 }
 
-// holdOwnUsers marks the users that the new cluster has declared as held, because they inherit the roles, named keys
-// and grants of the backup's users with the same names. An administrator is not held, so that the owner can log in.
+// holdOwnUsers sets the held flag of the users that the new cluster has declared. Each such user inherits the roles,
+// named keys and grants of the backup's user with the same name. An administrator is not held, so that the owner can
+// log in.
 func (r *restoring) holdOwnUsers(ctx context.Context) error {
 	users := account.Users{Session: r.done.s}
 	for _, key := range r.done.Own {
@@ -164,6 +166,6 @@ func (r *restoring) holdJobs(ctx context.Context) error {
 	return err
 }
 
-// confirmationNeeded is the last warning of a restore that has held anything.
+// confirmationNeeded is the last warning of a restore that has left items waiting for a confirmation.
 const confirmationNeeded = "restored access, lifecycle rules and jobs are switched off, because they may have been revoked after the backup; " +
 	"to review them and switch them on, run foci confirm-restore"

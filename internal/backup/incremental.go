@@ -50,7 +50,8 @@ const (
 	lastCheckpoint = 5 * time.Second
 )
 
-// partsFor returns the number of parts for a new catalog, which is the given power of two or a higher one.
+// partsFor returns the number of parts for a new catalog. The result is a power of two, and is at least the given
+// minimum.
 func partsFor(entries uint64, least int) int {
 	for uint64(least)*partEntries < entries {
 		least *= 2
@@ -176,7 +177,7 @@ func CheckSelection(ctx context.Context, s *client.Session, buckets []string) er
 	return nil
 }
 
-// keepCheckpointing stores the draft periodically, until running ends or the backup is removed.
+// keepCheckpointing stores the draft periodically, until the running context ends or the backup is removed.
 func (b *updating) keepCheckpointing(ctx, running context.Context) error {
 	tick := time.NewTicker(repo.CheckpointInterval)
 	defer tick.Stop()
@@ -186,8 +187,8 @@ func (b *updating) keepCheckpointing(ctx, running context.Context) error {
 			return nil
 		case <-tick.C:
 		}
-		// The commit waits for this write. The write uses ctx instead of running, because a canceled write could reach the
-		// store after the commit. If ctx ends, there is no commit.
+		// The commit waits for this write. The write uses ctx instead of the running context, because a canceled write
+		// could reach the store after the commit. If ctx ends, there is no commit.
 		if err := b.draft.Checkpoint(ctx); err != nil && foci.KindOf(err) == foci.Conflict {
 			return err
 		}
@@ -247,7 +248,7 @@ func (b *updating) saveAll(ctx context.Context, store repo.Store, sealsKeys bool
 	if err := b.describe(ctx, &m.Description, b.buckets); err != nil {
 		return err
 	}
-	for _, k := range inherited { // The shared packs need their data keys, even if the cluster has dropped those keys.
+	for _, k := range inherited { // The packs that are shared with earlier backups need their data keys, even if the cluster has dropped those keys.
 		if !slices.ContainsFunc(m.DataKeys, func(d keyring.DataKey) bool { return d.ID == k.ID }) {
 			m.DataKeys = append(slices.Clip(m.DataKeys), k)
 		}
@@ -298,8 +299,8 @@ type partEditor struct {
 	find   func(*repo.Manifest) *repo.Part
 }
 
-// edit opens the part that find returns. If retire is set, the caller must store new copies of the unusable pieces. A
-// damaged catalog is then replaced by an empty one.
+// edit opens the part that the find function returns. If the retire argument is true, the caller must store new copies
+// of the unusable pieces. A damaged catalog is then replaced by an empty one.
 func (b *updating) edit(ctx context.Context, retire bool, find func(*repo.Manifest) *repo.Part) (*partEditor, error) {
 	var p repo.Part
 	b.draft.Update(func(m *repo.Manifest) { p = *find(m) })

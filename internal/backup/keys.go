@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
-// sealWith returns the name of the master key that encrypts an object in the backup, given the name of the
-// object's master key in the cluster. The result is empty if the object is saved in plain text.
+// sealWith takes the name of an object's master key in the cluster. It returns the name of the master key under which
+// the backup encrypts that object. The result is empty if the object is saved in plain text.
 func (c *cluster) sealWith(bucket, name string) string {
 	return cmp.Or(name, c.peer.Layout().EncryptionOf(bucket))
 }

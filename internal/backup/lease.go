@@ -9,8 +9,9 @@ import (
 	"github.com/foci-store/foci/internal/backup/repo"
 )
 
-// WithLease calls read, and keeps the backup from expiring meanwhile. If read is interrupted, the backup stays for another day,
-// so that the reader can resume. If the repository cannot be written, WithLease calls warn and then read.
+// WithLease calls read, and keeps the backup from expiring meanwhile. If the read function is interrupted, the backup
+// is kept for another day, so that the reader can resume. If the repository cannot be written, WithLease calls the warn
+// function and then calls read without a lease.
 func WithLease(ctx context.Context, from Source, warn func(error), read func() error) error {
 	s, ok := from.(*stored)
 	if !ok {

@@ -140,8 +140,8 @@ func (l *loader) writeRecord(r *record.Record, payload *peer.Payload) error {
 	return err
 }
 
-// extendOnProgress lets the write of a large record run past the deadline in cfg, as long as that write, or a write
-// queued ahead of it, makes progress. It returns the timeout for the operation.
+// extendOnProgress lets the write of a large record run past the deadline in cfg, while the transfer makes progress.
+// The progress of a write that is queued ahead of it counts too. It returns the timeout for the operation.
 func (c *cluster) extendOnProgress(cfg *quorum.Config, length uint32) peer.ProgressTimeout {
 	if !c.extendTimeout || length <= operation.LongPayload {
 		return peer.ProgressTimeout{}

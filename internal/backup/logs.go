@@ -113,8 +113,8 @@ func outlineOf(l *wire.FetchReply) []wire.FetchedEntry {
 	return l.Entries
 }
 
-// has reports whether l contains all the given entries. It returns false if only one of the two
-// lists is empty, because the object may have been destroyed between the two responses.
+// has reports whether l contains all the given entries. It returns false if exactly one of the two lists is empty,
+// because the object may have been destroyed between the two responses.
 func (l *log) has(other []wire.FetchedEntry) bool {
 	if (len(other) == 0) != (len(l.records) == 0) {
 		return false

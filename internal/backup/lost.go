@@ -19,8 +19,8 @@ import (
 // A record is lost if no replica can serve it although all replicas respond. A backup continues without a lost record, and
 // keeps these invariants:
 //
-//  1. An outage is not a loss. While one replica does not respond, the backup retries and finally fails, unless the record
-//     has been replaced (replaced.go).
+//  1. An outage is not a loss. While any replica does not respond, the backup retries and finally fails. A record that
+//     has been replaced is an exception; see replaced.go.
 //  2. Older content never takes the place of lost content. The backup stores a deletion in place of the lost record.
 //  3. The backup lists the object and the version as an omission, so that an earlier backup with the record is kept.
 //  4. The next backup, and a resumed backup, read the object again.
@@ -93,7 +93,7 @@ func (c *cluster) isLost(ctx context.Context, r storedRecord) bool {
 	return exists && slices.Equal(groups, c.peer.Layout().GroupsOf(r.bucket))
 }
 
-// skipLost makes the backup continue without a lost record. now is the object's present state.
+// skipLost makes the backup continue without a lost record. The now argument is the object's present state.
 func (s *saver) skipLost(ctx context.Context, id foci.ID, n foci.Name, e *outlineEntry, now *record.ReplicaState) error {
 	isCurrent := !e.Version.Less(now.Base)
 	if !isCurrent && !now.BaseOp.IsVersioned() {
@@ -116,7 +116,7 @@ func deletionOf(id foci.ID, n foci.Name, lost *outlineEntry) *record.Record {
 	if lost.Op.IsVersioned() {
 		// The marker gets an ID of its own, so that the lost version can still be restored from an earlier backup.
 		r.Op, r.Version.Nonce = record.OpMarker, r.Version.Nonce-1
-		was, _ := record.VersionHeaderOf(lost.meta) // A damaged header leaves the null version unknown.
+		was, _ := record.VersionHeaderOf(lost.meta) // If the header is damaged, it is unknown which version is the null version.
 		h := record.VersionHeader{ID: r.Version, Written: r.Version, NullID: was.NullID, Older: true}
 		r.Meta = h.Append(new(record.Lineage).Append(nil))
 	}
@@ -163,7 +163,8 @@ func (c *cluster) omitLosses() {
 	}
 }
 
-// describesLoss reports whether the text of an omission names a selected object, or counts objects that may be selected.
+// describesLoss reports whether the text of an omission concerns the selection. The text either names a selected
+// object, or gives a count of lost objects that may include selected ones.
 func (s Selection) describesLoss(text string) bool {
 	key := s.Prefix
 	if s.Key != "" {

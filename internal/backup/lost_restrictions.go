@@ -20,11 +20,11 @@ import (
 // A restriction that is lost to damage must not widen access, not even after the confirmation:
 //
 //   - A lost bucket policy is replaced by a policy that denies everything.
-//   - A lost public access block is replaced by a complete block.
+//   - A lost public access block is replaced by one that blocks all public access.
 //   - A lost user counts as removed, because the lost record overrode the key pairs that are derived from the user's
 //     name.
-//   - A provider is left out if it grants a lost role, whose policies could have limited a person's other roles. The same
-//     applies if a person's record of withdrawn roles is lost.
+//   - An OpenID provider is left out if it grants a lost role, because that role's policies could have limited a
+//     person's other roles. The same applies if a person's record of withdrawn roles is lost.
 //
 // A lost identity policy denies everything by itself, and a lost ownership setting disables all ACLs.
 
@@ -94,7 +94,7 @@ func (r *restoring) replaceLostRestrictions(ctx context.Context) error {
 		}
 		buckets = append(buckets, b.Name)
 	}
-	for _, key := range r.lost.keys { // Include buckets that are lost entirely, because another backup can bring them back.
+	for _, key := range r.lost.keys { // Include buckets that are lost entirely, because they may later be restored from another backup.
 		if prefix, bucket, _ := strings.Cut(key, "/"); prefix+"/" == reserved.Policy || prefix+"/" == reserved.PublicAccessBlock {
 			buckets = append(buckets, bucket)
 		}

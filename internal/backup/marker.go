@@ -32,7 +32,7 @@ type progress struct {
 	Began time.Time `json:"began,omitzero"`
 	// Counted reports that the number of objects has been checked, or cannot be checked.
 	Counted bool `json:"counted,omitempty"`
-	// Own lists the keys that the cluster had in the reserved bucket before the restore; see [ownRecords].
+	// Own lists the object keys that the cluster had in the reserved bucket before the restore; see [ownRecords].
 	Own []string `json:"own,omitempty"`
 	// ReplacedUsers maps the name of each declared user to the fingerprints of that user's secrets in the backup.
 	ReplacedUsers map[string][]string `json:"replaced_users,omitempty"`

@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci/internal/backup/repo"
 )
 
-// NewestOfCluster returns the ID of the newest complete backup of the cluster that has made the given backup. That backup holds
-// the cluster's last known keys.
+// NewestOfCluster finds the cluster that made the given backup, and returns the ID of that cluster's newest complete
+// backup. The newest backup holds the cluster's last known keys.
 func NewestOfCluster(ctx context.Context, s repo.Store, id string) (string, error) {
 	all, err := repo.List(ctx, s)
 	if err != nil {

@@ -40,8 +40,8 @@ type outlineEntry struct {
 // is saved too.
 //
 // A versioned object's pass reads to the end of the log, so its last page is a consistent state. The backup must not
-// continue after that page. If it did, it would miss the Keep fact of the page's last version, because that fact would
-// lie in the part of the log that was already saved. Without the fact, a restore would lose the version.
+// continue after that page. The Keep fact of the page's last version would lie in the part of the log that was already
+// saved, so a backup that continued would miss that fact. Without the fact, a restore would lose the version.
 func (s *saver) object(ctx context.Context, id foci.ID, from foci.Version) error {
 	for {
 		p := pass{id: id, from: from}
@@ -176,10 +176,9 @@ func (s *saver) replicaStates(ctx context.Context, id foci.ID, n foci.Name) (sta
 	return states, nil
 }
 
-// stableOutline reads a consistent page of an object's log. The owners are queried one after another,
-// so an owner can have a write but lack an earlier one. If the responses differ, stableOutline
-// queries all owners again, until nothing new appears below the newest record of the first round.
-// Later records are left out.
+// stableOutline reads a consistent page of an object's log. The owners are queried one after another, so the merged
+// responses can have a write but lack an earlier write. If the responses differ, stableOutline queries all owners
+// again, until nothing new appears below the newest record of the first round. Later records are left out.
 func (s *saver) stableOutline(ctx context.Context, id foci.ID, from foci.Version) (outline, error) {
 	for previous := (outline{}); ; {
 		o := s.owners(id.Prefix())
@@ -209,8 +208,8 @@ func (s *saver) stableOutline(ctx context.Context, id foci.ID, from foci.Version
 	}
 }
 
-// truncateAfter removes the entries after the given version. continues says whether the log has
-// more entries after that version.
+// truncateAfter removes the entries after the given version. The continues argument says whether the log has more
+// entries after that version.
 func (o *outline) truncateAfter(last foci.Version, continues bool) {
 	n := len(o.entries)
 	if n == 0 || o.more && o.entries[n-1].Version.Less(last) {
@@ -225,8 +224,8 @@ func (o *outline) unanimous(owners int) bool {
 	return !slices.ContainsFunc(o.entries, func(e outlineEntry) bool { return len(e.groups) != owners })
 }
 
-// subsetOf reports whether previous contains every entry of o. The previous outline may have more
-// entries, because old versions get dropped.
+// subsetOf reports whether the previous outline contains every entry of o. The previous outline may have more entries,
+// because old versions get dropped.
 func (o *outline) subsetOf(previous *outline) bool {
 	rest := previous.entries
 	for i := range o.entries {
@@ -303,8 +302,8 @@ func (s *saver) records(ctx context.Context, p *pass, o *outline) (next foci.Ver
 }
 
 // skipUnreadable makes the pass skip a record and the appends that follow it. It skips only a lost record, or a
-// replaced record whose content was freed. For any other record, it returns cause. Replicas list a freed record until
-// compaction drops it.
+// replaced record whose content was freed. For any other record, it returns the cause argument. Replicas list a freed
+// record until compaction drops it.
 func (s *saver) skipUnreadable(ctx context.Context, p *pass, n foci.Name, e *outlineEntry, cause error) error {
 	isFreed := errors.Is(cause, errFreed) || errors.Is(cause, errDropped)
 	isLost := errors.Is(cause, errLost) || foci.KindOf(cause) == foci.NotFound && p.misses >= maxRelistings
@@ -336,7 +335,7 @@ func (s *saver) skipUnreadable(ctx context.Context, p *pass, n foci.Name, e *out
 	return err
 }
 
-// isUnlisted reports whether a record of a versioned object holds none of its noncurrent versions.
+// isUnlisted reports whether a record of a versioned object holds none of the object's noncurrent versions.
 func (s *saver) isUnlisted(ctx context.Context, id foci.ID, n foci.Name, e *outlineEntry) (bool, error) {
 	if !e.Op.HoldsVersion() {
 		return true, nil

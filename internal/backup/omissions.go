@@ -6,8 +6,8 @@ import (
 	"github.com/foci-store/foci/internal/backup/archive"
 )
 
-// omit notes that the backup lacks data of a file system, or other data if the bucket is empty. It returns the text of the
-// omission. It must not be called concurrently.
+// omit notes that the backup lacks some data. The bucket argument names the affected file system, and is empty for
+// other data. It returns the text of the omission. It must not be called concurrently.
 func (c *cluster) omit(fileSystem, format string, args ...any) string {
 	o := archive.Omission{FileSystem: fileSystem, Text: fmt.Sprintf(format, args...)}
 	c.omissions = append(c.omissions, o)

@@ -17,8 +17,8 @@ import (
 // ownRecords returns the keys of the records that a new cluster may have in the reserved bucket. A restore keeps these records:
 //
 //   - the destinations, which the cluster needs to reach the backup, and the key that encrypts their secrets;
-//   - the users that a container or a pod has declared, because every such cluster starts with one;
-//   - the console's logouts, and the gateways' claim of the lifecycle run;
+//   - the users that the configuration of a container or a pod declares, because every such cluster starts with a user;
+//   - the records of console logouts, and the record with which a gateway claims the lifecycle run;
 //   - the witnesses of these records.
 //
 // ownRecords fails if a bucket was declared. That bucket has a new marker, so the restored jobs would conclude that their
@@ -62,8 +62,8 @@ func ownIDs(own []string) map[foci.ID]bool {
 // replacedUsers maps the name of each declared user to the content of that user's record in the backup.
 type replacedUsers map[string][]byte
 
-// note saves a backup record that the restore skips, if it is a user's record. Records arrive oldest first, so the newest
-// record wins.
+// note is called for a record of the backup that the restore skips. If that is a user's record, note keeps it. Records
+// arrive oldest first, so the newest record wins.
 func (u replacedUsers) note(rec *record.Record) {
 	if name, ok := strings.CutPrefix(rec.Name.Key, reserved.Users); ok && rec.Op.IsBase() {
 		u[name] = rec.Payload
@@ -100,8 +100,8 @@ func (p *progress) adoptUsers(ctx context.Context, replaced replacedUsers) error
 }
 
 // adoptKeys gives each declared user the named keys of the backup's user of the same name. An administrator's secret
-// and keys go into a held record, unless the backup comes from an unconfirmed cluster and already has such a record,
-// with an older secret and keys.
+// and keys go into a held record. A backup of an unconfirmed cluster may already have such a record, with an older
+// secret and older keys. In that case adoptKeys writes no new held record.
 func (p *progress) adoptKeys(ctx context.Context) error {
 	for name, content := range p.ReplacedAdmins {
 		if err := held.Create(ctx, p.s, held.Name(held.Secret, name), held.Record{Data: content}); err != nil {

@@ -50,8 +50,8 @@ type owners struct {
 	sets       [][]uint32 // for each owner, the sets of groups that it stores; see [layout.Snapshot.SharedSets]
 }
 
-// owners chooses owners for the range that starts at the given id prefix and ends at the next
-// change of ownership.
+// owners chooses owners for one token range. The range starts at the given ID prefix, and ends at the next point of the
+// ring where the owners differ.
 func (r *reader) owners(first uint64) owners {
 	l := r.peer.Layout()
 	o := owners{layout: l, tokenRange: l.Ring.Alike(first)}

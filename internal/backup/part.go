@@ -45,8 +45,8 @@ type change struct {
 	old *repo.Entry // old is nil for a new object.
 }
 
-// saveRanges lists ascending token ranges and saves their changes. The argument entries may include entries outside
-// those ranges.
+// saveRanges lists ascending token ranges and saves their changes. The entries argument may include catalog entries
+// outside those ranges.
 func (s *partSaver) saveRanges(ctx context.Context, ranges []ring.TokenRange, entries []repo.Entry) error {
 	for after := (foci.ID{}); len(ranges) > 0; {
 		var p statePage
@@ -69,7 +69,8 @@ func (s *partSaver) saveRanges(ctx context.Context, ranges []ring.TokenRange, en
 	return nil
 }
 
-// changesOf compares a complete listing of token ranges with entries, and deletes the entries of the objects that are gone.
+// changesOf compares a complete listing of token ranges with the given catalog entries, and deletes the entries of the
+// objects that are gone.
 func (s *partSaver) changesOf(states []wire.ObjectSum, ranges []ring.TokenRange, entries []repo.Entry) (changes []change) {
 	for len(states) > 0 || len(entries) > 0 {
 		order := len(entries) - len(states)

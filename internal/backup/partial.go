@@ -34,7 +34,8 @@ type Request struct {
 	Overwrite bool
 	// NoLocks leaves out object lock, retention and legal holds.
 	NoLocks bool
-	// Delete deletes the target's objects that have no content in the backup; see partial_delete.go. Key must be empty.
+	// Delete makes the restore delete each object of the target that has no content in the backup; see
+	// partial_delete.go. It requires an empty Key.
 	Delete bool
 	// Confirm, if not nil, is called before the first write with the totals that Delete would delete. Its error stops the restore.
 	Confirm func(objects, bytes int64) error
@@ -51,7 +52,7 @@ type PartReport struct {
 	Export     bool  `json:"export,omitempty"` // Export reports that the bucket is an export, which has no objects.
 	Restored   int64 `json:"restored"`         // Restored counts the objects that got content or versions.
 	Unchanged  int64 `json:"unchanged"`        // Unchanged counts the objects that needed nothing.
-	Conflicts  int64 `json:"conflicts"`        // Conflicts counts the objects that keep other content. Failures lists them.
+	Conflicts  int64 `json:"conflicts"`        // Conflicts counts the objects that were not restored because the target has other content. The Failures field lists them.
 	Deleted    int64 `json:"deleted"`
 	Bytes      int64 `json:"bytes"`
 	DryRun     bool  `json:"dry_run,omitempty"` // DryRun reports that the counts describe what a restore would do.

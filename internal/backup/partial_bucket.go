@@ -126,8 +126,8 @@ func (p *partial) adoptSettings(ctx context.Context) error {
 	return p.restoreS3Settings(ctx, bucketMarker)
 }
 
-// restoreQuota sets the quota last, because a bucket may have been over its quota. It then removes the record that
-// marks the bucket as being created.
+// restoreQuota sets the quota after all objects are restored, because the saved bucket may have been over its quota. It
+// then removes the record that marks the bucket as being created.
 func (p *partial) restoreQuota(ctx context.Context) error {
 	if !p.adopted {
 		return nil

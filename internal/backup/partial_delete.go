@@ -24,8 +24,10 @@ import (
 //  1. Before the first write, the restore reads all selected records and chunks. It stops at any damage, because a damaged
 //     object would look like a missing object.
 //  2. It lists the surplus objects with their states, and the user confirms their number. No other object is deleted.
-//  3. It restores the objects, and stops if one fails. A surplus object may be the renamed copy of that object.
-//  4. It deletes each surplus object whose state is still the listed one. In a versioned bucket, it only adds a delete marker.
+//  3. It restores the objects, and stops if any object fails, because a surplus object may be a renamed copy of the
+//     failed object.
+//  4. It deletes each surplus object that has not changed since it was listed. In a versioned bucket, it only adds a
+//     delete marker.
 
 // surplus is an object of the target that the backup lacks.
 type surplus struct {
@@ -111,7 +113,8 @@ func (p *partial) planDeletion(ctx context.Context, d *deletion) error {
 // TargetPrefix returns the prefix of the keys that the request may write or delete.
 func (q *Request) TargetPrefix() string { return cmp.Or(q.ToKey, q.Prefix) }
 
-// verifySelection reads the selected objects completely, and adds the target key of each object with content to keys.
+// verifySelection reads the selected objects completely, and adds the target key of each object with content to the
+// keys argument.
 func (p *partial) verifySelection(ctx context.Context, keys *sorter[string]) error {
 	b := Browse(p.from, p.client, p.Options)
 	err := b.eachUnit(ctx, p.Selection, func(ctx context.Context, unit int) error {

@@ -97,8 +97,8 @@ func (p *partial) requireVacant(ctx context.Context, progress foci.Name, origin 
 	}))
 }
 
-// verifyFileSystem checks that the cluster has all master keys of the file system, before anything is stored. The load
-// reports any damage, so only a dry run reports the damage here.
+// verifyFileSystem checks that the cluster has all master keys of the file system, before anything is stored. It
+// reports damage only in a dry run, because a real restore reports the damage while it loads the objects.
 func (p *partial) verifyFileSystem(ctx context.Context) error {
 	o := p.Options
 	o.Progress = new(Progress)

@@ -21,8 +21,9 @@ import (
 
 // An object is restored into a running cluster in two steps, each of which can be repeated:
 //
-//  1. If both sides are versioned, each missing version is stored under its ID. A permanently deleted ID cannot be used
-//     again, so such a version gets a substitute ID nearby, whose nonce is derived from the original ID.
+//  1. If both the saved object and the target are versioned, each missing version is stored under its ID. A permanently
+//     deleted ID cannot be used again, so such a version gets a substitute ID nearby, whose nonce is derived from the
+//     original ID.
 //  2. If the backup's current content is not current yet, it is written again. This step runs only if the target has no
 //     current content, or if Request.Overwrite is set.
 //
@@ -202,7 +203,7 @@ func (r *objectRestore) insertVersions(ctx context.Context) (done bool, err erro
 	if err != nil {
 		return false, err
 	}
-	var content, foreign foci.Version // content is the current version unless that is a delete marker. foreign is content if the backup lacks that version.
+	var content, foreign foci.Version // The content variable is the target's current version, unless that is a delete marker. If the backup lacks that version, the foreign variable is set to it too.
 	if len(present.ids) > 0 && !present.current.DeleteMarker {
 		content, foreign = present.current.Cursor, present.current.Cursor
 	}
@@ -239,8 +240,8 @@ func (r *objectRestore) insertVersions(ctx context.Context) (done bool, err erro
 	return len(present.ids) == 0 || r.DryRun && present.current.Cursor.Less(r.inserted), nil
 }
 
-// candidates returns the IDs to try for a version, which all lie above the ID that the preceding version got. remaining
-// counts the version and its successors.
+// candidates returns the IDs to try for a version. All of them lie above the ID that the preceding version got. The
+// remaining argument counts the version and its successors.
 func (p *presentVersions) candidates(id, previous foci.Version, remaining int) []foci.Version {
 	// Deleting the oldest version also deletes all lower IDs. The next usable IDs lie just below the oldest remaining version.
 	limit := time.Now().UnixNano()
@@ -294,7 +295,8 @@ func (r *objectRestore) putVersion(ctx context.Context, v *savedVersion, id foci
 	})
 }
 
-// makeCurrent writes a version's content again, unless the target has the same content or must keep its own.
+// makeCurrent writes a version's content again. It writes nothing if the target has the same content, or if the
+// target's content must not be overwritten.
 func (r *objectRestore) makeCurrent(ctx context.Context, v *savedVersion) error {
 	// A bucket that this run has created is almost always empty, so try a conditional put first. The condition protects
 	// any object that exists anyway.

@@ -145,7 +145,8 @@ func (p *partial) copyPath(ctx context.Context, from, to *volume.Volume, savedPa
 	return r.DeleteSurplus(ctx, surplus)
 }
 
-// checkPathTarget refuses a target that would store encrypted files as plaintext, or whose snapshots the restore would hide.
+// checkPathTarget refuses a target that would store encrypted files as plaintext. It also refuses a restore that would
+// hide the target's snapshots.
 func (p *partial) checkPathTarget(ctx context.Context, to *volume.Volume, savedPath, toPath string) error {
 	e := &foci.Error{Kind: foci.Invalid, Where: "file system " + p.ToBucket}
 	if key := p.m.Settings[p.Bucket].Encryption; key != "" && p.peer.Layout().EncryptionOf(p.ToBucket) == "" {

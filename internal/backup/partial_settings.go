@@ -21,11 +21,14 @@ import (
 
 // A restore into a running cluster never widens access:
 //
-//  1. An existing bucket keeps all of its settings. The grants in the ACLs of its restored objects are held.
-//  2. A new bucket gets its restrictions before its first object. Its grants and lifecycle rules are held.
+//  1. An existing bucket keeps all of its settings. The grants in the ACLs of the restored objects wait for a
+//     confirmation.
+//  2. A new bucket gets its restrictions before its first object. Its grants and lifecycle rules wait for a
+//     confirmation.
 //  3. A copy under another name gets no grants or rules. It gets the Deny statements that apply to the original, both in the
 //     backup and in the cluster. An existing bucket that lacks those statements cannot receive the copy.
-//  4. An object that has its own ACL stays private, and keeps the tags that a policy may test; see partial_restrictions.go.
+//  4. An object that has its own ACL stays private. An object also keeps the tags that a policy may test; see
+//     partial_restrictions.go.
 
 // s3Settings lists the settings that a new bucket gets back under its old name.
 var s3Settings = []string{
@@ -149,7 +152,7 @@ func (p *partial) deniesForCopy(ctx context.Context, isNew bool) ([]byte, error)
 	if !isNew || p.ToKey != "" { // A later run may restore more keys into a new bucket.
 		c.Prefix, c.IsKey, c.NewPrefix = p.Key+p.Prefix, p.Key != "", p.ToKey
 	}
-	if isNew || p.ToBucket != p.Bucket { // Within one bucket, the present policy is the owner's decision.
+	if isNew || p.ToBucket != p.Bucket { // For a copy within one bucket, the bucket's present policy applies, because the owner has chosen it.
 		saved, found, err := p.readSetting(ctx, reserved.Policy)
 		if err != nil {
 			return nil, err
@@ -213,7 +216,8 @@ func (p *partial) addIdentityDenies(ctx context.Context, c *iam.Copy) error {
 	return nil
 }
 
-// checkExisting fails if an existing bucket would let more clients read the copies than the originals. It changes nothing.
+// checkExisting fails if the copies in an existing bucket would be readable by more clients than the original objects
+// are. It changes nothing.
 func (p *partial) checkExisting(ctx context.Context) error {
 	present, err := catalog.New(p.session, time.Now).Policy(ctx, p.ToBucket)
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 )
 
 // A log lists a replaced record until compaction drops it, but the cluster does not maintain that record's content: its
-// chunks are freed, and a conversion leaves its shards in the former code. Only all groups together can prove that such
-// content is gone. A backup needs just a quorum, so it does not wait for the content of a replaced record.
+// chunks are freed, and a conversion leaves its shards in the former code. Proving that such content is gone would need
+// a response from every group. A backup needs just a quorum, so it does not wait for the content of a replaced record.
 
 // candidate is a listed record whose content a backup reads.
 type candidate struct {
@@ -24,7 +24,7 @@ type candidate struct {
 }
 
 // readContent is like [cluster.retryUnlessLost] for the record c or one of its chunks. It fails with errFreed if an
-// outage hides the content and the backup does not need c. It is safe for concurrent use.
+// outage makes the content unreadable and the backup does not need c. It is safe for concurrent use.
 func (s *saver) readContent(ctx context.Context, c *candidate, describe func() string, r storedRecord, f func(attempt int) error) error {
 	return s.retryUnlessLost(ctx, describe, r, func(attempt int) error {
 		// During an outage, check before reading, because a request to a node that is down would last until its
@@ -44,9 +44,9 @@ func (s *saver) hasOutage() bool {
 	return slices.ContainsFunc(s.peer.Layout().Nodes, func(n layout.Node) bool { return !s.peer.Paths().IsUp(n.ID) })
 }
 
-// isReplaced reports whether c is neither the object's content nor one of its versions. failures is the number of failed
-// reads. An old record of an unversioned object counts as replaced only after several failures, because users can still read
-// that record as history.
+// isReplaced reports whether c is neither the object's content nor one of its versions. The failures argument is the
+// number of failed reads. An old record of an unversioned object counts as replaced only after several failures,
+// because users can still read that record as history.
 func (s *saver) isReplaced(ctx context.Context, c *candidate, failures int) bool {
 	orHistory := failures > lossChecks
 	if c.Op.IsAnnotation() || c.Op.Voids() || !orHistory && s.peer.Layout().VersioningOf(c.name.Bucket) == record.VersioningOff {

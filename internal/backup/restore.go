@@ -90,8 +90,8 @@ func RestoreFrom(ctx context.Context, c *client.Client, from Source, o Options) 
 	return sum, err
 }
 
-// warnIfRemoved explains the failures of a restore whose backup has left its repository meanwhile. The files of such a
-// backup look damaged.
+// warnIfRemoved explains the failures of a restore whose backup was removed from its repository while the restore ran.
+// The files of such a backup look damaged.
 func (r *restoring) warnIfRemoved(ctx context.Context) {
 	if _, ok := r.from.(*stored); ok && r.failures.total() > 0 && foci.KindOf(r.from.checkManifest(ctx)) == foci.NotFound {
 		r.warn("%s was removed during the restore, so its files are missing: pause the backup schedule, and restore another backup", r.dir)
@@ -100,10 +100,9 @@ func (r *restoring) warnIfRemoved(ctx context.Context) {
 
 // finish ends a restore whose files are all loaded.
 //
-// A backup has the records of the parts of open S3 uploads, but not their chunks, because no object
-// references those chunks yet. finish removes these records, because completing such an upload
-// would create an unreadable object. The removal lowers the number of objects, so a repeated run
-// must not check that number again.
+// For each open S3 multipart upload, a backup has the records of the parts. It lacks the parts' chunks, because no
+// object references those chunks yet. finish removes these records, because completing such an upload would create an
+// unreadable object. The removal lowers the number of objects, so a repeated run must not check that number again.
 func (r *restoring) finish(ctx context.Context) error {
 	if !r.done.Counted && r.failures.total() == 0 {
 		if err := r.checkCount(ctx); err != nil {

@@ -18,8 +18,8 @@ import (
 // then to store the usable records. These invariants hold:
 //
 //  1. Content is restored completely or not at all.
-//  2. Older content never takes the place of lost content. An unversioned object is then missing, and a versioned
-//     object gets a delete marker above its remaining versions.
+//  2. Older content never takes the place of lost content. If its current content is lost, an unversioned object is not
+//     restored, and a versioned object gets a delete marker above its remaining versions.
 //  3. The report lists every object that has lost a record.
 
 // isDamage reports whether an error describes damage to the backup that a restore can pass over.
@@ -61,7 +61,7 @@ func salvage(ctx context.Context, o savedObject) (_ *salvaged, err error) {
 	for _, position := range o.Records() {
 		r, err := readComplete(ctx, o, position, chunks)
 		switch {
-		case isDamage(err): // The record may have replaced, extended or voided all earlier content.
+		case isDamage(err): // The unreadable record may have replaced, extended or voided all earlier content.
 			s.damage, s.currentLost, plain = cmp.Or(s.damage, err), true, nil
 		case err != nil:
 			return nil, err
@@ -168,7 +168,7 @@ func (c *cluster) hideVersions(ctx context.Context, n foci.Name, newest foci.Ver
 	}))
 }
 
-// salvageUnit passes the usable records of a damaged unit to store, which hands them to the loader.
+// salvageUnit passes the usable records of a damaged unit to the store function, which hands them to the loader.
 func (r *restoring) salvageUnit(ctx context.Context, unit int, l *loader, store func(*record.Record) error) error {
 	err := r.from.objects(ctx, unit, Selection{}, r.unwrap(ctx), func(o savedObject) error {
 		if err := r.salvageObject(ctx, r.units[unit], o, l, store); err != nil {
@@ -205,7 +205,8 @@ func (r *restoring) salvageObject(ctx context.Context, u unit, o savedObject, l 
 	return r.hideVersions(ctx, s.name, s.newest, r.done.Began)
 }
 
-// restoreUsable restores the usable records of an object after a first attempt has failed with cause.
+// restoreUsable restores the usable records of an object after a first attempt has failed. The cause argument is the
+// error of that attempt.
 func (r *objectRestore) restoreUsable(ctx context.Context, cause error) error {
 	s, err := salvage(ctx, r.object)
 	switch {

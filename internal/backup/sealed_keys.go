@@ -41,8 +41,8 @@ func (b *updating) omitUnsealedKeys(ctx context.Context, store repo.Store, m *ar
 	return nil
 }
 
-// mayNeed reports whether a restore may need a master key. A lost key that protects nothing must not make every backup
-// incomplete. The files of a parent may be encrypted under any key.
+// mayNeed reports whether a restore may need a master key. A lost key that encrypts no data must not make every backup
+// incomplete. The files that are shared with a parent backup may be encrypted under any key.
 func (b *updating) mayNeed(m *archive.Description, name string) bool {
 	_, isNeeded := b.usedKeys.Load(name)
 	b.draft.Update(func(now *repo.Manifest) { isNeeded = isNeeded || now.Parent != "" })

@@ -51,7 +51,8 @@ func openSavedVolume(ctx context.Context, from Source, bucket, snapshot string, 
 	return volume.Open(ctx, nil, bucket, o)
 }
 
-// hasRootEntry reports whether the root directory may have a name. Such an entry hides the snapshots, as in a mount.
+// hasRootEntry reports whether the root directory may have an entry with the given name. Such an entry hides the
+// snapshots, as in a mount.
 func hasRootEntry(ctx context.Context, v *volume.Volume, name string) bool {
 	return mount.ENOENT != v.Do(ctx, func(c *mount.Call) error {
 		_, err := c.Lookup(v.Root(), name)

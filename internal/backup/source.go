@@ -30,15 +30,17 @@ type Source interface {
 	// the first damage, which may be in the middle of an object.
 	records(ctx context.Context, unit int, unwrap archive.UnwrapFunc, visit func(*record.Record) error) error
 	// objects calls visit for the selected objects, and possibly for unselected objects too. visit may pass an object
-	// to another goroutine. An object stays readable until wait returns, and calling wait is the method's last step.
-	// The method continues after damage. The objects report their own damage, and the result reports any other damage.
+	// to another goroutine. The method calls the wait function as its last step, and each object stays readable until
+	// that function returns. The method continues after damage. The objects report their own damage, and the result
+	// reports any other damage.
 	objects(ctx context.Context, unit int, sel Selection, unwrap archive.UnwrapFunc, visit func(savedObject) error, wait func() error) error
-	// fileSystemObjects calls visit for the objects of a file system's unit. visit may keep the data, and may get
-	// an object twice. It passes the damage that it can skip to lost.
+	// fileSystemObjects calls visit for the objects of a file system's unit. visit may keep the data, and may get an
+	// object twice. The method reports damage that it can skip to the lost callback.
 	fileSystemObjects(ctx context.Context, unit int, unwrap archive.UnwrapFunc, visit func(key string, data []byte, sealedWith string) error, lost func(error)) error
 	// fileSystem gives random access to the objects of a file system, except for the superblock. unwrap must not be nil.
 	fileSystem(saved *archive.FileSystem, unwrap archive.UnwrapFunc) volume.Objects
-	// locks calls visit for the locks of the selected objects, one at a time. It passes damage to lost, and continues.
+	// locks calls visit for the locks of the selected objects, one at a time. It reports damage to the lost callback,
+	// and continues.
 	locks(ctx context.Context, sel Selection, visit func(*archive.VersionLock) error, lost func(error)) error
 }
 

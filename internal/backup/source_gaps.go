@@ -27,8 +27,8 @@ type gap struct {
 // identifies reports whether the gap's first frame belongs to an object, which may be nil.
 func (g *gap) identifies(o *fileObject) bool { return o != nil && (g.id == o.id || g.name == o.name) }
 
-// salvage reads a damaged file again, and visits the objects that the first attempt has not reached. It returns cause if it
-// finds no gap that could have held a record.
+// salvage reads a damaged file again, and visits the objects that the first attempt has not reached. It returns the
+// cause argument if it finds no gap that could have held a record.
 func (x *fileIndex) salvage(ctx context.Context, want *archive.File, cause error) error {
 	if r, err := archive.NewReader(io.NewSectionReader(x.file, 0, want.Size)); err == nil && r.Header.Backup != x.source.m.Backup {
 		return lostFile(want, cause)
@@ -113,7 +113,8 @@ func (o *fileObject) addUnreadable(err error) {
 	o.records, o.spans = append(o.records, len(o.spans)), append(o.spans, span{})
 }
 
-// salvageFileSystem reads a damaged file of a file system again. It returns cause if it cannot locate the damage.
+// salvageFileSystem reads a damaged file of a file system again. It returns the cause argument if it cannot locate the
+// damage.
 func (d *directory) salvageFileSystem(want *archive.FileSystemFile, cause error, unwrap archive.UnwrapFunc, visit func(string, []byte, string) error, lost func(error)) error {
 	file, err := d.fs.Open(d.fs.PathJoin(d.dir, want.Name))
 	if err != nil {

@@ -16,8 +16,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// A repository holds lock records like other objects, so that a changed lock costs no more than a changed object. A lock
-// record names its object only by a hash, and lies in another part. A restore therefore joins the two in two passes:
+// A repository holds lock records like other objects, so that a changed lock costs no more than a changed object. A
+// lock record names its object only by a hash, and lies in another part. A restore therefore matches the lock records
+// to their objects in two passes:
 //
 //  1. It reads all lock records, and sorts them by the part of their object.
 //  2. For each part, it reads the names of the objects that have locks.

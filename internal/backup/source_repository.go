@@ -145,7 +145,8 @@ func (s *stored) verify(caller context.Context, o *Options, unwrap archive.Unwra
 	return found, orCanceled(caller, eg.Wait())
 }
 
-// verifyObject reads all pieces of an object, which may lie in several packs. It passes the first error of each file to note.
+// verifyObject reads all pieces of an object, which may lie in several packs. It passes the first error of each file to
+// the note function.
 func verifyObject(ctx context.Context, o *repo.Object, p *Progress, note func(error) error) error {
 	var noted []string
 	for i := range o.Pieces {
@@ -227,7 +228,7 @@ func (s *stored) objects(ctx context.Context, unit int, sel Selection, unwrap ar
 	if err == nil {
 		err = c.Each(ctx, unwrap, want, func(o *repo.Object) error { return visit(o) })
 	}
-	if err == nil && c.Partial && sel.Key == "" { // One key does not justify reading all packs.
+	if err == nil && c.Partial && sel.Key == "" { // If only one object is selected, reading all packs costs too much.
 		cause := fmt.Errorf("no intact catalog lists it, so it may also have been deleted before the backup: %w", c.Damage)
 		err = c.LostNames(ctx, func(n foci.Name) error {
 			if !sel.has(n) || rights.IsLocks(n.Bucket) {

@@ -23,8 +23,8 @@ const (
 	sumLevels = 4
 )
 
-// differing returns the parts of a token range that must be listed, given the range's entries in the catalog. The
-// range must not cross a change of ownership. An entry that is due is listed even if it is unchanged.
+// differing returns the parts of a token range that must be listed, given the range's entries in the catalog. The whole
+// range must have the same owners. An entry that is due to be saved again is listed even if its object is unchanged.
 //
 // The comparison is only an optimization, so any failure selects the whole range.
 func (r *reader) differing(ctx context.Context, span ring.TokenRange, entries []repo.Entry, due func(*repo.Entry) bool) []ring.TokenRange {
@@ -156,9 +156,9 @@ func (p *statePage) truncate(objects []wire.ObjectSum, after foci.ID) error {
 	return nil
 }
 
-// mergeStates merges two ascending lists. If replicas is true, the lists describe the same data, and an object must
-// have the same sum in both lists. Otherwise an object must be in only one list. An object that breaks this rule gets
-// unknownSum.
+// mergeStates merges two ascending lists. If the replicas argument is true, the lists describe the same data, and an
+// object must have the same sum in both lists. Otherwise an object must be in only one list. An object that breaks this
+// rule gets unknownSum.
 func mergeStates(a, b []wire.ObjectSum, replicas bool) []wire.ObjectSum {
 	all := make([]wire.ObjectSum, 0, max(len(a), len(b)))
 	for len(a) > 0 || len(b) > 0 {

@@ -63,8 +63,8 @@ func (v *versionedLog) add(r *record.Record) (store bool) {
 	return true
 }
 
-// unfinished returns the versions that a fact names but that may lack their record, and whether
-// the current version is erased.
+// unfinished returns the versions that are named in a fact but may have no record. It also reports whether the current
+// version is erased.
 func (v *versionedLog) unfinished() (doubtful []foci.Version, currentErased bool) {
 	isErased := erasureSet(v.erased)
 	for _, id := range v.awaited {

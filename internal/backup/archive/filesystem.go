@@ -19,7 +19,8 @@ import (
 type FileSystem struct {
 	Bucket string    `json:"bucket"`
 	Frozen time.Time `json:"frozen"` // Frozen is the time of the state that the backup holds.
-	// Superblock is not in a file, because a restore must store it after all files.
+	// Superblock is kept in the manifest instead of a backup file, because a restore must store it after the content of
+	// all files.
 	Superblock []byte           `json:"superblock"`
 	Files      []FileSystemFile `json:"files,omitempty"`
 	// Format2 reports that the file system has format 2.
@@ -204,8 +205,8 @@ func (f *FileSystemReader) finish(header []byte) error {
 	return io.EOF
 }
 
-// ReadFileSystemFile verifies a whole file and calls each for every object, until each returns an
-// error. each may keep the data. The returned reader describes the file. The data of an encrypted object
+// ReadFileSystemFile verifies a whole file and passes every object to the callback each, until the callback returns an
+// error. The callback may keep the data. The returned reader describes the file. The data of an encrypted object
 // consists of zeros.
 func ReadFileSystemFile(fs vfs.FS, dir, name string, each func(key string, data []byte) error) (*FileSystemReader, error) {
 	return ReadFileSystemFileWith(fs, dir, name, nil, func(key string, data []byte, _ string) error { return each(key, data) })

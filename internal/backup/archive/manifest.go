@@ -75,7 +75,7 @@ type Description struct {
 	// Revocations holds the entries of the revoked clients, unless the backup has only some buckets.
 	Revocations []string `json:"revocations,omitempty"`
 
-	// Protection is set only in old backups, whose checksums cover it.
+	// Protection is set only in old backups. The field must stay, because their checksums cover it.
 	Protection bool `json:"protection,omitempty"`
 	// DataKeys holds the cluster's wrapped data keys, which wrap the keys of the files; see [WrappedKey].
 	DataKeys []keyring.DataKey `json:"data_keys,omitempty"`
@@ -86,7 +86,8 @@ type Description struct {
 	// Omissions lists the data that the backup lacks. Some old backups lack the list.
 	Omissions []Omission `json:"omissions,omitempty"`
 
-	// RestrictedUsers and Compression are set only in old backups, whose checksums cover them.
+	// RestrictedUsers and Compression are set only in old backups. The fields must stay, because the checksums of those
+	// backups cover them.
 	RestrictedUsers bool `json:"restricted_users,omitempty"`
 	Compression     bool `json:"compression,omitempty"`
 
@@ -130,7 +131,7 @@ type BucketSettings struct {
 	// ErasureMinSize is the size above which the code applies to objects, or 0 for the default.
 	ErasureMinSize int64 `json:"erasure_min_size,omitempty"`
 	Replicas       int   `json:"replicas,omitempty"` // Replicas is 0 unless the bucket has a fixed number of replicas.
-	// Compression is "on" or "all", or "off" if compression was turned off and compressed records may remain.
+	// Compression is "on", "all" or "off". It is "off" if compression was turned off and compressed records may remain.
 	Compression string `json:"compression,omitempty"`
 	// HistoryLimit is nil if each node applies its own setting.
 	HistoryLimit          *HistoryLimit `json:"retention,omitempty"`

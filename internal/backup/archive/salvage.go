@@ -12,7 +12,8 @@ import (
 // Frame is the intact frame of a record, or a gap that may have held records.
 type Frame struct {
 	Offset, Length int64
-	// Record is the [Outline] of the frame. In a gap, it describes the first frame, and may be nil or wrong.
+	// Record is the [Outline] of the frame. For a gap, it describes the damaged frame at the start of the gap, and may
+	// be nil or wrong.
 	Record *record.Record
 	// Keys holds the file's keys so far, for an [Unpacker].
 	Keys []WrappedKey
@@ -71,8 +72,8 @@ func Outline(frame []byte) *record.Record {
 	return r
 }
 
-// SalvageFileSystem is like [ReadFileSystemFileWith] for a damaged file. It calls each for the complete objects, and lost
-// for the gaps and the incomplete objects. size is the size of the intact file.
+// SalvageFileSystem is like [ReadFileSystemFileWith] for a damaged file. It passes the complete objects to the callback
+// each, and reports the gaps and the incomplete objects to the callback lost. size is the size of the intact file.
 func SalvageFileSystem(file io.ReaderAt, size int64, unwrap UnwrapFunc, each func(key string, data []byte, sealedWith string) error, lost func(error)) error {
 	s := objectSalvager{reader: Reader{Unwrap: unwrap}, each: each, lost: lost}
 	w := walker{file: file, size: size}
@@ -86,7 +87,7 @@ type objectSalvager struct {
 	lost   func(error)
 
 	data   []byte   // data holds the fragments of the current object.
-	gap    *stretch // gap is the preceding stretch if that was a gap.
+	gap    *stretch // gap is the preceding stretch of the file, if that stretch was damaged.
 	broken error    // broken explains why the current object cannot be used.
 }
 

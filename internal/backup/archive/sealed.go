@@ -142,7 +142,8 @@ func (s *sealer) seal(r *record.Record, key uint32) sealedHeader {
 	return h
 }
 
-// dataFrame reads the next frame that is not a key frame, and adds the keys before it to the reader.
+// dataFrame reads the next frame that is not a key frame, and adds the keys of any key frames that it passes to the
+// reader.
 func (r *Reader) dataFrame(reuse bool) (kind byte, header, payload []byte, err error) {
 	for {
 		if kind, header, payload, err = r.frame(reuse); err != nil || kind != frameKey {

@@ -30,8 +30,8 @@ func IsBadSector(err error) bool { return errors.Is(err, syscall.EIO) }
 // stretch is a section of a file: an intact frame, or a gap between two intact frames.
 type stretch struct {
 	offset, length int64
-	// frame holds the frame. In a gap, it holds the first frame as far as that frame's length fields reach, and may be
-	// empty.
+	// frame holds the frame. For a gap, it holds the damaged frame at the start of the gap, up to the length that the
+	// frame claims. It may then be empty.
 	frame []byte
 	// damage describes a gap. It is nil for an intact frame.
 	damage error

@@ -25,8 +25,9 @@ type Keys struct {
 	Masters *keyring.Masters
 	// S3Authority is the authority for S3, sealed with the keys in Cluster. It may be nil.
 	S3Authority *layout.Authority
-	// IsOfOtherKey reports that the backup's own set is sealed to another recovery key. If the backup is the newest one, the
-	// given recovery key has been replaced, and Cluster and S3Authority may have been retired after a theft.
+	// IsOfOtherKey reports that the backup's own set of keys is sealed to another recovery key. For the newest backup,
+	// this means that the given recovery key has been replaced. The keys in Cluster and S3Authority may then have been
+	// retired after a theft.
 	IsOfOtherKey bool
 
 	key    *recoverykey.Key
@@ -53,8 +54,9 @@ func unsealAll(ctx context.Context, raw repo.Store, k *recoverykey.Key) ([]*reco
 	return all, nil
 }
 
-// Keys returns the keys for the restore of a backup. The newest set of keys stands in for the backup's own set if that set is
-// damaged, or is sealed to a replaced recovery key. Keys returns nil unless a recovery key has opened the repository.
+// Keys returns the keys for the restore of a backup. The newest set of keys stands in for the backup's own set if that
+// set is damaged, or is sealed to a replaced recovery key. Keys returns nil unless the repository was opened with a
+// recovery key.
 func (r *Repository) Keys(ctx context.Context, backup string) (*Keys, error) {
 	if r.key == nil {
 		return nil, nil
@@ -114,8 +116,8 @@ func (k *Keys) Recipient() string {
 	return k.key.Recipient()
 }
 
-// Inherit lets a restored cluster continue the repositories of the original; see [recovery.Inherit]. The file holds the key
-// of the restored cluster.
+// Inherit lets a restored cluster keep using the repositories of the original cluster; see [recovery.Inherit]. The file
+// holds the key of the restored cluster.
 func (k *Keys) Inherit(ctx context.Context, cl *client.Client, clusterKeyFile string) error {
 	return recovery.Inherit(ctx, cl, clusterKeyFile, k.key, k.bundle)
 }

@@ -38,7 +38,7 @@ type Repository struct {
 	Kind Kind
 
 	keyed *keyed           // keyed is nil in a plain repository.
-	key   *recoverykey.Key // key is nil unless a recovery key has opened the repository.
+	key   *recoverykey.Key // key is nil unless the repository was opened with a recovery key.
 }
 
 // IsEncrypted reports whether a raw store has any trace of an encrypted repository.
@@ -51,8 +51,8 @@ func IsEncrypted(ctx context.Context, raw repo.Store) (bool, error) {
 	return len(sets) > 0, err
 }
 
-// Open opens an existing repository. It refuses a plain repository if a.Key is set, because anybody who can write to the
-// store could have put that repository in the place of the encrypted one.
+// Open opens an existing repository. It refuses a plain repository if a.Key is set, because anybody who can write to
+// the store could have replaced the encrypted repository with a plain one.
 func Open(ctx context.Context, raw repo.Store, a Access) (*Repository, error) {
 	switch isEncrypted, err := IsEncrypted(ctx, raw); {
 	case err != nil:
@@ -168,8 +168,8 @@ func Create(ctx context.Context, raw repo.Store, cl *client.Client, want Kind) (
 
 // OpenForBackup opens an existing repository for a new backup, and fails unless the repository has the wanted kind.
 //
-// If want is empty, a plain repository must have a backup of this cluster. The store's operator could otherwise obtain the
-// cluster's data by putting an empty plain repository at the location.
+// If the want argument is empty, a plain repository is accepted only if it already has a backup of this cluster. The
+// store's operator could otherwise obtain the cluster's data by putting an empty plain repository at the location.
 func OpenForBackup(ctx context.Context, raw repo.Store, cl *client.Client, want Kind) (*Repository, error) {
 	isEncrypted, err := IsEncrypted(ctx, raw)
 	switch {

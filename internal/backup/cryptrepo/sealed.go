@@ -23,7 +23,7 @@ const (
 type keyed struct {
 	encrypted
 	header *recoverykey.Header // header is nil if the store has lost it.
-	client *client.Client      // client is nil if a recovery key has opened the repository.
+	client *client.Client      // client is nil if the repository was opened with a recovery key.
 }
 
 func keysOf(backup string) string { return "backups/" + backup + ".keys" }
@@ -68,7 +68,8 @@ func (s *keyed) inspectSet(ctx context.Context, sealed *recoverykey.Sealed) (has
 	return hasIntact, damaged, nil
 }
 
-// readSealed returns the sealed keys of a backup. After damage that the store has repaired, it returns them with an error.
+// readSealed returns the sealed keys of a backup. If the store had to repair damage, readSealed returns both the keys
+// and an error.
 func (s *keyed) readSealed(ctx context.Context, backup string) (*recoverykey.Sealed, error) {
 	text, err := s.encrypted.Get(ctx, keysOf(backup), 0, 2*recoverykey.MaxBundle)
 	if err != nil && !repo.IsRepaired(err) {
@@ -96,8 +97,8 @@ func (s *keyed) seal(ctx context.Context) (*recoverykey.Sealed, error) {
 	return r.Sealed, nil
 }
 
-// storeKeys makes sure that the repository has everything that a recovery key needs to restore a backup. It keeps the
-// backup's keys if they are readable, because the call may be the repair of an old backup.
+// storeKeys makes sure that the repository has everything that a recovery key needs to restore a backup. It does not
+// overwrite the backup's stored keys if they are readable, because the caller may be repairing an old backup.
 func (s *keyed) storeKeys(ctx context.Context, backup string) error {
 	if err := s.repairHeader(ctx); err != nil {
 		return err
@@ -129,8 +130,8 @@ func (s *keyed) storeKeys(ctx context.Context, backup string) error {
 	return s.encrypted.Put(ctx, keysOf(backup), text)
 }
 
-// repairHeader replaces a lost or damaged copy of the header. It fails if both copies are those of another repository, whose
-// key would not open this process's files.
+// repairHeader replaces a lost or damaged copy of the header. It fails if both copies belong to another repository.
+// That repository's key would not decrypt the files that this process writes.
 func (s *keyed) repairHeader(ctx context.Context) error {
 	if s.header == nil {
 		return nil
@@ -195,7 +196,8 @@ func (s *keyed) Put(ctx context.Context, name string, data []byte) error {
 	return s.encrypted.Put(ctx, name, data)
 }
 
-// Get reports damage to a backup's keys as a flaw of the manifest's copy, which a verification then reports and repairs.
+// Get reports damage to a backup's keys as damage to the manifest's second copy. A verification then reports and
+// repairs the damage.
 func (s *keyed) Get(ctx context.Context, name string, offset, length int64) ([]byte, error) {
 	data, err := s.encrypted.Get(ctx, name, offset, length)
 	if backup := repo.CopyOf(name); backup != "" && err == nil {

@@ -28,7 +28,8 @@ const (
 	blockSize   = packageSize + crc32.Size
 	overhead    = blockSize - payloadSize
 
-	// prefix precedes the content in the stream. DARE encrypts empty content as an empty file, which anybody could forge.
+	// prefix precedes the content in the stream, so that the stream is never empty. DARE encrypts empty content as an
+	// empty file, which anybody could forge.
 	prefix     = "\x01"
 	prefixSize = int64(len(prefix))
 	// maxLength keeps the arithmetic on a requested range from overflowing.
@@ -143,7 +144,7 @@ func openBlock(config sio.Config, block, payload []byte) (isFinal, isIntact bool
 	return errors.Is(err, io.EOF), isIntact, nil
 }
 
-// List reports the sizes of the contents.
+// List reports the size of each file's plaintext.
 func (s *encrypted) List(ctx context.Context, dir string, each func(name string, size int64) error) error {
 	return s.Store.List(ctx, dir, func(name string, size int64) error {
 		blocks := (size + blockSize - 1) / blockSize

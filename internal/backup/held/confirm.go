@@ -35,7 +35,7 @@ type Choice struct {
 	Skip, Revoke []string
 	// ResumeJob resumes a job. If it is nil, the jobs are skipped.
 	ResumeJob func(ctx context.Context, name string) error
-	// OldKey gets the content of the item of the kind [ClusterKey]. If it is nil, that item is skipped.
+	// OldKey is called with the content of the [ClusterKey] item. If it is nil, that item is skipped.
 	OldKey func(ctx context.Context, content []byte, isTrusted bool) error
 }
 
@@ -46,7 +46,7 @@ type Step struct {
 }
 
 // Plan returns the steps of a confirmation. It fails if a restore is running, or if the choice names an unknown item,
-// because a misspelled revocation would switch the item on.
+// because an item whose name is misspelled in Choice.Revoke would be switched on instead of revoked.
 func Plan(ctx context.Context, s *client.Session, c Choice) (steps []Step, err error) {
 	if err := restoring.Refuse(ctx, s); err != nil {
 		return nil, err
@@ -217,7 +217,8 @@ func (c *Choice) revoke(ctx context.Context, s *client.Session, it *Item) error 
 	return nil
 }
 
-// discard removes the held records of an item. If use is not nil, discard first passes it the content of each object's record.
+// discard removes the held records of an item. If the use function is not nil, discard first calls it with the content
+// of each object's record.
 func discard(ctx context.Context, s *client.Session, it *Item, use func(content []byte) error) error {
 	if it.Kind != ObjectACLs {
 		_, err := s.Remove(ctx, Name(it.Kind, it.Name))

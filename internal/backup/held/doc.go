@@ -5,20 +5,20 @@
 // content to its *place*, the record in which it takes effect. The gateways need no notification, so restored access
 // cannot work before the confirmation, even for a moment.
 //
-// A held record has the key held/KIND/NAME in the reserved bucket, so a backup of an unconfirmed cluster includes it. Some
-// items have a *stand-in* in their place meanwhile:
+// A held record has the key held/KIND/NAME in the reserved bucket, so a backup of an unconfirmed cluster includes it.
+// Until the confirmation, the place of some items holds a *stand-in*, a restricted form of the item:
 //
 //   - A user's record has the flag [account.User.Held], which also suspends the user's named keys, roles and sessions. The
 //     usual commands can therefore change or remove all of these before the confirmation.
 //   - A user group's record has the flag [account.UserGroup.Held], which leaves only its Deny statements.
-//   - A bucket has the Deny statements of its policy.
+//   - A bucket's policy has only its Deny statements.
 //
 // These invariants hold:
 //
 //  1. A stand-in is stored before its held record.
 //  2. A held record is removed after its item is switched on or revoked, so a confirmation can be repeated.
-//  3. A held record is *stale* if the item's place was written later, or if its bucket was removed. A stale record is
-//     discarded, so a confirmation never undoes a later change.
+//  3. A held record is *stale* if the item's place was written after the restore, or if the item's bucket was removed.
+//     A stale record is discarded, so a confirmation never undoes a later change.
 //
 // The package has no state, goroutines or locks. Every call needs an administrator's session.
 package held

@@ -22,7 +22,7 @@ import (
 // Prefix begins the keys of all held records in the reserved bucket.
 const Prefix = "held/"
 
-// Kind is a kind of item. The names are stored.
+// Kind is a kind of item. Its values are part of the stored format.
 type Kind string
 
 // The kinds of items. The kind of a bucket's setting is the key prefix of that setting.
@@ -34,7 +34,7 @@ const (
 	CORS       Kind = "cors"
 	Website    Kind = "website"
 	Export     Kind = "export"      // The content of Export is a [client.Export] in JSON.
-	ClusterKey Kind = "cluster-key" // ClusterKey stands for the credentials that the old cluster key has signed.
+	ClusterKey Kind = "cluster-key" // ClusterKey is the item for the credentials that were signed with the old cluster key.
 	Provider   Kind = "provider"
 	Token      Kind = "token"
 	Secret     Kind = "secret" // Secret is the backup's record of an administrator who also exists in the new cluster.

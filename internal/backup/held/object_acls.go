@@ -15,7 +15,7 @@ import (
 )
 
 // In a new bucket, the ACLs of all objects stay disabled while the ownership setting is held. An existing bucket keeps
-// its settings, so an object is restored there without its grants, and a held record has the ACL.
+// its settings, so an object is restored into such a bucket without its grants. Its ACL waits in a held record.
 
 // ACLField is the field of an object's metadata that holds the object's own ACL.
 const ACLField = "s3_acl"

@@ -20,8 +20,8 @@ var ErrVanished = errors.New("the repository has vanished")
 // systemEntries are the prefixes of the names that operating systems put on an empty disk.
 var systemEntries = []string{"lost+found", "System Volume Information", "$RECYCLE.BIN", ".Trash", ".DS_Store", ".fseventsd", ".Spotlight-", ".snapshot", ".zfs"}
 
-// directory is the raw store in a local directory. If the disk is unmounted between a check and a write, the pin keeps
-// the write from landing in the empty mount point.
+// directory is the raw store in a local directory. If the disk is unmounted between a check and a write, the write
+// cannot land in the empty mount point, because the directory is pinned.
 type directory struct {
 	repo.Store
 	pin  *vfs.Pin
@@ -53,8 +53,8 @@ func (d *directory) holdsSingle() bool {
 	return d.has(archive.ManifestName) || d.has(archive.LockName)
 }
 
-// create makes the directory for a new repository. It refuses a directory with other files, because a repository
-// overwrites and deletes the files that have its names.
+// create makes the directory for a new repository. It refuses a directory with other files, because a repository would
+// overwrite or delete any file whose name it also uses.
 func (d *directory) create() error {
 	names, err := d.pin.List(d.path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -106,7 +106,8 @@ func Create(ctx context.Context, l Location, a Access) (*Place, error) {
 	})
 }
 
-// open connects to a location, and calls the function existing if the location has a repository, or the function absent if not.
+// open connects to a location. It calls the existing function if the location has a repository, and the absent function
+// otherwise.
 func (a *Access) open(ctx context.Context, l Location, existing func(raw repo.Store) (*cryptrepo.Repository, error), absent func(*Place) error) (*Place, error) {
 	p, err := a.connect(ctx, l)
 	if err != nil {

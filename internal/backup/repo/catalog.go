@@ -25,7 +25,7 @@ type Catalog struct {
 
 	store Store
 	part  Part
-	all   []Entry // all also has the entries of deleted keys.
+	all   []Entry // all is like Entries, but also has the entries of deleted keys.
 	packs []pack  // packs is ascending by number.
 }
 
@@ -71,7 +71,8 @@ func (c *Catalog) setEntries(all []Entry) {
 	}
 }
 
-// merge merges two ascending lists, without modifying them. An entry of newer replaces an entry of older.
+// merge merges two ascending lists, without modifying them. If both lists have the same key, the entry of the newer
+// list wins.
 func merge(older, newer []Entry) []Entry {
 	if len(newer) == 0 {
 		return older
@@ -104,7 +105,7 @@ func (c *Catalog) findPack(number uint32) (int, bool) {
 	return slices.BinarySearchFunc(c.packs, number, func(p pack, n uint32) int { return cmp.Compare(p.number, n) })
 }
 
-// usedBytes returns the number of bytes that the entries need of each pack.
+// usedBytes returns, for each pack, the number of its bytes that the entries refer to.
 func (c *Catalog) usedBytes() []int64 {
 	used := make([]int64, len(c.packs))
 	for i := range c.Entries {

@@ -37,8 +37,8 @@ func markRemoved(ctx context.Context, s Store, id string) error {
 	return s.Put(ctx, rootPath(id, goneSuffix), []byte("An operator has removed this backup.\n"))
 }
 
-// Discard removes backups at an operator's request, even if they have a [Lease], and frees their space. It leaves a marker for each
-// backup, which the cluster would otherwise report as lost.
+// Discard removes backups at an operator's request, even if they have a [Lease], and frees their space. It leaves a
+// marker for each backup. Without the marker, the cluster would report the backup as lost.
 func Discard(ctx context.Context, s Store, backups []Backup) (Freed, error) {
 	var unmarked []string // A full store refuses the markers until space has been freed.
 	for _, b := range backups {
@@ -82,8 +82,8 @@ func deleteRoots(ctx context.Context, s Store, id string) error {
 // series. If several fields are set, a backup must meet all conditions. A backup that is [Backup.Marked] or
 // [Manifest.Incomplete] does not replace an older backup that may hold the last copy of the missing data.
 type Policy struct {
-	Keep      int           // Keep, if positive, selects all but this many complete backups.
-	OlderThan time.Duration // OlderThan, if positive, selects the backups that began longer ago.
+	Keep      int           // Keep, if positive, is the number of complete backups to keep. The older backups are selected.
+	OlderThan time.Duration // OlderThan, if positive, selects the backups that began more than this duration ago.
 	// Retention, unless it is zero, selects the backups that none of its rules keeps.
 	Retention schedule.Retention
 }
@@ -142,7 +142,8 @@ func Collect(ctx context.Context, s Store) (Freed, error) {
 	return freed, c.collect(ctx, damageMarkersDir)
 }
 
-// collect sweeps the directories of the parts below top, which holds either the data files or their markers.
+// collect sweeps the directory of each part. The top argument is their parent directory: either that of the data files,
+// or that of their damage markers.
 func (c *collector) collect(ctx context.Context, top string) error {
 	err := c.store.List(ctx, top, func(name string, size int64) error {
 		if dir := path.Dir(name); dir != c.dir {
@@ -231,7 +232,7 @@ func (c *collector) sweep(ctx context.Context) error {
 	return eg.Wait()
 }
 
-// mark removes a root's files from c.files. The set read holds the layers whose packs are already marked.
+// mark removes a root's files from c.files. The read argument holds the layers whose packs are already marked.
 func (c *collector) mark(ctx context.Context, r root, read map[string]bool) error {
 	if r.draft {
 		for name := range c.files {

@@ -29,8 +29,9 @@ func (r root) read(ctx context.Context, s Store) (*Manifest, []byte, error) {
 	return m, nil, nil
 }
 
-// CopyOf returns the ID of the backup whose manifest has its second copy in the given file, or "". That file is written just
-// before the backup is complete, is read by every verification, and is deleted with the backup.
+// CopyOf checks whether a file is the second copy of a manifest. It returns the ID of that manifest's backup, or "" for
+// any other file. That file is written just before the backup is complete, is read by every verification, and is
+// deleted with the backup.
 func CopyOf(name string) string {
 	id := strings.TrimSuffix(path.Base(name), copySuffix)
 	if name != rootPath(id, copySuffix) {

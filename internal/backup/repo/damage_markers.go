@@ -84,8 +84,8 @@ func DamagedFile(err error) string {
 	return ""
 }
 
-// UpdateMarkers records the result of verifying a backup. It marks the damaged files, which are results of [DamagedFile].
-// It removes the markers of the backup's other files if those files have been replaced by intact copies.
+// UpdateMarkers records the result of verifying a backup. It marks the given damaged files, whose paths must come from
+// [DamagedFile]. It removes the markers of the backup's other files if those files have been replaced by intact copies.
 func UpdateMarkers(ctx context.Context, s Store, backup *Manifest, damaged map[string]bool) error {
 	others, err := readMarkers(ctx, s)
 	if err != nil {
@@ -141,7 +141,8 @@ func (m damageMarkers) removeOutdated(ctx context.Context, s Store, p Part) erro
 	return nil
 }
 
-// scanPack calls visit for the frames and the gaps of a pack. After [Flaws], it visits the remaining frames, and then fails.
+// scanPack calls visit for the frames and the gaps of a pack. If the store returns [Flaws], scanPack still visits the
+// remaining frames, and then fails.
 func scanPack(ctx context.Context, s Store, file string, size int64, visit func(*archive.Frame) error) error {
 	b, err := s.Get(ctx, file, 0, size)
 	if _, isPartial := errors.AsType[*Flaws](err); err != nil && !isPartial {

@@ -28,15 +28,15 @@
 // its safety depends on no clock:
 //
 //  1. A data file is written once, under the ID of its backup, after that backup's draft.
-//  2. A draft protects all files with its ID, and the files that it lists. Once it is written, no further file of
-//     another backup is added to it.
+//  2. A draft protects all files with its ID, and the files that it lists. Once the draft is written, its list gains no
+//     further file of another backup.
 //  3. [Begin] writes the draft and then checks that the parent is unchanged. A commit writes the manifest and then
 //     deletes the draft. A needed file thus always has a root.
-//  4. A root's name sorts after the name of the root that it takes over from. If an ascending listing misses the old
-//     root because that root was deleted, the listing therefore still sees the new root.
+//  4. When a new root takes over from an old root, the new name sorts after the old name. An ascending listing can miss
+//     the old root because that root was deleted, but the listing then still sees the new root.
 //  5. Collect lists the data files first. It then reads the roots, until a listing shows no root that it has not read.
 //  6. A removed draft leaves a permanent marker, which makes every root with that ID invalid. A process that is still
-//     running therefore cannot publish a backup whose files are being deleted.
+//     writing the removed backup therefore cannot publish a backup whose files are being deleted.
 //
 // The store must be strongly consistent. It need not support conditional writes.
 //

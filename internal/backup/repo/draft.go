@@ -119,7 +119,8 @@ func isUnchanged(ctx context.Context, s Store, r root, encoded []byte) (bool, er
 	return slices.Contains(roots, r), err
 }
 
-// Update calls change with the manifest, which change may read and modify, but must not keep.
+// Update passes the manifest to the change function. That function may read and modify the manifest, but must not keep
+// it.
 func (d *Draft) Update(change func(*Manifest)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -151,7 +152,7 @@ func (d *Draft) write(ctx context.Context, complete bool) (err error) {
 			return err
 		}
 	}
-	d.ended = complete // A draft must not be written after the manifest, even if the outcome is unknown.
+	d.ended = complete // A draft must not be written after the manifest, even if the outcome of the manifest's write is unknown.
 	if err := d.store.Put(ctx, root{d.id, !complete}.path(), b); err != nil {
 		return err
 	}

@@ -14,9 +14,11 @@ import (
 const (
 	// maxLayers is the largest number of layers of a catalog.
 	maxLayers = 8
-	// packSize is the size at which a pack is stored. A pack takes one request, so no upload is ever left open.
+	// packSize is the size at which a pack is stored. A pack is uploaded with one request, so no multipart upload is
+	// ever left open.
 	packSize = 16 << 20
-	// maxSmallPacks is the largest number of packs below a quarter of packSize that a part takes over from its parent.
+	// maxSmallPacks is the largest number of small packs that a part takes over from its parent. A pack is small if it
+	// is below a quarter of packSize.
 	maxSmallPacks = 32
 	// maxChanges is the number of changed entries after which [Editor.ShouldFlush] reports true.
 	maxChanges = 1 << 18
@@ -124,7 +126,8 @@ func (e *Editor) Set(entry Entry) { e.changes = append(e.changes, entry) }
 // Delete deletes an entry.
 func (e *Editor) Delete(k Key) { e.Set(Entry{Key: k, Kind: deleted}) }
 
-// ShouldFlush reports whether the changes since the last flush are many, or hold at least the given number of bytes.
+// ShouldFlush reports whether many entries have changed since the last flush, or at least the given number of bytes
+// were added.
 func (e *Editor) ShouldFlush(bytes int64) bool {
 	return e.unsaved >= bytes || len(e.changes) >= maxChanges
 }

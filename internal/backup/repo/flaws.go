@@ -8,8 +8,8 @@ import (
 // Span is a range of a file.
 type Span struct{ Offset, Length int64 }
 
-// Flaws is an error of [Store.Get] that comes with data. An encrypted store returns it, so that the rest of a response
-// stays usable if one part is damaged. Outside the lost spans, the data is authentic.
+// Flaws is an error that [Store.Get] returns together with data. An encrypted store returns it, so that the rest of a
+// response stays usable if one part is damaged. Outside the lost spans, the data is authentic.
 type Flaws struct {
 	Err      error  // Err has the kind Corrupt.
 	Repaired []Span // Repaired lists the spans that are damaged in the store, and correct in the data.

@@ -85,8 +85,8 @@ type pack struct {
 	keys   []archive.WrappedKey
 }
 
-// layer is the content of a catalog's file. Its packs are all the packs that the catalog needs, and its entries
-// are ascending.
+// layer is the content of a catalog's file. It lists all packs that the whole catalog needs. Its entries are sorted by
+// key.
 type layer struct {
 	packs   []pack
 	entries []Entry
@@ -173,7 +173,7 @@ func parseLayer(b []byte) (l layer, err error) {
 	return l, nil
 }
 
-// decode reads an entry, and appends its pieces to memory.
+// decode reads an entry, and appends the entry's pieces to the memory argument.
 func (e *Entry) decode(r *codec.Reader, memory []Piece) []Piece {
 	r.Fixed(e.Key[:])
 	if e.Kind = Kind(r.U8()); e.Kind == deleted {

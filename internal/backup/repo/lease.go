@@ -28,9 +28,10 @@ const (
 	leaseRenewal = time.Hour
 )
 
-// Lease keeps a complete backup from expiring. It fails with NotFound if the backup has just been removed, and with another kind
-// if the store cannot be written. The caller must call end, which stops the renewals. Unless isFinished is set, the lease then
-// lasts for another day, in which the reader may resume.
+// Lease keeps a complete backup from expiring. It fails with NotFound if the backup has just been removed, and with
+// another error kind if the store cannot be written. The caller must call the returned end function, which stops the
+// renewals. Unless its isFinished argument is true, the lease then lasts for another day, in which the reader may
+// resume.
 func Lease(ctx context.Context, s Store, id string) (end func(isFinished bool), err error) {
 	put := func() (string, error) {
 		name := rootPath(id, fmt.Sprintf(".reading-%d-%s", time.Now().Unix(), rand.Text()[:8]))

@@ -24,9 +24,9 @@ func (m *Manifest) deriveOmissions() {
 	}
 }
 
-// replaces reports whether a later backup of a series can replace an earlier backup, because it has everything that
-// removing the earlier backup would lose. An incomplete backup qualifies only if the earlier backup lacks the same
-// data.
+// replaces reports whether a later backup of a series can replace an earlier backup. The later backup must have
+// everything that removing the earlier backup would lose. An incomplete backup qualifies only if the earlier backup
+// lacks the same data.
 func (m *Manifest) replaces(earlier *Manifest) bool {
 	return m.SameSeries(earlier) && m.lacksNoMoreThan(earlier)
 }

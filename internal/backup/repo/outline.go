@@ -94,8 +94,8 @@ func (o *Outline) Name(ctx context.Context) (foci.Name, error) {
 	return o.Object.Name(ctx)
 }
 
-// Read is like [Object.Read], but the record may lack its payload. Only the name of such a record is verified, because
-// a frame has one checksum for its header and its payload.
+// Read is like [Object.Read], but the record may lack its payload. Only the name of such a record is verified. The
+// frame's checksum cannot be checked, because it covers the payload too.
 func (o *Outline) Read(ctx context.Context, i int) (*record.Record, error) {
 	r := o.header(i)
 	switch {

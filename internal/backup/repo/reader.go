@@ -15,8 +15,8 @@ import (
 const (
 	// readAhead is the size of the records that are fetched together.
 	readAhead = 4 << 20
-	// objectOverhead is the size that each object of a batch is charged against readAhead, so that a batch of tiny objects stays
-	// small.
+	// objectOverhead is the number of bytes that each object of a batch counts toward readAhead, so that a batch of
+	// tiny objects stays small.
 	objectOverhead = 4 << 10
 	// maxGap is the largest gap between two records that one request spans, and maxRequest limits the request.
 	maxGap     = 128 << 10
@@ -90,7 +90,8 @@ func (c *Catalog) Each(ctx context.Context, unwrap archive.UnwrapFunc, want func
 	return nil
 }
 
-// appendSlots appends the records from a position on, without chunks, until they have used up the room.
+// appendSlots appends a slot for each record, starting at the given position and skipping chunks. It stops when the
+// records' sizes have used up the room argument.
 func (o *Object) appendSlots(slots []slot, from int, room int64) ([]slot, int64) {
 	for i := from; i < len(o.Pieces) && room > 0; i++ {
 		if p := &o.Pieces[i]; p.Flags&Chunk == 0 {

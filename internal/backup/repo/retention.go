@@ -6,13 +6,14 @@ import (
 	"github.com/foci-store/foci/internal/core/schedule"
 )
 
-// Expired returns the IDs of the backups that a schedule may remove from a result of [List]: first the finished backups,
-// and then the drafts. It selects only backups whose Manifest.Schedule is owner, and reads no clock. With a zero
-// retention, it selects only drafts.
+// Expired takes a result of [List] and returns the IDs of the backups that a schedule may remove: first the finished
+// backups, and then the drafts. It selects only backups whose Manifest.Schedule equals the owner argument, and it reads
+// no clock. With a zero retention, it selects only drafts.
 //
 // Several processes may act on outdated listings at once, as happens when a node has lost the schedule's lock. They
 // never remove the last good backup, because each selected backup has a later backup that replaces it. A draft may have
-// been committed since the listing, so it needs such a replacement too, unless its process has abandoned it.
+// been committed since the listing, so a draft also needs a later backup that replaces it. An abandoned draft needs
+// none.
 func Expired(all []Backup, owner string, r schedule.Retention) []string {
 	own := slices.DeleteFunc(slices.Clone(all), func(b Backup) bool { return owner == "" || b.Manifest == nil || b.Manifest.Schedule != owner })
 	covers := func(m, other *Manifest) bool { return m.hasBucketsOf(other) && m.lacksNoMoreThan(other) }

@@ -80,8 +80,8 @@ type Backup struct {
 	Complete bool
 	Manifest *Manifest // Manifest is nil if it is damaged.
 	Err      error     // Err describes the damage.
-	// Marked reports that the backup needs a file in which a verification has found damage, or that only the
-	// copy of its manifest is intact.
+	// Marked reports known damage. Either a verification has found damage in a file that the backup needs, or only the
+	// second copy of the backup's manifest is intact.
 	Marked bool
 }
 

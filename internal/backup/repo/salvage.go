@@ -16,8 +16,9 @@ const AnyBucket = 0
 // Salvage is like [Load], but corrects one flipped bit in each layer that has a CRC. After any other damage, it returns
 // the usable entries, and sets [Catalog.Damage]:
 //
-//  1. If the layers are still well formed and add up to the part's totals, it returns all entries. Damage that this test
-//     misses cannot select wrong content, because [Object.Read] compares each record with its key and its checksum.
+//  1. If the layers are still well formed and add up to the part's totals, it returns all entries. If this test misses
+//     damage, a reader still gets no wrong content, because [Object.Read] compares each record with its key and its
+//     checksum.
 //  2. Otherwise it returns the layers above the highest damaged layer, and sets [Catalog.Partial]. An entry in a lower
 //     layer is useless, because the damaged layer may have replaced or deleted it.
 func Salvage(ctx context.Context, s Store, p Part) (*Catalog, error) {
@@ -73,8 +74,9 @@ func loadUnverified(ctx context.Context, s Store, p Part) (*Catalog, error) {
 	return c, nil
 }
 
-// LostNames calls visit once for each object that has an intact record in the packs of a partial catalog, but no entry.
-// Some of these objects may have been deleted before the backup. LostNames reads all packs of the part.
+// LostNames finds the objects that a partial catalog has no entry for, although its packs have an intact record of
+// them. It calls visit once for each such object. Some of these objects may have been deleted before the backup.
+// LostNames reads all packs of the part.
 func (c *Catalog) LostNames(ctx context.Context, visit func(foci.Name) error) error {
 	packs, err := c.possiblePacks(ctx)
 	if err != nil {

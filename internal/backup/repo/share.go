@@ -15,9 +15,9 @@ import (
 	"github.com/foci-store/foci/internal/backup/archive"
 )
 
-// Share is a fraction of a repository's files. Each file has a fixed position on a ring of 64 bits, so consecutive shares
-// cover every file, however the backups change meanwhile. The files of a part are neighbors on that ring, so a share needs
-// only a few catalogs.
+// Share is a fraction of a repository's files. Each file has a fixed position on a ring of 64 bits, so consecutive
+// shares cover every file, even if backups are added or removed meanwhile. The files of a part are neighbors on that
+// ring, so a share needs only a few catalogs.
 type Share struct {
 	First uint64 // First is the first position.
 	Span  uint64 // Span is the distance to the last position, which may wrap around.
@@ -53,12 +53,12 @@ type Verified struct {
 	Marked int
 }
 
-// VerifyShare verifies a share of the files that the finished backups in a result of [List] need. It reads each file once,
-// and needs no keys. It marks the damaged files, removes the markers of intact files, and replaces a damaged copy of a
-// manifest. It holds at most parallel packs in memory.
+// VerifyShare takes a result of [List], and verifies one share of the files that its finished backups need. It reads
+// each file once, and needs no keys. It marks the damaged files, removes the markers of intact files, and replaces a
+// damaged copy of a manifest. The parallel argument limits the number of packs in memory.
 //
 // Outside the share, it verifies the files that a listing shows to be missing or too short. It also verifies the marked
-// files, because an operator may have put them back.
+// files, because an operator may have replaced them with intact copies.
 func VerifyShare(ctx context.Context, s Store, all []Backup, share Share, parallel int) (Verified, error) {
 	marked, err := readMarkers(ctx, s)
 	if err != nil {
@@ -74,7 +74,7 @@ func VerifyShare(ctx context.Context, s Store, all []Backup, share Share, parall
 		if !b.Complete || b.Manifest == nil {
 			continue
 		}
-		lostCopy := b.Manifest.Schedule != "" && roots[b.ID+copySuffix] == 0 // A backup without a schedule may never have had a copy.
+		lostCopy := b.Manifest.Schedule != "" && roots[b.ID+copySuffix] == 0 // A backup that no schedule made may never have had a second copy of its manifest.
 		if lostCopy || share.has(ShareAt(0, 1).place(b.ID)) {
 			if err := repairCopy(ctx, s, b.ID, lostCopy); err != nil {
 				return v.result, err

@@ -22,8 +22,8 @@ type Store interface {
 	// Get reads up to length bytes, and returns fewer only at the end of the file. It fails with NotFound if the
 	// file does not exist, and with Corrupt if the disk has lost the bytes.
 	Get(ctx context.Context, name string, offset, length int64) ([]byte, error)
-	// List calls each for the files below a directory, which need not exist. The files of one directory are
-	// ascending and adjacent.
+	// List passes the files below a directory to the callback each. The directory need not exist. The files of one
+	// directory are listed together, in ascending order.
 	List(ctx context.Context, dir string, each func(name string, size int64) error) error
 	// Delete deletes a file durably. It succeeds if the file does not exist.
 	Delete(ctx context.Context, name string) error

@@ -79,11 +79,11 @@ func Open(d *destination.Opened, at Location, patience time.Duration) (*Store, e
 // partSize lets one request store any pack, so that a killed backup leaves no open upload.
 const partSize = 64 << 20
 
-// retryBackoff spaces the attempts of a request while the store is down.
+// retryBackoff sets the delays between the attempts of a request while the store is down.
 var retryBackoff = backoff.Policy{First: 100 * time.Millisecond, Max: 5 * time.Second}
 
-// slowAttempts is the number of attempts whose own duration does not count as the store's downtime. On a slow uplink, one
-// upload can take longer than the patience, and then fail although the store has never been down.
+// slowAttempts is the number of attempts whose own duration does not count as the store's downtime. On a slow uplink,
+// one upload can take longer than Patience, and then fail although the store has never been down.
 const slowAttempts = 3
 
 // retry calls f until it succeeds, the store refuses the request, or the store has been down for s.Patience.
@@ -167,7 +167,7 @@ func (s *Store) List(ctx context.Context, dir string, each func(name string, siz
 				if err != nil && o.After == start {
 					return err
 				}
-				if failed = err; err != nil { // The listing has made progress, so it gets the full patience again.
+				if failed = err; err != nil { // The listing has made progress, so its retry timeout starts again.
 					break
 				}
 				if o.After, stopped = entry.Key, each(strings.TrimPrefix(entry.Key, s.Prefix), entry.Size); stopped != nil {

@@ -10,9 +10,9 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// workload is one object size and concurrency that [All] measures with puts and then gets. The
-// operation counts are fixed because the first operations cost more, so a time limit would make the
-// average cost depend on the speed of the machine.
+// workload is one object size and concurrency that [All] measures with puts and then gets. The operation counts are
+// fixed. The first operations cost more than later ones, so a time limit would make the average cost depend on the
+// speed of the machine.
 type workload struct {
 	size       int64
 	callers    int
@@ -144,8 +144,8 @@ func (t *target) remove(ctx context.Context, stored int64) error {
 	return nil
 }
 
-// resultRow converts a report with one kind of operation into a row. Puts are compared with the disk
-// limit. Gets are compared with the echo limit up to 64 KiB, and with one-way TCP above that.
+// resultRow converts a report with one kind of operation into a row. Puts are compared with the disk limit. Gets of up
+// to 64 KiB are compared with the rate of an echo server, and larger gets with the rate of one-way TCP.
 func resultRow(r *Report) WorkloadResult {
 	res, of, limit := &r.Results[0], "disk", &r.Disk
 	if r.Mode == "get" {

@@ -36,7 +36,7 @@ These commands need an administrator credential. Users can manage their own keys
 	return c
 }
 
-// checkedArgs checks the number of arguments with count, and the first arguments with the given functions.
+// checkedArgs checks the number of arguments with the count function, and the first arguments with the given functions.
 func checkedArgs(count cobra.PositionalArgs, checks ...func(string) error) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		err := command.UsageArgs(count)(c, args)
@@ -129,7 +129,7 @@ may have that access key.
 			if err != nil {
 				return err
 			}
-			hasPolicies := len(user.Policies)+len(user.Groups) > 0 // A policy may grant what the rights lack.
+			hasPolicies := len(user.Policies)+len(user.Groups) > 0 // A policy may grant access that the rights do not include.
 			if has, err := rights.Parse(user.Rights); err == nil && !hasPolicies && k.Limit != nil && !has.Covers(*k.Limit) {
 				a.Message("user %s has only the rights %q, so the key gets the others only if a bucket policy or an ACL grants them", user.Name, user.Rights)
 			}

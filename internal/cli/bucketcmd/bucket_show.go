@@ -129,8 +129,8 @@ func codeText(e *client.BucketErasure) string {
 	return topology.CodeText(&manage.Redundancy{Code: e.Code, State: e.State})
 }
 
-// omittedUsage returns the usage of a bucket that [client.Session.Usages] has omitted. Such a bucket is
-// empty, unless the layout lists it and the client has no right to it. The result is then nil.
+// omittedUsage returns the usage of a bucket that [client.Session.Usages] has omitted. An omitted bucket is normally
+// empty. If the layout lists the bucket and the client has no right to it, the usage is unknown and the result is nil.
 func omittedUsage(ctx context.Context, s *client.Session, b *client.Bucket) *client.Usage {
 	if !b.Creating && s.Client().HasBucket(b.Name) {
 		if _, err := s.ListPage(ctx, b.Name, client.ListOptions{Limit: 1, Removed: true}); foci.KindOf(err) == foci.Denied {

@@ -64,8 +64,8 @@ func riskOf(text string) string {
 	return ""
 }
 
-// ExplainPlacement prints the space and the tolerance of a new bucket, unless the bucket is replicated on the default
-// groups. A bucket without a name stands for all new buckets.
+// ExplainPlacement prints how much space a new bucket takes and which failures it tolerates, unless the bucket is
+// replicated on the default groups. A bucket without a name stands for all new buckets.
 func ExplainPlacement(ctx context.Context, a *command.App, cl *client.Client, b *client.Bucket) {
 	l := peer.Of(cl).Layout()
 	p := layout.Placement{Groups: b.Groups}
