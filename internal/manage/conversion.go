@@ -145,8 +145,8 @@ func conversionOf(l *layout.Snapshot, bucket string, counts formCounts) *GroupCh
 	return out
 }
 
-// count adds the data of a backend in a target group to the totals. In a recode, a backend knows its backlog only during
-// its group's turn.
+// count adds the data of a backend in a target group to the totals. During a change of the code, the groups take turns,
+// and a backend knows its backlog only during its group's turn.
 func (c *GroupChange) count(w *report.GroupWork, f *wire.Forms, hasTurn bool) {
 	switch {
 	case c.Stage == stageShrink:
@@ -168,8 +168,8 @@ func (c *GroupChange) count(w *report.GroupWork, f *wire.Forms, hasTurn bool) {
 type conversionWait struct {
 	plan     *report.GroupPlan
 	progress func(*GroupChange, error)
-	// goals maps each backend to the size of the full copies that the backend must store as shards. New writes do not raise a goal, so that the
-	// wait also ends under load.
+	// goals maps each backend to the size of the full copies that the backend must store as shards. New writes do not
+	// raise a goal, so that the wait ends even while clients keep writing.
 	goals map[foci.BackendID]int64
 }
 

@@ -27,10 +27,10 @@ type DefaultErasure struct {
 // The bucket serves requests meanwhile, and its versions, ETags and locks do not change. SetErasure returns once the
 // conversion has started; see [WaitForGroups].
 //
-// A code needs one group for each shard. With ErasureOff, the groups must be among the bucket's current groups, and each
-// of them stores a replica afterwards. If groups is empty, the bucket keeps its groups, unless the code needs every
-// group of the cluster. With automatic placement, leave groups empty: a code then needs one disk for each shard, and
-// ErasureOff returns to the default replicas.
+// A code needs one group for each shard. With ErasureOff, the groups must be among the bucket's current groups, and
+// each of them stores a replica afterwards. If the groups argument is empty, the bucket normally keeps its groups. If
+// the code needs every group of the cluster, the bucket gets all groups. With automatic placement, leave groups empty:
+// a code then needs one disk for each shard, and ErasureOff returns to the default replicas.
 //
 // To change only [GroupOptions.ErasureMinSize], pass the bucket's current code. Existing objects then convert in the
 // background.
@@ -59,8 +59,8 @@ func SetErasure(ctx context.Context, c *client.Client, bucket, code string, grou
 // object, gets the new default only once all backends have reported their existing buckets. SetDefaultErasure waits a
 // few seconds for those reports.
 //
-// With automatic placement, leave groups empty. The default number of replicas then rises until the stored users and
-// settings survive as many failures as the code does. Such an increase needs [GroupOptions.AcceptMoreReplicas].
+// With automatic placement, leave groups empty. The default number of replicas then rises until the records of users
+// and settings survive as many failures as the code does. Such an increase needs [GroupOptions.AcceptMoreReplicas].
 //
 // SetDefaultErasure requires administrator rights and a majority of the keepers. A code with one parity shard needs
 // [GroupOptions.AcceptLowerRedundancy].

@@ -22,8 +22,8 @@ import (
 
 // GroupOptions are the options for starting or canceling a change of groups.
 type GroupOptions struct {
-	// DryRun returns the plan and changes nothing. Too little space and lower redundancy are then reported
-	// in the plan, and are not errors.
+	// DryRun returns the plan and changes nothing. A lack of space or a lower redundancy is then reported in the plan,
+	// and is not an error.
 	DryRun bool
 	// AcceptLowerRedundancy confirms a change whose result has fewer replicas or survives fewer failures.
 	AcceptLowerRedundancy bool
@@ -70,8 +70,8 @@ type GroupChange struct {
 //
 // A removed bucket keeps its groups in use, so ChangeGroups can move such a bucket too.
 //
-// All backends of the given groups must work. Groups that leave may be down. The call is safe to repeat, and a
-// repeated call stops the running change from waiting for groups that have failed since its start.
+// All backends of the given groups must work. Groups that leave may be down. The call is safe to repeat. After a
+// repeated call, the running change does not wait for the groups that have failed since the change began.
 //
 // ChangeGroups fails with NotFound if the bucket does not exist, with TooLarge if the data does not fit, and with
 // PreconditionFailed if the change needs [GroupOptions.AcceptLowerRedundancy]. It fails with Denied if the change
@@ -101,7 +101,8 @@ func SetReplicas(ctx context.Context, c *client.Client, bucket string, replicas 
 	return requestGroups(ctx, c, &status.GroupsRequest{Bucket: bucket, Replicas: replicas}, o)
 }
 
-// requireMovable fails unless the name is empty or [DefaultBucket], or has an entry in the layout, or belongs to an existing bucket.
+// requireMovable fails for an unknown bucket. It accepts the empty name, [DefaultBucket], any name with an entry in the
+// layout, and the name of any existing bucket.
 func requireMovable(ctx context.Context, c *client.Client, bucket string) error {
 	if b := peer.Of(c).Layout().Buckets[bucket]; bucket == "" || bucket == DefaultBucket || b.Removed || b.Implicit {
 		return nil
@@ -112,8 +113,8 @@ func requireMovable(ctx context.Context, c *client.Client, bucket string) error 
 	return requireBucket(ctx, c, bucket)
 }
 
-// CancelGroupChange makes the running change return to its original groups. Groups that have already left and
-// are down do not return. It fails with NotFound if no change is running, and otherwise like [ChangeGroups].
+// CancelGroupChange makes the running change return to its original groups. A group that has already left does not
+// return if it is down. It fails with NotFound if no change is running, and otherwise like [ChangeGroups].
 func CancelGroupChange(ctx context.Context, c *client.Client, o GroupOptions) (*report.GroupPlan, error) {
 	return requestGroups(ctx, c, &status.GroupsRequest{Cancel: true}, o)
 }

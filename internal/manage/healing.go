@@ -39,8 +39,8 @@ type HealingStatus struct {
 	Waits       []HealingWait    `json:"waits"`
 	// Actions lists healing's changes among the layout's last 50 changes, oldest first.
 	Actions []HealingAction `json:"actions"`
-	// Gaps has an entry for each group with a working disk that healing could not rebuild after a failure. It is empty while
-	// healing is off.
+	// Gaps has an entry for each group in which healing would be unable to rebuild some working disk if that disk
+	// failed. It is empty while healing is off.
 	Gaps []HealingGap `json:"gaps"`
 	// GapsPending reports that Gaps is unknown, because the keeper has only just started.
 	GapsPending bool `json:"gaps_pending,omitempty"`
@@ -59,7 +59,7 @@ type PlacementProgress struct {
 
 // HealingGap describes a working disk that healing could not rebuild if the disk failed.
 type HealingGap struct {
-	Reason  string         `json:"reason"` // Reason is the code with which healing would wait; see [HealingWait].
+	Reason  string         `json:"reason"` // Reason is the code that healing would report while it waited; see [HealingWait].
 	Group   foci.Group     `json:"group"`  // Group is zero for the automatically placed disks, which share one entry.
 	Backend foci.BackendID `json:"backend"`
 	Node    string         `json:"node"` // Node is the name of the backend's node.
@@ -97,7 +97,7 @@ type HealingBackend struct {
 type HealingWait struct {
 	// Reason is a short code, such as "delay" or "no-room". The page docs/manual/failures.md lists the codes.
 	Reason string `json:"reason"`
-	Node   string `json:"node"` // Node is the name of the affected node. It is empty for a wait of automatic placement.
+	Node   string `json:"node"` // Node is the name of the affected node. It is empty if automatic placement is waiting.
 	// Backend and Group are zero if the wait concerns the whole node. Group is also zero for an automatically placed disk.
 	Backend foci.BackendID `json:"backend,omitzero"`
 	Group   foci.Group     `json:"group,omitempty"`
@@ -121,7 +121,7 @@ type RemedyStep struct {
 type HealingAction struct {
 	Epoch foci.Epoch `json:"epoch"` // Epoch identifies the action. Later actions have higher epochs.
 	Time  time.Time  `json:"time"`
-	What  string     `json:"what"` // What states the problem and the change.
+	What  string     `json:"what"` // What describes the problem and the change that healing has made.
 }
 
 // Healing returns the state of automatic healing. It needs the right to read all buckets. If no keeper responds, the

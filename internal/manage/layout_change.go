@@ -28,15 +28,16 @@ type LayoutChange struct {
 	Weights     map[foci.BackendID]uint32 // Weights sets new weights. A backend's load is proportional to its weight.
 	Redraw      []foci.BackendID          // Redraw lists backends that get new ring positions, and thus other objects.
 
-	Cancel foci.BackendID // Cancel stops the transfer to this backend, and the transfers that the same change started in the backend's group. A transfer that is merging cannot be canceled. For an automatically placed disk, Cancel stops the disk's removal.
+	Cancel foci.BackendID // Cancel stops the transfer to this backend. It also stops the other transfers that the same change started in the backend's group. A transfer that is merging cannot be canceled. For an automatically placed disk, Cancel stops the disk's removal.
 	GiveUp foci.BackendID // GiveUp declares a backend lost. The backends that take over its ranges continue with the data that they already have and with data from the other groups.
 	Refill foci.BackendID // Refill fills this backend's new directory from the other groups.
-	// AcceptLoss allows a Refill that loses data. The refill may then start even if some buckets have
-	// no other group to copy from. It may also finish even if most groups have lost their data; this
-	// applies to a refill that is already running, too.
+	// AcceptLoss allows a Refill that loses data. The refill may then start even if some buckets have no other group to
+	// copy from. The refill may also finish even if most groups have lost their data. That second permission also
+	// applies to a refill that is already running.
 	AcceptLoss bool
-	// Merge makes a Refill keep the records of an outdated directory, which a finished refill has replaced. Use it only if
-	// that directory has the only copy of some data, because a write that failed before the replacement can then take effect.
+	// Merge makes a Refill keep the records of an outdated directory, which a finished refill has replaced. Use it only
+	// if that directory has the only copy of some data, because after a merge, a write that failed before the
+	// replacement can take effect.
 	Merge bool
 
 	// LostNodes removes nodes that will never return, and accepts the loss of writes that only those nodes
@@ -50,8 +51,8 @@ type LayoutChange struct {
 	// AcceptLower confirms a change of automatically placed disks for which [report.LayoutImpact.LowersRedundancy] is true.
 	// Without AcceptLower, such a change fails with PreconditionFailed.
 	AcceptLower bool
-	// Placement is [PlacementAutomatic] or [PlacementManual], and switches the cluster. It can be
-	// combined only with IfEpoch and Why.
+	// Placement is [PlacementAutomatic] or [PlacementManual], and switches the cluster to that kind of placement. It
+	// can be combined only with IfEpoch and Why.
 	Placement string
 
 	// IfEpoch, if not zero, makes the change fail with PreconditionFailed unless the layout still has

@@ -14,7 +14,8 @@ import (
 )
 
 // PrefixQuota limits the combined usage of all buckets and file systems whose names begin with a prefix. A zero limit
-// means no limit. Bytes and objects count as for a bucket's own [client.Quota], which applies too.
+// means no limit. Bytes and objects are counted in the same way as for a bucket's own [client.Quota]. The bucket's own
+// quota applies too.
 type PrefixQuota struct {
 	Prefix  string `json:"prefix"`
 	Bytes   int64  `json:"bytes"`

@@ -32,10 +32,10 @@ type Recovery struct {
 // recoveryTimeout is how long a client waits for the first layout after a recovery.
 const recoveryTimeout = 10 * time.Second
 
-// RecoverLayout appoints new keepers after a majority of the keepers is permanently lost. The new
-// keepers start with the layout of the node source. If source is zero, any node's layout is used,
-// and all nodes that respond must agree on it. If dryRun is true, RecoverLayout only reports what
-// it would do. The reason is recorded in the layout history.
+// RecoverLayout appoints new keepers after a majority of the keepers is permanently lost. The new keepers start with
+// the layout of the node that the source argument names. If source is zero, any node's layout is used, and all nodes
+// that respond must agree on it. If dryRun is true, RecoverLayout only reports what it would do. The reason is recorded
+// in the layout history.
 //
 // RecoverLayout fails with Denied while the current keepers work. If it fails with OutcomeUnknown,
 // check the layout history before you retry.

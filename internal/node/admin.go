@@ -99,8 +99,8 @@ func (ad *adminService) task(name string, start bool) (any, error) {
 	return nil, foci.Errorf(foci.Invalid, "%.80q is not a node task", name)
 }
 
-// eachBackend calls f for each served backend. If the start argument is true, eachBackend first starts
-// the task on the backend. If the task cannot be started, f receives the error text in why.
+// eachBackend calls f for each served backend. If the start argument is true, eachBackend first starts the task on the
+// backend. If the task cannot be started, f receives the error text in its why argument.
 func (ad *adminService) eachBackend(start bool, task func(*store.Backend) error, f func(lb *layout.Backend, b *store.Backend, why string)) {
 	ad.backends.eachServed(func(lb *layout.Backend, b *store.Backend) {
 		var why string

@@ -21,8 +21,8 @@ func (ls *layoutService) adopt(s *layout.Snapshot) error {
 		return err
 	}
 	ls.enforceRevocations(s.Layout) // A node that cannot save the layout must still refuse a revoked client.
-	// Write the copies on the disks first, because a restart uses the layout in the node's directory without checking
-	// those copies.
+	// Write the disks' copies of the layout first, because a restart uses the layout in the node's directory without
+	// checking those copies.
 	err := ls.copies.store(ls.layout.Load(), s)
 	if err == nil {
 		err = identity.SaveLayout(ls.nodeDir.FS(), ls.cfg.Dir, identity.LayoutFile, s)

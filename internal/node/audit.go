@@ -110,8 +110,8 @@ func (e *env) auditChange(in *mesh.Incoming, q status.ChangeRequest, done *statu
 // buckets are changed by such writes.
 func (e *env) auditRecord(in *mesh.Incoming, m *wire.Store, err error) {
 	r := &m.Record
-	// Members also keep routine records in reserved buckets, such as the parts of uploads. Any client can mark a
-	// write as a repair, so only the repairs of members are left out.
+	// Members also keep routine records in reserved buckets, such as the parts of uploads. Any client can mark a write
+	// as a repair, so a repair is left out of the log only if a member has sent it.
 	if rights.IsReferences(r.Name.Bucket) || rights.IsLocks(r.Name.Bucket) || in.From.Who().Member && (m.Repair || !isAdministrative(r.Name)) {
 		return
 	}

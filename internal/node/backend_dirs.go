@@ -15,10 +15,10 @@ import (
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// openBackends opens each backend that layout s gives this node and that the node has not tried to open yet. A backend
+// openBackends opens this node's backends in layout s, except those that the node has already tried to open. A backend
 // whose directory was emptied or cannot be opened is recorded as refused, and [diskWatcher.watchDisks] takes over. The
-// others are still served. During startup, some refusals are fatal; see [disklife.Machine.PreventsStart].
-// A backend that is slow to open joins later; see backend_open.go.
+// other backends are still served. During startup, some refusals are fatal; see [disklife.Machine.PreventsStart]. A
+// backend that is slow to open joins later; see backend_open.go.
 func (bs *backendSet) openBackends(s *layout.Snapshot) error {
 	if bs.cfg.Role != foci.RoleData || s == nil {
 		return nil
@@ -42,7 +42,7 @@ func (bs *backendSet) openBackends(s *layout.Snapshot) error {
 	}
 	before := bs.refusals()
 	all, late := bs.openNew(local, dirs, unserved)
-	mayExit := bs.detector == nil && !bs.id.CopiesLayout // Only a starting node has no detector.
+	mayExit := bs.detector == nil && !bs.id.CopiesLayout // Only a starting node has no rollback detector.
 	for _, o := range all {
 		if r := unserved[o.id]; mayExit && o.main == nil && r.life.PreventsStart(len(bs.list())+late > 0) {
 			return r.why
@@ -56,8 +56,8 @@ func (bs *backendSet) openBackends(s *layout.Snapshot) error {
 	return nil
 }
 
-// openNew opens the backends that are neither served nor in unserved, and publishes the refusals. Extra backends come
-// last, because they depend on the state of their main backends.
+// openNew opens the backends that are neither served nor in the unserved map, and publishes the refusals. Extra
+// backends come last, because they depend on the state of their main backends.
 func (bs *backendSet) openNew(local []*layout.Backend, dirs []string, unserved map[foci.BackendID]refusedBackend) (all []*opening, late int) {
 	for _, isExtra := range []bool{false, true} {
 		first := len(all)
@@ -76,8 +76,8 @@ func (bs *backendSet) openNew(local []*layout.Backend, dirs []string, unserved m
 	return all, late
 }
 
-// openAll opens backends in parallel, and serves the backends that open in time. It adds the others to unserved.
-// It returns the number of opens that are still running.
+// openAll opens backends in parallel, and serves the backends that open in time. It adds the other backends to the
+// unserved map. It returns the number of opens that are still running.
 func (bs *backendSet) openAll(all []*opening, unserved map[foci.BackendID]refusedBackend) (late int) {
 	began := time.Now()
 	for _, o := range all {
@@ -221,9 +221,9 @@ func bucketsOf(current *layout.Holder, s *layout.Snapshot) func() store.Buckets 
 	}
 }
 
-// adoptLayout makes a backend reject writes that were planned for an earlier owner of their token
-// range than the owner in layout s. If the backend is read-only and cannot persist the epoch, the node
-// still rejects those writes after a restart, because the node saves the layout in its own directory.
+// adoptLayout makes a backend reject stale writes. A write is stale if, according to layout s, its token range has
+// changed owners since the write was planned. If the backend is read-only and cannot persist the epoch, the node still
+// rejects those writes after a restart, because the node saves the layout in its own directory.
 //
 // If the backend has used an epoch that is missing from the history of s, the backend does not adopt s
 // and the node goes out of quorum.

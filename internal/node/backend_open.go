@@ -19,9 +19,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// Each backend is opened on its own goroutine. The node waits for an ordinary open, so that its backends serve as soon as
-// the node does. The node goes on without a backend whose disk hangs, or whose index takes long to rebuild or copy. These
-// rules apply to such a late backend:
+// Each backend is opened on its own goroutine. The node waits for an ordinary open, so that its backends serve as soon
+// as the node does. The node does not wait for a backend whose disk hangs, or whose index takes long to rebuild or
+// copy. These rules apply to such a late backend:
 //
 //  1. Until it joins, the backend is listed as refused with a NotReady error, so nothing mistakes it for an empty or
 //     lost backend.
@@ -49,19 +49,21 @@ type opening struct {
 	disk   *diskwatch.Disk
 	site   diskwatch.Site
 	state  *diskState
-	whole  *diskState   // whole is the state of the disk's main backend, which counts the faults of all its backends.
-	main   *mainBackend // main is nil unless the backend is an extra backend.
-	// former is the refusal that the inspection replaces. It has no reason for the first open, and for the move of an index.
+	whole  *diskState   // The whole field is the state of the disk's main backend, which counts the faults of all its backends.
+	main   *mainBackend // The main field is nil unless the backend is an extra backend.
+	// The former field is the refusal that the inspection replaces. Its reason is unset during the first open, and
+	// during the move of an index.
 	former refusedBackend
 
 	view      diskwatch.View
-	misplaced error // misplaced says why the backend must not be created in dir, or is nil.
+	misplaced error // The misplaced field says why the backend must not be created in dir, or is nil.
 	facts     disklife.Facts
 	life      disklife.Machine
 	decision  disklife.Decision
 	// countsErrors is false during the inspection, so that the periodic inspections of a dead disk do not add to its faults.
 	countsErrors atomic.Bool
-	// avoid is the failure of the index device that made the node reopen the backend. It is nil for any other open.
+	// The avoid field is the failure of the index device that made the node reopen the backend. It is nil for any other
+	// open.
 	avoid error
 
 	progress   atomic.Pointer[openProgress] // progress is nil until a slow step begins.
@@ -75,7 +77,7 @@ type opening struct {
 type openProgress struct {
 	step  string
 	part  float64
-	began time.Time // began is the time at which the first slow step began.
+	began time.Time // The began field is the time at which the first slow step began.
 }
 
 // noteProgress implements [store.Options.Progress].
@@ -110,7 +112,7 @@ func (bs *backendSet) newOpening(id foci.BackendID, r refusedBackend) *opening {
 	return o
 }
 
-// step passes the facts to the machine, and sets o.refusal to describe the new state.
+// step passes the facts to the disk's state machine, and sets o.refusal to describe the new state.
 func (o *opening) step() {
 	o.state.use(func(h *diskhealth.History, now time.Duration) {
 		o.facts.Now = now
@@ -130,8 +132,8 @@ func (o *opening) fail(err error, slowFor time.Duration) {
 	o.refusal.life.Fail(o.decision.Action, foci.KindOf(err), time.Since(o.state.began), slowFor)
 }
 
-// run inspects the directory, and opens the backend if the machine decides so. It leaves any other action to the next
-// periodic check. It may block forever, so it takes no lock of the node.
+// run inspects the directory, and opens the backend if the state machine decides to. It leaves any other action to the
+// next periodic check. It may block forever, so it takes no lock of the node.
 func (bs *backendSet) run(o *opening) {
 	o.disk.Watch()
 	o.inspect()
@@ -168,8 +170,8 @@ func (o *opening) abandon() {
 }
 
 // birth returns the generation with which the backend is being created, or zero. It is safe to call during the open.
-// Only an opening that replaces a refusal creates a generation, and such an opening has its decision before other
-// goroutines can see it.
+// Only an opening that replaces a refusal creates a generation, and such an opening has made that decision before other
+// goroutines can see the opening.
 func (o *opening) birth() foci.Birth {
 	if o == nil || o.former.why == nil {
 		return foci.Birth{}

@@ -24,13 +24,13 @@ const (
 
 // complianceSearch is a search of one bucket's lock records on this node.
 type complianceSearch struct {
-	done chan struct{} // done is closed when locked is set.
+	done chan struct{} // The done channel is closed when the locked field is set.
 	// locked reports, for each backend that was searched, whether it has a compliance lock.
 	locked map[*store.Backend]bool
 }
 
-// searchCompliance reports whether this node's backends know a version of the bucket under compliance retention.
-// A large bucket takes longer than a request may, so the search continues in the background.
+// searchCompliance reports whether this node's backends know a version of the bucket under compliance retention. The
+// search of a large bucket outlasts the timeout of a request, so the search continues in the background.
 func (ls *layoutService) searchCompliance(bucket string) status.Compliance {
 	if !ls.isLocked(bucket) {
 		return status.Compliance{}

@@ -46,8 +46,8 @@ type Config struct {
 	// Backends are the backend directories. Empty means that the layout's backends for this node are
 	// placed in Dir.
 	Backends []Backend
-	// Disks holds a start's decisions about the disks of a node with a list of disks. The node follows the entries that
-	// withhold or create a disk, and finds the other disks in its identity.
+	// Disks holds the decisions that were made about each disk at startup, if the node has a list of disks. The node
+	// obeys the entries that withhold or create a disk, and looks up the other disks in its identity file.
 	Disks map[foci.BackendID]startup.Use
 	// Guard decides where the node may create a disk. Its field HasList comes from the node's identity.
 	Guard diskhealth.Guard
@@ -76,7 +76,8 @@ type Config struct {
 	// creates the file while the node runs. The file may be in Dir, so set the path only if no backend is in Dir.
 	RestoredKeyFile string
 
-	// Expiries adds to the node's reports. Nil means that the process has no listeners and runs no jobs.
+	// Expiries supplies further data for the node's reports. Nil means that the process has no listeners and runs no
+	// jobs.
 	Expiries ExpirySource
 
 	// Multicast is the multicast group and port for node discovery, which needs a cluster key in Auth.

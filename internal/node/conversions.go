@@ -130,8 +130,8 @@ func (ls *layoutService) setDefaultErasure(ctx context.Context, q *status.Change
 	return &status.Change{Epoch: next.Epoch}, nil
 }
 
-// resumeConversions lets a bucket that has converted its shards leave the groups that it no longer needs. Every
-// keeper tries, so that no single node can delay the step.
+// resumeConversions continues the conversion of each bucket whose shards have been converted. The bucket then leaves
+// the groups that it no longer needs. Every keeper tries, so that no single node can delay the step.
 func (ls *layoutService) resumeConversions(ctx context.Context, l *layout.Snapshot) {
 	if !slices.Contains(l.KeeperIDs(), ls.self) {
 		return

@@ -17,17 +17,16 @@ import (
 // dirAssigner chooses the directories of a node's backends. It changes nothing.
 type dirAssigner struct {
 	*env
-	recorded map[string]foci.BackendID // recorded lists the directories of the identity file.
-	served   map[foci.BackendID]string // served lists the directories that are served or being opened.
+	recorded map[string]foci.BackendID // The recorded field lists the directories of the identity file.
+	served   map[foci.BackendID]string // The served field lists the directories that are served or being opened.
 	// addsOwnDisks reports that the node is going to add its unused directories to the layout.
 	addsOwnDisks bool
 }
 
-// assignDirs returns a directory for each of the given backends, which belong to this node. It prefers
-// the directory that already holds the backend, then a free configured directory of the backend's
-// group, and, if no directories are configured, a subdirectory of the node's directory. A backend
-// without a directory is an error in the first layout. In later layouts such a backend gets the
-// directory "" and is added to unserved.
+// assignDirs returns a directory for each of the given backends, which belong to this node. The first choice is the
+// directory that already holds the backend. The second is a free configured directory of the backend's group. If no
+// directories are configured, the backend gets a subdirectory of the node's directory. A backend without a directory is
+// an error in the first layout. In later layouts such a backend gets the directory "" and is added to the unserved map.
 func (a dirAssigner) assignDirs(s *layout.Snapshot, local []*layout.Backend, unserved map[foci.BackendID]refusedBackend) ([]string, error) {
 	taken := map[string]bool{}
 	dirs := make([]string, len(local))
@@ -54,7 +53,7 @@ func (a dirAssigner) assignDirs(s *layout.Snapshot, local []*layout.Backend, uns
 		if !isPending(i) {
 			continue
 		}
-		if a.addsOwnDisks && lb.Size != 0 { // The disk exists elsewhere, and the start's layout did not list it.
+		if a.addsOwnDisks && lb.Size != 0 { // The disk exists elsewhere, and the layout that was used at startup did not list it.
 			unserved[lb.ID] = refusedBackend{why: startup.ErrMissing}
 			continue
 		}

@@ -80,7 +80,7 @@ func loads(m *layout.Model, groups []foci.Group) []float64 {
 	return sum
 }
 
-// otherFiles returns the space that other programs take on a disk, if that space exceeds the threshold notable.
+// otherFiles returns the space that other programs take on a disk, or 0 if that space is too small to report.
 func (c *Cluster) otherFiles(m *layout.Model, d int) float64 {
 	if d >= len(m.DiskIDs) || m.Disks[d].IsFixed { // The disk is only proposed, or the layout lacks its size.
 		return 0

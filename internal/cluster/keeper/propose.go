@@ -104,7 +104,7 @@ func (k *Keeper) IsCurrent(ctx context.Context, epoch foci.Epoch) bool {
 // send sends a proposal to the leader. A proposal that is resent after a lost
 // response is committed only once.
 func (k *Keeper) send(ctx context.Context, leader foci.NodeID, q []byte, buckets int) (v proposalResult, err error) {
-	const parseTime = 150 * time.Microsecond // parseTime is added to the timeout for each bucket, because the compressed size understates the work of parsing.
+	const parseTime = 150 * time.Microsecond // parseTime is the time allowed for each bucket, because the compressed size understates the work of parsing.
 	ctx, cancel := context.WithTimeout(ctx, 2*k.c.Heartbeat+max(transferTime(len(q)), time.Duration(buckets)*parseTime))
 	defer cancel()
 	b, err := k.callNode(ctx, leader, q)

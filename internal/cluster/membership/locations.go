@@ -27,7 +27,7 @@ func (e *env) locationsOf(routes []wire.Route, more ...foci.NodeID) []wire.Locat
 	return all[:min(len(all), wire.MaxLocations)]
 }
 
-// learnLocations passes the locations that a member has sent to the mesh. Call it after merging the
+// learnLocations takes the locations that a member has sent, and passes them to the mesh. Call it after merging the
 // routes of the same message.
 func (e *env) learnLocations(from *mesh.Identity, locations []wire.Location) {
 	for _, l := range locations {

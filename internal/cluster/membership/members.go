@@ -66,7 +66,7 @@ type Config struct {
 	// concurrent. Remember may be nil.
 	Remember func([]route.Remote)
 	Stay     bool         // keep links to the seeds only
-	Tables   []foci.Table // route tables in order of preference; default: the tables of Addresses, or else those in which the seeds respond, in seed order
+	Tables   []foci.Table // route tables in order of preference; default: the tables of Addresses, or else the tables in which the seeds respond, in seed order
 
 	Layout *layout.Holder
 	Limits mesh.Limits // Limits scales the limit on pending watches.

@@ -44,8 +44,7 @@ func source(in *mesh.Incoming) share.Who {
 	return w
 }
 
-// admit reports whether a route request is within its quota. If not, admit
-// fails the request.
+// admit reports whether a route request is within the requester's quota. If it is not, admit fails the request.
 func (q *quota) admit(in *mesh.Incoming) bool {
 	w := source(in)
 	q.mu.Lock()

@@ -8,14 +8,13 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// settleTime is how long Ready waits for the remaining links after the first is
-// up, so that the first operations can reach those nodes too.
+// settleTime is how long Ready waits for the remaining links after the first link is up, so that the first operations
+// can reach those nodes too.
 const settleTime = time.Second
 
-// Ready waits until the process has a layout and a link to some node, and has
-// tried the other nodes or waited settleTime for them. It fails immediately if
-// every seed was tried and is unreachable, or if no node has an address in our
-// route tables.
+// Ready waits until the process has a layout and a link to some node. It then waits until the other nodes have been
+// tried, but for at most settleTime. It fails immediately if every seed was tried and is unreachable, or if no node has
+// an address in our route tables.
 func (m *Members) Ready(ctx context.Context) error {
 	var settled <-chan time.Time
 	poll := time.NewTicker(20 * time.Millisecond) // poll, because dial failures send no notification

@@ -72,8 +72,7 @@ func (d *dialer) reached(n int, l *mesh.Link, at route.Address) {
 	d.cfg.Paths.RoutesChanged()
 }
 
-// dialRemote resolves a remote, dials all its addresses, and calls reached for
-// each address that responds.
+// dialRemote resolves a remote, dials all its addresses, and calls the reached callback for each address that responds.
 func (d *dialer) dialRemote(r route.Remote, reached func(*mesh.Link, route.Address)) error {
 	found, err := dns.Resolve(d.ctx, r)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	maxWatchers  = 8192                   // pending watches by default; one principal may use an eighth, and a quarter is reserved for members
+	maxWatchers  = 8192                   // default limit on pending watches; one principal may use an eighth of it, and a quarter is reserved for members
 	respondEvery = 200 * time.Millisecond // minimum interval between rounds of responses
 )
 
@@ -124,7 +124,7 @@ func (w *watchers) linkUp(id foci.NodeID) {
 	w.wake()
 }
 
-// wake makes run respond to the watches that are out of date.
+// wake makes the run goroutine respond to the watches that are out of date.
 func (w *watchers) wake() {
 	select {
 	case w.kick <- struct{}{}:
@@ -201,8 +201,9 @@ func (v *view) differs(sums []uint64) bool {
 	return v.routes.Differs(sums)
 }
 
-// since compares a client's route digest (sums) with this node's digest. It returns this
-// node's digest and the routes that are covered by the checksums that differ.
+// since compares a client's route digest (sums) with this node's digest. A digest is a list of checksums, each of which
+// covers some of the routes. The results are this node's digest, and the routes whose checksum differs from the
+// client's.
 func (v *view) since(sums []uint64) (ours []uint64, routes []wire.Route) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

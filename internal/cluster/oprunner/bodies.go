@@ -15,7 +15,7 @@ import (
 // garbage collector reclaims them. The zero value is ready for use, and a
 // released Bodies can be reused.
 //
-// A nil *Bodies is valid. With it, bodies never use pooled buffers.
+// A nil *Bodies is valid. If the receiver is nil, bodies never use pooled buffers.
 type Bodies struct {
 	mu sync.Mutex
 

@@ -24,10 +24,10 @@ type Payload struct {
 	reads   atomic.Int32 // attempts that may still read the payload
 	rereads bool         // the payload is reread for each attempt
 
-	limits   *limits        // the limits that admitted the operation; may be nil
+	limits   *limits        // the limits in which the operation has reserved capacity; may be nil
 	admitted int64          // bytes reserved in limits
 	memory   *buffer.Buffer // backs the record's bytes; nil if they are garbage collected
-	summed   []byte         // the record's bytes that sums covers, if sums is set
+	summed   []byte         // the bytes that the checksums in the sums field cover, if that field is set
 	sums     []uint32
 
 	mu        wait.RWMutex // held for reading while r is read
@@ -97,9 +97,9 @@ func (p *Payload) Release() {
 	}
 }
 
-// Detach stops all reads from the underlying reader, so that the caller may close or reuse the
-// reader. If an attempt still needs the payload, Detach calls reserve to ask for memory and,
-// if that succeeds, copies the payload. The copy lives until the last release.
+// Detach stops all reads from the underlying reader, so that the caller may close or reuse the reader. If an attempt
+// still needs the payload, Detach calls the reserve function to ask for memory. If it gets the memory, it copies the
+// payload. The copy lives until the last release.
 func (p *Payload) Detach(reserve func(bytes int64) (free func(), err error)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -27,7 +27,7 @@ type Op struct {
 	Resends  int           // maximum resends of a stalled replica request; 0 = Config.Resends, < 0 = none
 	// MaxOutage, unless it is 0, fails the requests to a node that has been unreachable for this long.
 	MaxOutage time.Duration
-	// Timeout ends an operation with a long payload when it makes no progress.
+	// Timeout applies to an operation with a long payload, and ends the operation if it stops making progress.
 	Timeout core.ProgressTimeout
 	// Payload is the content of the operation's record, or nil. The operation holds
 	// a reference until it is idle.

@@ -87,8 +87,8 @@ func New(cfg Config) *Runner {
 	r := &Runner{cfg: cfg, drained: make(chan struct{}, 1)}
 	r.limits.init(cfg.MaxOps, cfg.MaxHeld)
 	r.machine = core.New(core.Config{
-		// Admit limits operations before they start, so the limits on replica requests are set too high to be
-		// reached.
+		// Admit already limits operations before they start. The limits on replica requests are therefore set so high
+		// that they are never reached.
 		Txn: txn.Config{
 			Route: cfg.Layouts.Route, Stall: cfg.Stall, Resends: cfg.Resends, Forward: cfg.Forward, MaxRequests: 1 << 20, MaxBytes: 1 << 40,
 			Outage: cfg.Paths.Outage, Self: cfg.Self, ExtraWindow: cfg.ExtraWindow,
@@ -203,9 +203,8 @@ func (r *Runner) RouteChanged() {
 	r.step(r.machine.RouteChanged)
 }
 
-// Linger waits a limited time for the replica requests of finished operations,
-// and for the hints that are sent for replicas that did not respond. A hint asks another replica to
-// repair the missed write later.
+// Linger waits a limited time for the replica requests of finished operations, and for their hints. A hint is sent if a
+// replica did not respond, and asks another replica to repair the missed write later.
 func (r *Runner) Linger() {
 	timeout := r.cfg.Linger
 	if timeout == 0 {

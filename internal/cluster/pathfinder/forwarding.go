@@ -16,7 +16,7 @@ func AsDistribute(q *mesh.Request, ticket uint64, copies int) {
 	q.Method, q.Header, q.NoReplay = wire.MethodDistribute, m.Append(make([]byte, 0, len(q.Header)+16)), true
 }
 
-// AsCopy turns a store request for a target into a copy request for the forwarder, which has no body.
+// AsCopy turns a store request for a target into a copy request for the forwarder. The copy request has no body.
 func AsCopy(q *mesh.Request, ticket uint64, target foci.NodeID) {
 	m := wire.Copy{Ticket: ticket, Node: target, Header: q.Header}
 	q.Method, q.Header, q.NoReplay = wire.MethodCopy, m.Append(make([]byte, 0, len(q.Header)+32)), true
@@ -40,8 +40,8 @@ func UnwrapDistribute(in *mesh.Incoming) bool {
 	return true
 }
 
-// Copy serves a copy request. The caller has checked the requester's right to write. The copy takes this
-// node's own link to the target, and so this node's preferred route table. It never goes through a relay.
+// Copy serves a copy request. The caller has checked the requester's right to write. The copy is sent over this node's
+// own link to the target, so it uses this node's preferred route table. It never goes through a relay.
 func (p *Paths) Copy(in *mesh.Incoming, m *wire.Copy) {
 	switch {
 	case !wire.Relayable(wire.MethodStore, in.Class):

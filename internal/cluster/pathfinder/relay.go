@@ -27,8 +27,9 @@ func (p *Paths) Forward(in *mesh.Incoming, f *wire.Forward) {
 		p.cfg.Host.Note(trace, "%v relayed to node %s, class %v", f.Method, f.Node.Short(), f.Class)
 	}
 	method, header := relayed(in, f)
-	// Object lock trusts the writes of storage nodes, so no other member may write or add nodes under this node's
-	// identity. A backend's log still contains deleted records, so no other member may read a log by position either.
+	// Object lock trusts the writes of storage nodes, so a member that is not a storage node must not write or add
+	// nodes under this node's identity. A backend's log still contains deleted records, so such a member must not read
+	// a log by position either.
 	trusted := method == wire.MethodStore || method == wire.MethodChange || method == wire.MethodPlaces || method == wire.MethodPullAt
 	if trusted && in.From.Principal.IsNode() && p.cfg.Unlisted != nil && p.cfg.Unlisted(in.From.Node) {
 		method, header = wrapped(&in.From, wire.Relayed{Method: f.Method, Header: f.Header})

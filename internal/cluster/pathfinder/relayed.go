@@ -12,8 +12,8 @@ import (
 // relayed returns the message that a relay sends to the target node. Normally the request is
 // wrapped with the requester's identity, so that it runs with the requester's rights.
 //
-// The request is sent unwrapped, and so runs with the relay's rights, if the requester is a member, or if
-// peers are not authenticated.
+// If the requester is a member, or if peers are not authenticated, the request is sent unwrapped. It then runs with the
+// relay's rights.
 func relayed(in *mesh.Incoming, f *wire.Forward) (wire.Method, []byte) {
 	requester := &in.From
 	if requester.Rights.Everything() && (requester.Principal == "" || requester.Principal.IsNode()) {

@@ -19,7 +19,7 @@ import (
 const (
 	// parityPenalty is added to the reads of a parity shard's disk, so that equally busy disks cause no decoding.
 	parityPenalty = 1
-	minBalanced   = 1 << 20 // minBalanced is the size of the smallest chunk that is worth a decoding.
+	minBalanced   = 1 << 20 // minBalanced is the smallest chunk size at which reading from a less busy disk is worth the cost of decoding.
 )
 
 // shardReads counts the running reads of complete shards.
@@ -61,7 +61,7 @@ func (p *Peer) balanceShards(bucket string, id foci.ID) (last []foci.Group, end 
 }
 
 // begin returns the shard positions in order of preference, and counts one read on each disk of positions[:needed]. A
-// parity shard can precede a data shard only if mayPrefer is true at the parity shard's position.
+// parity shard can precede a data shard only if the mayPrefer argument is true for the parity shard's position.
 func (r *shardReads) begin(disks []foci.BackendID, needed int, mayPrefer []bool) (positions []int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci/internal/cluster/status"
 )
 
-// Batch collects settings for one layout change, which costs about as much for a thousand settings as for one. See
-// [Options.Batch]. The zero value is empty. A Batch is not safe for concurrent use.
+// Batch collects settings for one layout change, because a layout change costs about as much for a thousand settings as
+// for one setting. See [Options.Batch]. The zero value is empty. A Batch is not safe for concurrent use.
 type Batch struct{ settings []layout.Setting }
 
 // Add appends a setting.

@@ -24,7 +24,7 @@ const (
 	maxNamed         = 8           // nodes listed in one error message
 )
 
-// pollBackoff spaces the attempts of a layout change, and the polls for its epoch.
+// pollBackoff sets the delay between the attempts of a layout change, and between the polls for its epoch.
 var pollBackoff = backoff.Policy{First: 5 * time.Millisecond, Max: 500 * time.Millisecond}
 
 // AnyNode runs the call function for one node after another, reachable nodes first, until a node
@@ -50,10 +50,9 @@ func (p *Peer) AnyNode(call func(foci.NodeID) error) error {
 	return first
 }
 
-// SetBucket changes the settings of a bucket in the layout.
-// It retries while the keepers are busy with other changes. It returns when this process has
-// the new layout and no majority of any object's owners accepts a write under an older layout.
-// The Watch may be nil.
+// SetBucket changes the settings of a bucket in the layout. It retries while the keepers are busy with other changes.
+// It returns once this process has the new layout, and so many owners have it that a write under an older layout cannot
+// reach a majority for any object. The Watch may be nil.
 func (p *Peer) SetBucket(ctx context.Context, c *layout.BucketChange, why string, w *Watch) error {
 	return p.setBuckets(ctx, &status.ChangeRequest{SetBucket: c, Why: why}, []*layout.BucketChange{c}, w)
 }
@@ -185,8 +184,8 @@ func (p *Peer) epochOf(ctx context.Context, node foci.NodeID) (foci.Epoch, error
 	return reported.Epoch, err
 }
 
-// AwaitOwners waits until no majority of the owners of any object of a bucket has a layout older than
-// the given epoch. This process must already have that epoch.
+// AwaitOwners waits until enough owners of a bucket have the given epoch. For each object, the owners with an older
+// layout then cannot form a majority. This process must already have that epoch.
 func (p *Peer) AwaitOwners(ctx context.Context, bucket string, epoch foci.Epoch) error {
 	return p.awaitOwners(ctx, p.Layout(), bucket, epoch, false)
 }
@@ -221,7 +220,7 @@ func (p *Peer) awaitOwners(ctx context.Context, l *layout.Snapshot, bucket strin
 	var polls sync.WaitGroup
 	defer polls.Wait()
 	defer cancel()
-	// Each quorum before and after a step in a change of groups contains a quorum of the sources.
+	// During a change of groups, every quorum contains a quorum of the source groups, both before and after each step.
 	sources := l.SourcesOf(bucket)
 	groups := sources
 	if r := l.RegroupOf(bucket); r != nil && all { // A group that has left can still be read, or can return.

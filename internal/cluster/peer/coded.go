@@ -14,8 +14,8 @@ import (
 )
 
 // Down returns the bucket's groups in which the owner of id is known to be unreachable, both directly and through
-// relays. A node that this process has not tried to reach yet is not down. An owner that is merging the ID is down,
-// because it refuses requests until its merge has finished.
+// relays. A node that this process has not tried to reach yet is not down. An owner that is merging the ID's token
+// range also counts as down, because it refuses requests until its merge has finished.
 func (p *Peer) Down(bucket string, id foci.ID) (down []foci.Group) {
 	l := p.Layout()
 	if l == nil {
@@ -49,8 +49,9 @@ func (p *Peer) Delegates(bucket string, id foci.ID) coded.Delegates {
 	return nodes
 }
 
-// ReadCoded runs a [coded.Read] in the bucket op.Bucket. It then calls take to extract the content from the finished read,
-// and returns take's error. If take fails with [erasure.ErrUndecodable], ReadCoded reads the shards of all groups and calls take again.
+// ReadCoded runs a [coded.Read] in the bucket op.Bucket. It then calls the take function to extract the content from
+// the finished read, and returns that function's error. If take fails with [erasure.ErrUndecodable], ReadCoded reads
+// the shards of all groups and calls take again.
 func (p *Peer) ReadCoded(ctx context.Context, w coded.Want, op Op, take func(*coded.Read) error) error {
 	cfg, err := p.codedConfig(&op, &w)
 	if err != nil {

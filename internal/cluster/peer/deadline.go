@@ -26,8 +26,9 @@ func (p *Peer) Deadline(ctx context.Context, timeout time.Duration) time.Duratio
 	return p.Now() + max(timeout, 0)
 }
 
-// pairOutage limits the wait in a cluster of two nodes. Every reboot stops such a cluster, so all requests would pile
-// up for their whole timeout. The limit is still long enough for a process to restart.
+// pairOutage limits the wait for a node that is down in a cluster of two nodes. Every reboot of a node stops such a
+// cluster, so without the limit all requests would pile up for their whole timeout. The limit is still long enough for
+// a process to restart.
 const pairOutage = 5 * time.Second
 
 // MaxOutage returns how long a node may have been down before a session with the given options stops waiting for that

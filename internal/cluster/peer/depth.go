@@ -16,8 +16,8 @@ const (
 	// chunksPerDisk gives a disk two full batches of shards: one that is being written, and the next.
 	chunksPerDisk = 7
 	maxLoans      = 28
-	// remoteLoans limits how much borrowed data may cross the network, measured in chunks. The limit equals one send
-	// window, because any further chunks would only wait to be sent.
+	// remoteLoans limits how many of these extra chunks, which are called loans, may cross the network. The limit
+	// equals one send window, because any further chunks would only wait to be sent.
 	remoteLoans = txn.DefaultWindow / foci.MaxPayload
 	// chunkMemory is the memory of one chunk and its shards.
 	chunkMemory = 3 * foci.MaxPayload
@@ -29,7 +29,8 @@ func loanLimit() int64 { return min(memory.Size(0, 2*maxLoans), maxLoans) }
 // LoanBytes returns the memory that the borrowed chunks of uploads can hold.
 func LoanBytes() int64 { return loanLimit() * chunkMemory }
 
-// Loans counts the chunks that transfers hold beyond their own windows. It is safe for concurrent use.
+// Loans counts the extra chunks that transfers have borrowed, which are the chunks in flight beyond each transfer's own
+// window. It is safe for concurrent use.
 type Loans struct {
 	peer *Peer
 	lent atomic.Int64

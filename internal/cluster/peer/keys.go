@@ -18,8 +18,8 @@ import (
 // RequireKey makes sure that the cluster can encrypt records under the named master key. A writer must call it before it
 // sends a record that is marked for encryption.
 //
-// RequireKey sends no request if the layout already has the name's data key. Otherwise it asks a node to
-// create the data key, which needs the right to write to the bucket, and needs all nodes to be up. It fails
+// RequireKey sends no request if the layout already has the name's data key. Otherwise it asks a node to create the
+// data key. For that request, the caller needs the right to write to the bucket, and all nodes must be up. It fails
 // with Invalid if a node lacks the master key.
 func (p *Peer) RequireKey(ctx context.Context, bucket, name string) error {
 	if name == "" || p.Layout().CurrentKey(name) != nil {
@@ -96,7 +96,7 @@ func (p *Peer) KeyReports(ctx context.Context, nodes []layout.Node) []KeyReport 
 	return reports
 }
 
-// AgreedKey returns the newest generation of a master key. It fails unless every node has responded, and has the same
+// AgreedKey returns the newest generation of a master key. It fails unless all nodes have responded and report the same
 // newest generation. The error names the nodes that are missing or differ. A vacated node need not respond.
 func AgreedKey(reports []KeyReport, name string) (keyring.Master, error) {
 	var silent, lacking, holders []string

@@ -12,7 +12,7 @@ import (
 // lose data. Set them with [With].
 type Options struct {
 	// Ordinary prevents writes from using the space that a full disk reserves for revocations. Set it for writes that
-	// only add access, and for the requests of S3 users, so that neither can use up the reserve.
+	// only grant access, and for the requests of S3 users, so that neither can use up the reserve.
 	Ordinary bool
 
 	// Witnesses lets a read without a quorum return one replica's record, if the witness confirms that record. Such a
@@ -42,9 +42,10 @@ type Options struct {
 	Order version.Order
 
 	// FileSystem lets a session change the objects of a file system's bucket, and sets the priority of its writes when
-	// space is short. It has no effect in other buckets. The value is wire.AccessData, to which the quota and the disks'
-	// reserve apply, or one of two values that are exempt from the quota. wire.AccessAccepted may use a quarter of each
-	// disk's reserve. wire.AccessMetadata may use half of the reserve, or three quarters for objects of up to 16 KiB.
+	// space is short. It has no effect in other buckets. The field has one of three values. The quota and the disks'
+	// reserve apply to wire.AccessData. The other two values are exempt from the quota. wire.AccessAccepted may use a
+	// quarter of each disk's reserve. wire.AccessMetadata may use half of the reserve, or three quarters for objects of
+	// up to 16 KiB.
 	FileSystem wire.Access
 
 	// CustomerSealed lets a session read the stored bytes of objects that are encrypted with a customer's key. Those
@@ -59,8 +60,8 @@ type Scope[T any] struct {
 	view    func(T, Options) T
 }
 
-// NewScope returns a Scope with the given options. The function view must return a T that has other options, and shares
-// everything else with its argument.
+// NewScope returns a Scope with the given options. The view function must return a T that has different options but
+// shares everything else with its argument.
 func NewScope[T any](o Options, view func(T, Options) T) Scope[T] { return Scope[T]{o, view} }
 
 func (s *Scope[T]) scope() *Scope[T] { return s }
@@ -74,9 +75,9 @@ type Scoped[T any] interface {
 // OptionsOf returns the options of a client or a session.
 func OptionsOf[T Scoped[T]](v T) Options { return v.scope().options }
 
-// With returns a view of a client or a session that also has the options o. Zero fields of o keep their present
-// values. The sessions of a client, and the client of a session, inherit the options, except that a session keeps
-// FileSystem and CustomerSealed to itself. The view of nil is nil.
+// With returns a view of a client or a session that also has the options o. Zero fields of o keep their present values.
+// The sessions of a client inherit the client's options. The client of a session inherits the session's options, except
+// for FileSystem and CustomerSealed. The view of nil is nil.
 func With[T Scoped[T]](v T, o Options) T {
 	var none T
 	if v == none || o == (Options{}) {

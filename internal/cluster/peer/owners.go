@@ -8,12 +8,12 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 )
 
-// AskOwners calls ask concurrently for each owner of a token range, and returns the responses as soon as they give every
-// range a quorum. It cancels the other calls without waiting for them.
+// AskOwners calls the ask function concurrently for each owner of a token range. It returns the responses as soon as
+// they form a quorum in every range. It cancels the other calls without waiting for them.
 //
 // Each owner gets a call with [ring.Complete], whose request must wait until the owner has merged all of its ranges. If
-// partial is true, a merging owner gets a second call with [ring.Partial]. The first call is still needed, because the quorum
-// may depend on the merging ranges.
+// the partial argument is true, a merging owner gets a second call with [ring.Partial]. The first call is still needed,
+// because the quorum may depend on the merging ranges.
 //
 // AskOwners fails with the first StaleLayout error, and otherwise with Denied or NoQuorum after all calls have ended.
 func AskOwners[T any](ctx context.Context, q *ring.Quorum, partial bool, ask func(context.Context, ring.Member, ring.Coverage) (T, error)) ([]T, error) {

@@ -23,7 +23,7 @@ const (
 // ReadConfig may start a probe, which reads the same object from a disk that readers avoid. No operation waits for a probe.
 func (p *Peer) ReadConfig(op *Op, level foci.Level, purpose path.Purpose, bytes int) (quorum.Config, error) {
 	cfg, advice, err := p.config(op.Bucket, op.ID, level, path.Work{Purpose: purpose, Bytes: bytes, Deadline: op.Deadline})
-	// An idle node polls its reserved buckets, and a probe would wake a sleeping disk.
+	// Even an idle node polls the reserved buckets, so a probe for such a read would wake a sleeping disk.
 	if advice.Probe != 0 && (!rights.IsReserved(op.Bucket) || !p.MaySleep()) {
 		p.probeDisk(op, &cfg.Plan, &advice, bytes)
 	}

@@ -10,8 +10,8 @@ func (p *Peer) IsAlone() bool {
 }
 
 // MaySleep reports whether this process lets its idle disks spin down. The disks stay awake if the cluster has another
-// node. That node relies on disk probes to avoid sending requests to a hung disk, and on lock renewals to notice that a
-// job has failed.
+// node. The other node relies on disk probes to avoid sending requests to a hung disk, and on lock renewals to notice
+// that a job has failed.
 func (p *Peer) MaySleep() bool { return p.IsAlone() && p.Layout().IsAutomatic() }
 
 // HasRivals reports whether another node may compete for a lock. A node that was removed from the layout counts as a rival

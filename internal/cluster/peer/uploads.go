@@ -103,7 +103,7 @@ func (us Uploads) EndHold(ctx context.Context, n foci.Name, multipart string, m 
 func (us Uploads) reclaim(ctx context.Context, bucket string, object foci.ID, m *record.Manifest, heldUntil int64) (outcome claims.Outcome, freed bool, err error) {
 	u := claims.Upload{Bucket: bucket, ID: m.Upload}
 	origin, err := us.Origin(ctx, u)
-	if err != nil && foci.KindOf(err) != foci.NotFound { // without the first chunk, the origin keeps its claim
+	if err != nil && foci.KindOf(err) != foci.NotFound { // without the first chunk, the object that created the upload keeps its claim
 		return claims.Kept, false, err
 	}
 	outcome, err = us.Release(ctx, u, claims.Release{Object: object, Origin: foci.ObjectID(origin) == object, HeldUntil: heldUntil})
@@ -114,7 +114,7 @@ func (us Uploads) reclaim(ctx context.Context, bucket string, object foci.ID, m 
 	return outcome, freed, err
 }
 
-// free frees the chunks of a dead upload. It frees the first chunk last, so that this chunk shows
+// free frees the chunks of a dead upload. It frees the first chunk last, so that the state of the first chunk shows
 // whether the work is complete.
 func (us Uploads) free(ctx context.Context, origin foci.Name, m *record.Manifest) (freed bool, err error) {
 	cfg, op, err := us.firstChunk(claims.Upload{Bucket: origin.Bucket, ID: m.Upload})

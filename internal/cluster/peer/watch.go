@@ -25,15 +25,15 @@ type Watch struct {
 	AfterRead func()
 
 	mu       sync.Mutex
-	versions map[foci.Name]foci.Version // versions has the zero version for a missing record.
+	versions map[foci.Name]foci.Version // The versions map has the zero version for a missing record.
 	bucket   *status.BucketCondition
 	isSealed bool
 
 	hasWritten, hasConflict bool
 }
 
-// ErrChanged is the error of a write that a [Watch] has stopped. Its kind is not PreconditionFailed, because many callers
-// repeat their write after that kind.
+// ErrChanged is the error of a write that a [Watch] has stopped. Its kind is not PreconditionFailed, because many
+// callers retry their write after a PreconditionFailed error.
 var ErrChanged error = &foci.Error{Kind: foci.Conflict, Msg: "another client has changed the resource during the request"}
 
 // Saw records the result of a read. Only the first read of a record counts.

@@ -31,7 +31,8 @@ func KeepsWitnesses(l *layout.Snapshot) bool {
 func (p *Peer) TrustWitnesses(l *layout.Snapshot) { p.witnessed.Store(l) }
 
 // TrustsWitnesses reports whether this process knows that every record has its witness. The process may have skipped
-// layouts since [Peer.TrustWitnesses], so the groups and enough backends must have stayed the same.
+// layouts since [Peer.TrustWitnesses], so the result is true only if the groups and enough of the backends have stayed
+// the same.
 func (p *Peer) TrustsWitnesses() bool {
 	then, now := p.witnessed.Load(), p.Layout()
 	if then == nil || then.Regrouped != now.Regrouped || !KeepsWitnesses(now) {
@@ -46,8 +47,9 @@ func (p *Peer) TrustsWitnesses() bool {
 	return kept == minWitnessBackends
 }
 
-// hasStayed reports whether backend b was in every layout from then to now. Its ID alone does not prove that, because
-// healing takes a backend back under its former ID. Such a return leaves a vacancy or a new disk generation.
+// hasStayed reports whether backend b was in every layout between the two given layouts. Its ID alone does not prove
+// that, because healing takes a backend back under its former ID. Such a return leaves a vacancy or a new disk
+// generation.
 func hasStayed(then, now *layout.Layout, b *layout.Backend) bool {
 	if !slices.ContainsFunc(now.Backends, func(o layout.Backend) bool { return o.ID == b.ID && o.Birth == b.Birth }) {
 		return false
@@ -56,7 +58,8 @@ func hasStayed(then, now *layout.Layout, b *layout.Backend) bool {
 	return is == nil || is.State == layout.Draining || was != nil && was.State == is.State && was.Failures == is.Failures
 }
 
-// StoreWitness stores a transaction of a witness on a quorum. The access says whether a full disk may use its reserve.
+// StoreWitness stores a transaction of a witness on a quorum. The access argument says whether a full disk may use its
+// reserve.
 func (p *Peer) StoreWitness(ctx context.Context, r record.Record, access wire.Access) error {
 	write := func(newWrite func(quorum.Config, record.Record) *quorum.Write) error {
 		cfg, err := p.Config(r.Name.Bucket, r.ID, foci.Quorum, p.Now()+witnessTimeout)
@@ -70,10 +73,10 @@ func (p *Peer) StoreWitness(ctx context.Context, r record.Record, access wire.Ac
 		return err
 	}
 	err := write(quorum.NewBackdated)
-	if errors.Is(err, foci.ClockAhead) && r.Op == record.OpPut { // With one owner down, ClockAhead is only a cause of the error.
+	if errors.Is(err, foci.ClockAhead) && r.Op == record.OpPut { // If one owner is down, ClockAhead appears only among the error's causes.
 		// The version is in the future, and the record's replicas may be the only nodes with evidence that it is valid.
 		// The record must stay writable, so the witness gets a new version instead. That version matches no replica's
-		// record, so the witness confirms none of them.
+		// record, so the witness confirms no replica.
 		return write(quorum.NewWrite)
 	}
 	return err

@@ -15,8 +15,9 @@
 //
 //  1. A node seals only to the public half in its [Secrets]. Only a holder of the cluster key can change the Secrets;
 //     see [Change].
-//  2. Anybody can encrypt to a public half, so a bundle is authentic only if it contains the secret of the key that opens it.
-//  3. No response contains a secret, or a cluster key or master key outside a sealed bundle.
+//  2. Anybody can encrypt to a public half, so a bundle is authentic only if it contains the secret that derives from
+//     the recovery key that decrypts the bundle.
+//  3. Outside a sealed bundle, no response contains a secret, a cluster key or a master key.
 //
 // The package starts no goroutines and has no locks. Only [Load] does I/O.
 package recoverykey

@@ -23,8 +23,8 @@ const (
 	maxFileSize = 64 << 10
 )
 
-// Key is the content of a recovery key file. Its first identity is the recovery key. Further identities are replaced keys,
-// which only open backups.
+// Key is the content of a recovery key file. Its first identity is the recovery key. Any further identities are earlier
+// recovery keys, which are used only to decrypt backups.
 type Key struct{ identities []*age.X25519Identity }
 
 // Generate returns a new random key.

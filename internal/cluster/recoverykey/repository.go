@@ -47,8 +47,9 @@ func (h *Header) keyFrom(secrets [][]byte) []byte {
 	return nil
 }
 
-// NewHeader returns the header of a new repository. The result depends only on the secret and the location, so two processes
-// that create the repository at once agree, even though a store has no conditional writes.
+// NewHeader returns the header of a new repository. The result depends only on the secret and the location. Two
+// processes that create the repository at once therefore write the same header, which matters because a store has no
+// conditional writes.
 func (s *Secrets) NewHeader(location string) *Header {
 	id := derive(s.All[0], "foci repository id "+location)
 	return &Header{id, checkOf(repositoryKey(s.All[0], id))}

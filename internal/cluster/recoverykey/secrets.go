@@ -63,7 +63,7 @@ func encrypt(key auth.Key, label string, v any) []byte {
 	return aeadOf(key, label).Seal(nil, nil, text, nil)
 }
 
-// decrypt decodes the first copy that one of the keys opens, and reports whether there is such a copy.
+// decrypt decodes the first copy that one of the keys can decrypt, and reports whether there is such a copy.
 func decrypt(keys []auth.Key, label string, copies [][]byte, v any) bool {
 	for _, key := range keys {
 		for _, sealed := range copies {
@@ -106,7 +106,7 @@ func Require(r *layout.Recovery) error {
 	return nil
 }
 
-// Open returns the secrets in a layout. It fails with NotReady if none of the cluster keys opens them.
+// Open returns the secrets in a layout. It fails with NotReady if none of the cluster keys decrypts them.
 func Open(r *layout.Recovery, keys []auth.Key) (*Secrets, error) {
 	if r == nil {
 		return nil, Require(r)
@@ -136,9 +136,9 @@ func Confirm(r *layout.Recovery, keys []auth.Key, ending string) (*layout.Recove
 	return &layout.Recovery{Recipient: r.Recipient, Confirmed: true, Copies: r.Copies}, nil
 }
 
-// Extend returns the entry with a copy for each of the cluster keys. It returns r if there is nothing to add, or if neither
-// those keys nor the former keys open r. Extend keeps the other copies, because another node may be at another step of a
-// rotation.
+// Extend returns the entry with a copy for each of the cluster keys. It returns r if there is nothing to add, or if
+// neither those keys nor the former keys can decrypt r. Extend keeps the other copies, because another node may be at
+// another step of a rotation.
 func Extend(r *layout.Recovery, keys, former []auth.Key) *layout.Recovery {
 	s, err := Open(r, slices.Concat(keys, former))
 	if err != nil {
@@ -167,7 +167,7 @@ type Change struct {
 	Inherit bool `json:"inherit"`
 }
 
-// NewChange returns the change from a layout's entry, which may be nil, to the key k. The bundle may be nil. Otherwise the
+// NewChange returns the change from a layout's entry, which may be nil, to the key k. If the bundle is not nil, the
 // cluster also gets the bundle's secrets.
 func NewChange(from *layout.Recovery, k *Key, b *Bundle) *Change {
 	c := &Change{Secrets: k.forNodes()}

@@ -114,8 +114,7 @@ func (r *Renewal) renewIfDue(ctx context.Context, links func() []*mesh.Link) err
 	return r.renew(ctx, links())
 }
 
-// Run renews the certificate whenever it is due, until ctx ends. It asks nodes over the
-// links that are up.
+// Run renews the certificate whenever it is due, until ctx ends. It requests the renewal from nodes whose links are up.
 func (r *Renewal) Run(ctx context.Context, links func() []*mesh.Link) {
 	if r.certs == nil {
 		return

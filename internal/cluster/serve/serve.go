@@ -48,8 +48,8 @@ func Unwrap(m wire.Method, f func(*mesh.Incoming) bool) Handler {
 	return Handler{method: m, unwrap: f}
 }
 
-// When guards handlers so that they run only if the ready function returns true. If that function
-// returns false, it must have failed the request.
+// When wraps the given handlers, so that they run only if the ready function returns true. If that function returns
+// false, it must have failed the request.
 func When(ready func(*mesh.Incoming) bool, all ...Handler) []Handler {
 	for i := range all {
 		serve := all[i].serve

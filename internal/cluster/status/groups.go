@@ -28,8 +28,8 @@ type GroupsRequest struct {
 	ErasureMinSize int64 `json:"erasure_min_size,omitempty"`
 	// Replicas replaces Target in an automatic cluster, and may be [layout.DefaultReplicas].
 	Replicas int `json:"replicas,omitempty"`
-	// BestTolerance accompanies Replicas for the default groups, and raises the layout's baselines. A node that does
-	// not know the field has no baselines to raise.
+	// BestTolerance may be set together with Replicas in a request for the default groups. It raises the layout's
+	// baselines. A node that does not know the field has no baselines to raise.
 	BestTolerance bool `json:"best_tolerance,omitempty"`
 	// AcceptLower confirms a change that lowers the redundancy.
 	AcceptLower bool `json:"accept_lower,omitempty"`
@@ -102,7 +102,7 @@ type BackendInventory struct {
 	// Content counts the users' data on the backend, with the same keys as Stored.
 	Content map[uint32]Content `json:"content"`
 
-	// Space is equal for the file systems that share their free space.
+	// Space has the same value for all file systems that share their free space.
 	Space uint64 `json:"space,omitempty"`
 	// IndexDevice is like Disk.ID for an index outside the backend's directory, or 0.
 	IndexDevice uint64 `json:"index_device,omitempty"`
@@ -114,7 +114,8 @@ type BackendInventory struct {
 	LimitedDisk foci.BackendID `json:"-"`
 }
 
-// Pool is equal for the backends that share their free space. A disk with a limit has its own part of a file system.
+// Pool has the same value for all backends that share their free space. A disk with a limit has its own part of a file
+// system.
 func (b BackendInventory) Pool() uint64 {
 	return cmp.Or(b.Space, b.Disk.ID) ^ binary.BigEndian.Uint64(b.LimitedDisk[:8]) ^ binary.BigEndian.Uint64(b.LimitedDisk[8:])
 }

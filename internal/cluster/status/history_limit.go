@@ -20,7 +20,7 @@ type HistoryLimitRequest struct {
 
 // HistoryLimitPlan is the effect of a [HistoryLimitRequest].
 type HistoryLimitPlan struct {
-	From      compaction.HistoryLimit `json:"from"` // From has the highest limits that any of the bucket's backends applies.
+	From      compaction.HistoryLimit `json:"from"` // The From field has the highest limits that any of the bucket's backends applies.
 	To        compaction.HistoryLimit `json:"to"`
 	Inherited bool                    `json:"inherited,omitempty"` // Inherited reports that From comes from the nodes' settings.
 	Uneven    bool                    `json:"uneven,omitempty"`    // Uneven reports that those settings differ.
@@ -32,7 +32,8 @@ func (p *HistoryLimitPlan) Deletes() bool { return p.Uneven || !p.To.Keeps(p.Fro
 // NodeHistoryLimits describes the history that a node keeps for the buckets that have no history limit of their own.
 type NodeHistoryLimits struct {
 	Epoch foci.Epoch `json:"epoch"`
-	Now   int64      `json:"now"` // Now is the node's time after it adopted Epoch.
-	// Backends has each open backend's setting, followed by history limits that cover what earlier settings dropped.
+	Now   int64      `json:"now"` // Now is a time that the node has read from its clock after it adopted Epoch.
+	// Backends has each open backend's setting. Further entries follow, which account for the history that was dropped
+	// under earlier settings.
 	Backends map[foci.BackendID][]compaction.HistoryLimit `json:"backends"`
 }

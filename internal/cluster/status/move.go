@@ -48,7 +48,7 @@ type ChangeRequest struct {
 	// Batch holds settings that are committed together. It may be combined only with Why.
 	Batch []layout.Setting `json:"batch,omitempty"`
 
-	// Conditional is a Change that applies to only one epoch.
+	// Conditional is a Change that applies only if the layout has a given epoch.
 	Conditional *ConditionalChange `json:"conditional,omitempty"`
 
 	// Groups may be combined only with Why.
@@ -113,8 +113,8 @@ func (q *ChangeRequest) Settings() ([]layout.Setting, error) {
 	return settings, nil
 }
 
-// GatewaysRequest replaces the settings of the S3 gateways. It fails with PreconditionFailed unless the cluster has the
-// settings Was or Next.
+// GatewaysRequest replaces the settings of the S3 gateways. It fails with PreconditionFailed unless the cluster's
+// settings equal the Was field or the Next field.
 type GatewaysRequest struct {
 	Was  layout.Gateways `json:"was,omitzero"`
 	Next layout.Gateways `json:"next"`

@@ -26,7 +26,8 @@ func (c *Repairer) Damaged() {
 	}
 }
 
-// Irreparable counts a backend's records that are still needed, and of which the last repair found no intact copy.
+// Irreparable counts the records of a backend for which the last repair found no intact copy. It counts only records
+// that are still needed.
 func (c *Repairer) Irreparable(b foci.BackendID) uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -38,12 +39,13 @@ type damageOutcome int
 
 const (
 	stillListed damageOutcome = iota
-	unlisted                  // unlisted means that the record has left the backend's list.
+	unlisted                  // unlisted means that the record has left the backend's list of damaged records.
 	irreparable               // irreparable means that the record is needed, and that no group has an intact copy.
 )
 
-// replaceDamaged replaces the known damaged records of the node's backends with copies from other groups. If rereads is true, it first
-// checks that each record is still unreadable. Only a requested round does so, because a failing disk is slow to read a bad sector.
+// replaceDamaged replaces the known damaged records of the node's backends with copies from other groups. If the
+// rereads argument is true, it first checks that each record is still unreadable. Only a round that an operator has
+// requested makes that check, because a failing disk is slow to read a bad sector.
 //
 // A backend lists only a limited number of damaged records. If that list had overflowed and has
 // room again, replaceDamaged requests a scrub to find the rest.
@@ -129,7 +131,8 @@ func (c *Repairer) resolveDamage(ctx context.Context, b *store.Backend, lb *layo
 	return stillListed
 }
 
-// triage is like [store.Integrity.Triage]. A record that turns out to be intact counts as absent.
+// triage is like [store.Integrity.Triage]. A record that turns out to be intact is treated like a record that is not on
+// the list.
 func (c *Repairer) triage(b *store.Backend, bad *damage.Record, rereads bool) (store.Need, error) {
 	var need store.Need
 	var triageErr error

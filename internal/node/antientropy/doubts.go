@@ -25,14 +25,14 @@ import (
 
 const (
 	confirmTimeout = 5 * time.Second         // confirmTimeout is the timeout of one confirmation.
-	confirmBudget  = 30 * time.Second        // confirmBudget limits how long a round starts confirmations for one backend.
+	confirmBudget  = 30 * time.Second        // confirmBudget is the time after which a round starts no more confirmations for one backend.
 	maxDoubted     = 2 * wire.MaxUnconfirmed // maxDoubted limits the objects that are tracked for one backend.
 	maxLogged      = 16                      // maxLogged limits the failures that a round logs for one backend.
 )
 
 // doubts tracks the objects that are in doubt on one backend.
 type doubts struct {
-	// examined holds the flags whose objects have been looked up. Only the goroutine of Run uses it.
+	// The examined field holds the in-doubt flags whose objects have been looked up. Only the goroutine of Run uses it.
 	examined map[wire.UnconfirmedRange]bool
 
 	mu      sync.Mutex // guards objects
@@ -234,8 +234,8 @@ func (k *confirmer) onDisk(f func() error) error {
 	return result
 }
 
-// log logs the names of some objects that have not been logged yet. The status shows only how many there are, because
-// every client may read the status.
+// log logs the names of some objects that have not been logged yet. The status shows only the number of such objects,
+// because every client may read the status.
 func (k *confirmer) log(failures []*failure) {
 	logged := 0
 	for _, f := range failures {

@@ -158,14 +158,14 @@ func ask[A any, PA interface {
 	return a, nil
 }
 
-// renumberBatch limits the objects of one request, each of which may cost a few seeks.
+// renumberBatch limits the number of objects in one request, because each object may cost a few seeks.
 const renumberBatch = 128
 
 // renumber corrects the set numbers of differing objects on both backends, and returns the objects that had a wrong number.
 //
-// When an empty bucket gets other groups, its freed chunks and reference records keep their old set number, because
-// renumbering them in a sweep would read the header of every chunk in the cluster. A move or an index rebuild then
-// gives one replica the new number, and no repair could remove that difference.
+// When an empty bucket gets other groups, its freed chunks and reference records keep their old set number. Renumbering
+// them in a sweep would read the header of every chunk in the cluster. A move or an index rebuild then gives one
+// replica the new number, and an ordinary repair cannot remove that difference.
 func (c *Repairer) renumber(ctx context.Context, t *task, ids []foci.ID) map[foci.ID]bool {
 	if c.cfg.Host.Layout().Regroup != nil {
 		return nil

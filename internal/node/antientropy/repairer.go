@@ -68,7 +68,7 @@ type Config struct {
 type Repairer struct {
 	cfg     Config
 	asked   chan struct{}
-	damaged chan struct{} // damaged signals that a backend has found damage.
+	damaged chan struct{} // The damaged channel signals that a backend has found damage.
 	pending atomic.Int64  // calls of Ask that no round has served yet
 
 	mu      sync.Mutex // guards the fields below
@@ -134,9 +134,8 @@ func (c *Repairer) OldestSync() (oldest report.OldestSync) {
 	return oldest
 }
 
-// Run compares replicas until ctx ends. It compares all pairs periodically. It compares a pair
-// sooner if the pair has not been compared since the node started or since its shared token ranges
-// changed.
+// Run compares replicas until ctx ends. It compares all pairs periodically. It compares a pair sooner in two cases: the
+// pair has not been compared since the node started, or its shared token ranges have changed since the last comparison.
 func (c *Repairer) Run(ctx context.Context) {
 	every := c.cfg.Every
 	if every < 0 {

@@ -93,8 +93,8 @@ func (c *Repairer) resetSyncTime(p pair) {
 }
 
 // watchPairs gives c.synced an entry for each pair that the periodic rounds should keep in sync. A move, a change of
-// groups or the opening of a backend can prevent comparisons for hours without a fault, so such a pair's time without
-// synchronization is counted only from the end of that work. The caller holds c.mu.
+// groups or the opening of a backend can prevent comparisons for hours, even though nothing is wrong. For such a pair,
+// the time without synchronization is therefore counted only from the end of that work. The caller holds c.mu.
 func (c *Repairer) watchPairs() {
 	l, before, now := c.layout, c.synced, time.Now()
 	c.synced = map[pair]time.Time{}

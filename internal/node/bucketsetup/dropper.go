@@ -19,13 +19,14 @@ import (
 
 const (
 	maxExamined = 256 // maxExamined limits the removed buckets that one round examines.
-	// maxDropped limits the buckets that one round drops. Drops and creations share a limit, and the other half is left
-	// for creations.
+	// maxDropped limits the buckets that one round drops. Drops and creations share one limit, and maxDropped leaves
+	// half of that limit for creations.
 	maxDropped = layout.MaxCreating / 2
 )
 
-// DropRemoved deletes the layout's entries of removed buckets that hold nothing, until ctx ends. The first keeper runs one round
-// in each interval. The other keepers only end a pause, in case the first keeper has failed.
+// DropRemoved deletes the layout's entries of removed buckets that hold nothing, until ctx ends. The first keeper runs
+// one round in each interval. The other keepers start no drops. They only end the pause of a running drop, in case the
+// first keeper has failed.
 func (s *Settler) DropRemoved(ctx context.Context, interval time.Duration) {
 	var queue []string // queue holds the buckets that the running pass has yet to examine.
 	for last := time.Now(); wait.For(ctx, min(interval, takeoverDelay)); {
@@ -131,8 +132,8 @@ func (s *Settler) isEmpty(ctx context.Context, l *layout.Snapshot, name string) 
 	return !exists && err == nil, err
 }
 
-// findAny reports whether a backend of the given groups responds to a request with a key or with usage counters. A
-// result of false without an error means that every backend has responded.
+// findAny reports whether a backend of the given groups responds to a request with a key or with usage counters. It
+// returns false without an error only if every backend has responded.
 func (s *Settler) findAny(ctx context.Context, l *layout.Snapshot, groups []foci.Group, request func(wire.Target) codec.Message) (bool, error) {
 	eg, ctx := errgroup.WithContext(ctx)
 	eg.SetLimit(maxConcurrent)

@@ -13,8 +13,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// maxFormer limits how many objects ForgetFormer removes. Few are expected, because each such object
-// was being written at the moment when the node lost contact with the others.
+// maxFormer limits how many objects ForgetFormer removes. Few are expected, because each such object was being written
+// at the moment when the node lost contact with the other nodes.
 const maxFormer = 1 << 16
 
 // ForgetFormer removes a backend's leftover objects from buckets that were created while the backend
@@ -23,9 +23,9 @@ const maxFormer = 1 << 16
 // other replicas forever, and would reappear despite later deletes if the bucket returned to its
 // former groups.
 //
-// Call ForgetFormer after the backend has adopted the new layout, and before any request uses that
-// layout. previous and next are the node's old and new layouts, and previousEpoch is the backend's
-// epoch before it adopted next.
+// Call ForgetFormer after the backend has adopted the new layout, and before any request uses that layout. The previous
+// and next arguments are the node's old and new layouts, and previousEpoch is the backend's epoch before it adopted
+// next.
 //
 // Nothing is removed if there is no previous layout or the backend is being filled, because the
 // backend may then hold newer objects. Nothing is removed after a keeper recovery either, because the

@@ -16,14 +16,15 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// renewalRetries spaces the attempts to renew the default redundancy. An attempt fails while a backend does not respond.
+// renewalRetries sets the delay between the attempts to renew the default redundancy. An attempt fails while a backend
+// does not respond.
 var renewalRetries = backoff.Policy{First: retryInterval, Max: 30 * time.Second}
 
 // fullLayoutPause is the pause after an attempt for which the layout had no room.
 const fullLayoutPause = time.Hour
 
-// watchDefault renews an outdated default redundancy, until ctx ends; see [layout.BucketEditor.BeginRenewal]. Only the first
-// keeper begins a renewal. [Settler.DropRemoved] lets the other keepers end it.
+// watchDefault renews an outdated default redundancy, until ctx ends; see [layout.BucketEditor.BeginRenewal]. Only the
+// first keeper begins a renewal. [Settler.DropRemoved] lets the other keepers end the renewal.
 func (s *Settler) watchDefault(ctx context.Context) {
 	for pause := time.Duration(0); ctx.Err() == nil; {
 		l := s.cfg.Host.Layout()

@@ -23,8 +23,8 @@ func isLeadGroup(l *layout.Snapshot, g foci.Group, bucket string) bool {
 	return slices.Min(l.GroupsOf(bucket)) == g
 }
 
-// agreed returns the items that are confirmed by every backend that owns the item's object. It asks
-// the owners one at a time, the lowest-numbered group last.
+// agreed returns the items that all owners confirm. An item's owners are the backends that own its object. It asks the
+// owners one at a time, the lowest-numbered group last.
 func agreed[T item](ctx context.Context, c *Collector, l *layout.Snapshot, all []T, request func(wire.Target, []T) codec.Message) []T {
 	for _, t := range owners(l, all) {
 		var items []T

@@ -25,7 +25,7 @@ var (
 	errManyManifests = &foci.Error{Kind: foci.Busy, Msg: "too many large objects are being completed on this node", RetryAfter: 50 * time.Millisecond}
 
 	// These refusals do not have the kind Busy, which would make the sender retry until its deadline. Retrying may be
-	// useless: the sender may itself be the admission that is in flight, or may have an outdated epoch.
+	// useless: the manifest record that is in flight may be the sender's own, or may have an outdated epoch.
 	errInFlight = foci.Errorf(foci.Conflict, "an object that references the upload is being stored")
 	errMoving   = foci.Errorf(foci.Conflict, "the layout is changing, or the object is moving to another backend")
 )
@@ -80,8 +80,8 @@ func (c *Collector) IsAdmitting(object foci.ID, v foci.Version) bool {
 // Admit checks that the chunks of a manifest record have not been freed, and protects them while the record is kept.
 // Call it for each record for which [claims.NeedsAdmission] is true. It waits for other nodes.
 //
-// Unless Admit fails, the caller must call end when the write has succeeded or failed. Admit fails
-// with Gone if the chunks may have been freed, with TooLarge if they cannot be shared, and with Busy.
+// Unless Admit fails, the caller must call the returned end function when the write has succeeded or failed. Admit
+// fails with Gone if the chunks may have been freed, with TooLarge if they cannot be shared, and with Busy.
 func (c *Collector) Admit(ctx context.Context, b *store.Backend, s *wire.Store) (end func(), err error) {
 	manifests, err := record.DecodeManifestList(s.Record.Payload)
 	if err != nil {
@@ -99,8 +99,8 @@ func (c *Collector) Admit(ctx context.Context, b *store.Backend, s *wire.Store) 
 	return end, nil
 }
 
-// claimAll admits every upload of a manifest record. Each group starts at a different upload, so that the replicas of
-// a copy seldom compete for the same reference record.
+// claimAll runs the admission (see Admit) for every upload of a manifest record. Each group starts at a different
+// upload, so that the replicas of a copy seldom compete for the same reference record.
 func (c *Collector) claimAll(ctx context.Context, b *store.Backend, s *wire.Store, manifests record.ManifestList) error {
 	eg, running := errgroup.WithContext(ctx)
 	eg.SetLimit(admitWindow)
@@ -116,7 +116,8 @@ func (c *Collector) claimAll(ctx context.Context, b *store.Backend, s *wire.Stor
 	if kind := foci.KindOf(err); err == nil || kind == foci.Gone || kind == foci.TooLarge {
 		return err
 	}
-	// The outcome of a claim may be unknown, but the manifest record is not stored. Busy tells the client so.
+	// The outcome of a claim may be unknown, but the manifest record is certainly not stored. Busy tells the client
+	// that the write was not applied.
 	return &foci.Error{Kind: foci.Busy, Msg: "cannot check that the object's chunks still exist: " + err.Error(), RetryAfter: 100 * time.Millisecond}
 }
 

@@ -36,12 +36,12 @@ const (
 type Host interface {
 	// Layout returns the node's current layout, or nil if it has none yet.
 	Layout() *layout.Snapshot
-	// Own calls f for each backend on which it is safe to collect. There is none while the node's
-	// layout may have diverged from the cluster's.
+	// Own calls f for each backend on which it is safe to collect. There is no such backend while the node's layout may
+	// have diverged from the cluster's.
 	Own(f func(*layout.Backend, *store.Backend))
-	// AgeOf returns the minimum age at which the chunks of an upload may have been freed, given the
-	// upload's start time. That is Config.Age, unless an earlier run of the node had a shorter
-	// setting. A negative result means never.
+	// AgeOf returns the minimum age at which the chunks of an upload may have been freed, given the upload's start
+	// time. That age is Config.Age, unless an earlier run of the node had a shorter setting. A negative result means
+	// never.
 	AgeOf(began int64) time.Duration
 	// Reachable reports whether there is an open channel to the owner of id in group g.
 	Reachable(g foci.Group, id foci.ID) bool
@@ -263,7 +263,7 @@ func (c *Collector) free(ctx context.Context, chunk *record.Record) error {
 	return err
 }
 
-// ask returns the uploads that no owner of their objects references.
+// ask queries the owners of each upload's object, and returns the uploads that no owner references.
 func (c *Collector) ask(ctx context.Context, all []*upload) []*upload {
 	return agreed(ctx, c, c.cfg.Host.Layout(), all, func(t wire.Target, items []*upload) codec.Message {
 		q := &wire.Uploads{Target: t}

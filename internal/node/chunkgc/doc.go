@@ -9,8 +9,8 @@
 //   - When a backend stops keeping a manifest record, the collector removes the object's claims and frees the
 //     chunks that no other object uses. Compaction keeps the manifest record until then, so a crash loses no work.
 //   - A slow sweep starts from the chunks, and finds the uploads that never got a manifest record. It examines an
-//     upload only when the upload is too old to be in progress. For a chunk in use, it reads only index rows, which
-//     the chunk's backend and the manifest record's backends keep in the same order.
+//     upload only when the upload is too old to be in progress. For a chunk in use, it reads only index rows. The
+//     chunk's backend and the manifest record's backends keep those rows in the same order.
 //   - [Collector.Request] releases expired manifest records and sweeps immediately. It can abort younger uploads.
 //
 // Releases up to 0.3.0 had no reference records, and freed an unreferenced upload by its age, after they had raised the

@@ -15,9 +15,9 @@ import (
 // maxHolders limits the number of uploads in [holders], so that they take at most about 50 MiB.
 const maxHolders = 1 << 18
 
-// holders remembers the uploads that are referenced only by copied objects, and one such copy for each upload. A
-// round checks in the owners' indexes whether that copy still references the upload. Otherwise every round would read
-// the upload's reference record from the log.
+// holders remembers the uploads that only copies of the original object still reference. For each upload, it also
+// remembers one of those copies. A round checks in the owners' indexes whether that copy still references the upload.
+// Otherwise every round would read the upload's reference record from the log.
 type holders struct {
 	mu      sync.Mutex
 	uploads map[claims.Upload]*upload // In these entries, the upload's object is the copy, and the list of chunks is empty.

@@ -92,7 +92,7 @@ func (p *cleanup) paced(ctx context.Context, step func()) {
 	}
 }
 
-// destroy takes the three steps for emptied chunks or erasures. The function prepare is step 2.
+// destroy takes the three steps for emptied chunks or erasures. The prepare function performs step 2.
 func (p *cleanup) destroy(ctx context.Context, l *layout.Snapshot, all []*tombstone, of wire.Leftover, prepare func(*tombstone) error) {
 	for some := range slices.Chunk(all, store.LeftoverStep) {
 		ready := p.each(p.confirmed(ctx, l, some, wire.Removed{Of: of}), prepare)
@@ -102,7 +102,7 @@ func (p *cleanup) destroy(ctx context.Context, l *layout.Snapshot, all []*tombst
 	}
 }
 
-// each calls do for the items concurrently, and returns the items for which it succeeds.
+// each calls the do function for all items concurrently, and returns the items for which the call succeeds.
 func (p *cleanup) each(all []*tombstone, do func(*tombstone) error) (done []*tombstone) {
 	var eg errgroup.Group
 	eg.SetLimit(removeWindow)
@@ -143,7 +143,7 @@ func (p *cleanup) destroyChunks(ctx context.Context, chunks []record.Record) {
 	if reply, err := p.Removed(l, p.backend, &strays); err != nil || slices.Contains(reply.Yes, false) {
 		p.isIncomplete = true
 	}
-	p.destroy(ctx, l, all, wire.Tombstones, func(t *tombstone) error { // Remove the reference record first: only the chunks lead to it.
+	p.destroy(ctx, l, all, wire.Tombstones, func(t *tombstone) error { // Remove the reference record first: without the chunks, nothing could find that record again.
 		return p.cfg.Host.Uploads(foci.Recovery).Remove(ctx, claims.Upload{Bucket: t.name.Bucket, ID: t.upload}, t.Version, p.cfg.Age)
 	})
 }
@@ -169,8 +169,8 @@ func (p *cleanup) destroyErasures(ctx context.Context, objects []store.Erasures)
 	}
 }
 
-// removeLocks removes the lock records whose versions no group has. Most versions still exist, and ruling those out
-// costs only one request for each batch.
+// removeLocks removes a lock record if no group has the version that it locks. Most versions still exist, and ruling
+// those out costs only one request for each batch.
 func (p *cleanup) removeLocks(ctx context.Context, records []store.LockRecord) {
 	l := p.cfg.Host.Layout()
 	var all []*tombstone
@@ -180,9 +180,9 @@ func (p *cleanup) removeLocks(ctx context.Context, records []store.LockRecord) {
 			all = append(all, &tombstone{Tombstone: wire.Tombstone{Object: object, Version: version}, name: r.Name, base: r.Base})
 		}
 	}
-	// A failed request has the same result as a version that exists, so a failure causes another scan. A refusal
-	// because of a move needs no such handling: the move ends with a new epoch, which changes the backend's log and so
-	// triggers a scan.
+	// A failed request looks the same as a response that the version exists. A failure must therefore cause another
+	// scan. A refusal because of a move needs no such handling: the move ends with a new epoch, which changes the
+	// backend's log and so triggers a scan.
 	failures := p.failures.Load()
 	all = p.confirmed(ctx, l, all, wire.Removed{Of: wire.LockedVersions})
 	all = p.confirmed(ctx, l, all, wire.Removed{Of: wire.LockedVersions, Destroy: true})

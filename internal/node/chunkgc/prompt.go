@@ -26,7 +26,7 @@ const (
 	leadStart    = 10 * time.Second // time that other groups wait for a bucket's lead group, to avoid duplicate work
 	maxWatched   = 1 << 16          // limit on the watched objects of one backend
 	objectWindow = 8                // number of objects or uploads that are processed at a time
-	scanPause    = 20               // an object is examined again after at least this multiple of the time that its scan took
+	scanPause    = 20               // the pause before an object is examined again is at least this factor times the duration of its scan
 )
 
 var (
@@ -38,14 +38,14 @@ var (
 type watchlist struct {
 	mu       sync.Mutex
 	objects  map[foci.ID]watched
-	complete bool  // complete is false if the list may lack objects, so that the index must be scanned.
+	complete bool  // The complete field is false if the list may lack objects, so that the index must be scanned.
 	nextScan int64 // nextScan is the earliest time of that scan, in Unix nanoseconds.
 }
 
 // watched is an object on a watchlist. The times are in Unix nanoseconds.
 type watched struct {
 	due      int64 // when to examine the object
-	earliest int64 // earliest is the lowest value to which a write can reduce the field due.
+	earliest int64 // The earliest field is a lower bound on the due field. A write can bring the due time forward, but not below this bound.
 	deferred bool  // the lead group has had its head start
 }
 
@@ -259,7 +259,7 @@ func (c *Collector) reclaim(ctx context.Context, n foci.Name, m *record.Manifest
 	switch {
 	case freed:
 		c.freed.Add(uint64(m.Chunks()))
-	case errors.Is(err, foci.NotFound): // no group has the first chunk, so only the sweep can find the others
+	case errors.Is(err, foci.NotFound): // no group has the first chunk, so only the sweep can find the other chunks
 		return nil
 	case err == nil && outcome == claims.Kept:
 		return errStillKept
@@ -267,8 +267,8 @@ func (c *Collector) reclaim(ctx context.Context, n foci.Name, m *record.Manifest
 	return err
 }
 
-// drain removes an upload's claims until it finds a claim that is in use, and reports whether the upload is dead.
-// holder is the object that uses that claim, or zero. drain writes nothing if the first claim is in use.
+// drain removes an upload's claims until it finds a claim that is in use, and reports whether the upload is dead. The
+// holder result is the object that uses that claim, or zero. drain writes nothing if the first claim is in use.
 func (c *Collector) drain(ctx context.Context, u claims.Upload, origin foci.ID, heldUntil int64) (dead bool, holder foci.ID, err error) {
 	uploads := c.cfg.Host.Uploads(foci.Recovery)
 	rec, err := uploads.Read(ctx, u)

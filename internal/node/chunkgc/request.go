@@ -33,8 +33,8 @@ type requests struct {
 	latest Report
 	wake   chan struct{}
 
-	// disputed reports that the current pass met an expired manifest record whose content is still kept elsewhere.
-	// That is not a failure, but a short wait may resolve it.
+	// The disputed field reports that the current pass met an expired manifest record whose content is still kept
+	// elsewhere. That is not a failure, but a short wait may resolve it.
 	disputed atomic.Bool
 }
 
@@ -134,7 +134,8 @@ func (c *Collector) historyEnd(q *status.CollectRequest) (until int64) {
 	return min(until, q.Asked+int64(maxAwaited))
 }
 
-// sweepNow frees the unreferenced uploads that are too old to be completed, or that q aborts.
+// sweepNow frees the unreferenced uploads that are too old to be completed, and the unreferenced uploads that request q
+// asks to abort.
 func (c *Collector) sweepNow(ctx context.Context, q *status.CollectRequest) {
 	age := c.cfg.Age + c.cfg.Age/margin
 	if q.Abort {
@@ -163,8 +164,8 @@ func (c *Collector) sweepNow(ctx context.Context, q *status.CollectRequest) {
 	})
 }
 
-// sweep frees the given chunks of each upload that no object references. The caller has checked that
-// the uploads are not in progress, or are to be aborted. verdicts caches which uploads are dead.
+// sweep frees the given chunks of each upload that no object references. The caller has checked that the uploads are
+// not in progress, or are to be aborted. The verdicts argument caches which uploads are dead.
 func (c *Collector) sweep(ctx context.Context, b *store.Backend, all []*upload, heldUntil int64, verdicts *sync.Map, requested bool) {
 	var eg errgroup.Group
 	eg.SetLimit(objectWindow)

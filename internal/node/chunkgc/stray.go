@@ -12,13 +12,14 @@ import (
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// freeStrays frees a backend's chunks whose bucket does not use the backend's group. The upload of
-// such chunks began before the bucket got its groups, so no object can reference them, and no other
-// collector would free them.
+// freeStrays frees the stray chunks of a backend. A chunk is stray if its bucket does not use the backend's group. The
+// upload of such chunks began before the bucket got its groups, so no object can reference them, and no other collector
+// would free them.
 //
-// A change of groups also leaves chunks in such a group, but those chunks are in use. An empty record would replace
-// them everywhere if the group joined the bucket. freeStrays therefore runs only after the backend's sweep has dropped
-// them. The swept argument must be the epoch of the backend's last sweep before the chunks were listed.
+// A change of groups also leaves chunks in such a group, but those chunks are in use. Freeing a chunk writes an empty
+// record. If the group later joined the bucket, that empty record would replace the chunk in all groups. freeStrays
+// therefore runs only after the backend's sweep has dropped them. The swept argument is the epoch of the backend's last
+// sweep, and must be read before the chunks are listed.
 func (c *Collector) freeStrays(ctx context.Context, lb *layout.Backend, b *store.Backend, swept foci.Epoch, manifests []record.Record) {
 	l := c.cfg.Host.Layout()
 	if l == nil || swept < l.Regrouped {

@@ -24,9 +24,9 @@ type tombstone struct {
 func (t *tombstone) object() foci.ID { return t.Object }
 func (t *tombstone) bucket() string  { return t.name.Bucket }
 
-// destroy destroys the tombstones that every group has, if no group has any other record of the
-// object. A bucket's lowest-numbered group does this for all groups. It destroys its own copy last,
-// so that a failure in another group is retried in the next round.
+// destroy destroys a tombstone if every group has it, and no group has any other record of the object. A bucket's
+// lowest-numbered group does this for all groups. That group destroys its own copy last, so that a failure in another
+// group is retried in the next round.
 func (c *Collector) destroy(ctx context.Context, own foci.Group, manifests []record.Record) {
 	l := c.cfg.Host.Layout()
 	if l == nil {
@@ -62,8 +62,8 @@ func (c *Collector) confirmed(ctx context.Context, l *layout.Snapshot, all []*to
 // pulls from the old owners one at a time, so the tombstone must stay until the move ends. The same
 // applies to a bucket whose groups are changing.
 //
-// The other kinds of items follow the same rules; see [wire.Leftover]. They raise the watermark to a version that the request
-// names, so this node's clock must agree that the version is old.
+// The other kinds of items follow the same rules; see [wire.Leftover]. Destroying such an item raises the watermark to
+// a version that the request names, so that version must also be old according to this node's clock.
 //
 // Removed fails with the errors of [store.Garbage.Destroy].
 func (c *Collector) Removed(l *layout.Snapshot, b *store.Backend, m *wire.Removed) (*wire.Verdicts, error) {

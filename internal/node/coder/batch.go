@@ -183,7 +183,7 @@ func (t *task) form() record.Shard {
 	return t.action.Form(t.census.Scheme, t.replica.Group)
 }
 
-// storeAll stores the results of a batch in one turn, and ends their tasks.
+// storeAll stores the results of a batch in one turn of the disk's scheduler, and ends their tasks.
 func (v *converter) storeAll(ctx context.Context, batch []*task) {
 	var ready []*task
 	priority := pace.Normal

@@ -40,8 +40,8 @@ type Coder struct {
 
 	shrunk, expanded, rebuilt, decoded, codedWrites, fallbackWrites atomic.Uint64
 
-	spreading atomic.Int64  // spreading counts the running calls of Spread.
-	recoding  chan struct{} // recoding has an element for each batch that a recoder is converting.
+	spreading atomic.Int64  // The spreading field counts the running calls of Spread.
+	recoding  chan struct{} // The recoding field has an element for each batch that a recoder is converting.
 
 	mu      sync.Mutex
 	workers map[foci.BackendID]*worker // guarded by mu
@@ -61,8 +61,9 @@ type Backlog struct {
 	Scanning       bool  // Scanning reports that the other fields are incomplete.
 	Records, Bytes int64 // Records counts the full copies to shrink or the shards to convert, and Bytes is their size after compression.
 	Lost           int64 // Lost counts the records that are needed and cannot be decoded at the moment.
-	// Missing counts the missing stubs that the coder has to replace, including those of lost records. The backend may
-	// have further stubs that no reader needs, such as those of freed chunks, until compaction drops them.
+	// Missing counts the missing stubs (the placeholders for missing shards) that the coder has to replace, including
+	// those of lost records. The backend may have further stubs that no reader needs, such as those of freed chunks,
+	// until compaction drops them.
 	Missing int64
 	// isPartial reports that Missing omits some stubs: those of a running move, or those with an unreadable header.
 	isPartial bool
@@ -175,7 +176,8 @@ func (c *Coder) Run(ctx context.Context) {
 	}
 }
 
-// newConverter returns a converter for a backend. All converters of one backend share their stalls. The caller must hold c.mu.
+// newConverter returns a converter for a backend. All converters of one backend share the same stalls, which pause
+// conversions while the disk refuses writes. The caller must hold c.mu.
 func (c *Coder) newConverter(b *store.Backend) converter {
 	if c.stalls[b.ID()] == nil {
 		c.stalls[b.ID()] = new(stalls)

@@ -17,8 +17,9 @@ import (
 // Complete rebuilds the shards that a backend lacks after it has pulled its records. If a move is given, Complete covers the
 // move's token ranges, and also checks the shards that the move has copied. Otherwise it covers the buckets whose groups are changing.
 //
-// Records with fewer shards are rebuilt first. Each sweep handles the records with the lowest number of spare shards
-// that the previous sweep has seen, so memory does not grow with the number of records.
+// Records with fewer shards are rebuilt first. Each sweep notes the lowest number of spare shards among the records
+// that it defers, and the next sweep handles the records with that number. Memory therefore does not grow with the
+// number of records.
 //
 // Complete fails with Corrupt if a needed record cannot be decoded, and with Busy if it must be called again for another reason.
 func (c *Coder) Complete(ctx context.Context, l *layout.Snapshot, b *store.Backend, m *layout.Move) error {

@@ -36,21 +36,21 @@ const (
 type outcome uint8
 
 const (
-	waiting  outcome = iota // waiting means that the record needs another attempt.
-	done                    // done means that the record has the right form, or is gone.
-	ignored                 // ignored means that the record cannot be decoded and is not needed.
-	lost                    // lost means that the record is needed and cannot be decoded at the moment.
-	optional                // optional is like waiting, but the full copy may never be able to shrink, so no conversion waits for it.
-	deferred                // deferred means that records with fewer shards come first.
+	waiting  outcome = iota // The outcome waiting means that the record needs another attempt.
+	done                    // The outcome done means that the record has the right form, or is gone.
+	ignored                 // The outcome ignored means that the record cannot be decoded and is not needed.
+	lost                    // The outcome lost means that the record is needed and cannot be decoded at the moment.
+	optional                // The outcome optional is like waiting, but the full copy may never be able to shrink, so no conversion waits for it.
+	deferred                // The outcome deferred means that records with fewer shards come first.
 )
 
 // task is one attempt to convert a record.
 type task struct {
 	store.HeldRecord
 	merging   bool          // merging is the value of [erasure.Replica.Merging].
-	former    wire.Target   // former is the previous owner of a merging record, or zero.
+	former    wire.Target   // The former field is the previous owner of a merging record, or zero.
 	mayRecode bool          // mayRecode reports that the task belongs to a recoder, which limits the space of the full copies.
-	ended     func(outcome) // ended is called once, on any goroutine.
+	ended     func(outcome) // The ended callback is called once, on any goroutine.
 
 	isOptional bool // isOptional makes the task report the outcome optional instead of waiting.
 	isBlocked  bool // isBlocked reports that a full or unavailable disk has blocked the attempt.
@@ -105,7 +105,7 @@ func (v *converter) convert(ctx context.Context, tasks []*task, maxSpare int) {
 	v.recodeAll(ctx, recodes)
 }
 
-// nextCensus returns as many leading tasks as may have their censuses taken together.
+// nextCensus returns the first tasks of the list, up to the limits for censuses that are taken together.
 func nextCensus(tasks []*task) []*task {
 	var bytes uint64
 	for i, t := range tasks {
@@ -126,7 +126,8 @@ func each(tasks []*task, limit int, f func(*task)) {
 	_ = eg.Wait() // f returns no errors
 }
 
-// decide takes the census of a task's record and chooses the action. If there is nothing to do at the moment, acts is false.
+// decide takes the census of a task's record and chooses the action. If there is nothing to do at the moment, the
+// result named acts is false.
 func (v *converter) decide(ctx context.Context, t *task) (o outcome, acts bool) {
 	l := v.c.host.Layout()
 	lb := l.Backend(v.b.ID())
@@ -180,8 +181,9 @@ func (v *converter) decide(ctx context.Context, t *task) (o outcome, acts bool) 
 	return waiting, t.action != erasure.Wait
 }
 
-// classify reports whether a replaced record is garbage that needs no conversion, or whether the backend cannot tell yet. A full copy
-// shrinks only when all groups have the record, and repair copies no replaced record unless it is a noncurrent version.
+// classify reports whether a replaced record is garbage that needs no conversion, or whether the backend cannot tell
+// yet. A full copy shrinks only when all groups have the record, and repair copies a replaced record only if the record
+// is a noncurrent version.
 func (v *converter) classify(t *task, held *wire.Inspected) (isGarbage, isUndecided bool) {
 	switch {
 	case !held.Replaced:

@@ -42,17 +42,17 @@ type queued struct {
 // Every record of a sweep gets one attempt. If the queue is over its capacity, a record whose attempt fails is dropped, and is left
 // to the next sweep. Stuck records therefore cannot keep other records out.
 type queue struct {
-	capacity int // capacity limits the records that are new or have failed. The limit is doubled for missing stubs.
+	capacity int // The capacity field limits the records that are new or have failed. The limit is doubled for missing stubs.
 
 	mu       sync.Mutex
 	records  map[key]*queued
 	arrivals uint64
-	untried  int // untried counts the swept records that have had no attempt.
+	untried  int // The untried field counts the swept records that have had no attempt.
 
 	stamp      string             // stamp identifies the layout for which the sweep has counted its records; see [stampOf].
 	isSweeping bool               // isSweeping reports that the sweep has further records.
 	unswept    map[string]Backlog // unswept counts, by bucket, the records that the sweep has yet to list.
-	dropped    map[string]Backlog // dropped counts the records that did not fit. It has an entry for each bucket that needs another sweep.
+	dropped    map[string]Backlog // The dropped field counts the records that did not fit. It has an entry for each bucket that needs another sweep.
 }
 
 // beginSweep empties the queue.
@@ -142,8 +142,9 @@ func (b Backlog) with(r *queued) Backlog {
 	return b
 }
 
-// take returns the records that are due, or all records if hurry is true. The records without an attempt come first, and
-// each part is in log order. take also returns the earliest due time of the remaining records.
+// take returns the records that are due, or all records if hurry is true. The records that have had no attempt come
+// before the records that have had one. Each of the two parts is in log order. take also returns the earliest due time
+// of the remaining records.
 func (q *queue) take(now time.Time, hurry bool) (due []*queued, next time.Time) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -49,9 +49,9 @@ type recoder struct {
 	stop    func() // stop ends the recoder, and waits for its goroutine.
 
 	mu        sync.Mutex
-	left      map[string]Backlog // left counts the records that the running pass has not converted. It is guarded by mu.
+	left      map[string]Backlog // The left field counts the records that the running pass has not converted. It is guarded by mu.
 	isCounted bool               // isCounted reports that left is complete. It is guarded by mu.
-	unclean   map[string]bool    // unclean marks the entries that need another pass. It is guarded by mu.
+	unclean   map[string]bool    // The unclean field marks the entries that need another pass. It is guarded by mu.
 	hasFailed bool               // hasFailed reports that the running pass has left a record unconverted. It is guarded by mu.
 }
 
@@ -104,7 +104,8 @@ func (w *worker) makeRoom(isRecoding bool) {
 	}
 }
 
-// run repeats passes until one of them finds no record of a bucket's old code, and then records that in the layout.
+// run repeats passes until a pass finds no record in a bucket's old code. It then records in the layout that the
+// backend has converted the bucket.
 func (r *recoder) run(ctx context.Context, l *layout.Snapshot) {
 	for delay := time.Duration(0); wait.For(ctx, delay); {
 		took, err := r.pass(ctx, l)
@@ -186,8 +187,8 @@ func (r *recoder) addBacklog(all map[string]Backlog) {
 	}
 }
 
-// convertBatch converts the leading records, and returns the others. It waits for as long as a record is blocked by a
-// full or unavailable disk, because each further batch could leave full copies behind.
+// convertBatch converts the leading records, and returns the remaining records. It waits for as long as a record is
+// blocked by a full or unavailable disk, because each further batch could leave full copies behind.
 func (r *recoder) convertBatch(ctx context.Context, page []store.HeldRecord) (rest []store.HeldRecord) {
 	// The node's batches take at most half of the headroom, even if one disk gets a copy of every record.
 	limit := min(memory.Size(4<<20, 32<<20), int64(erasure.Headroom(r.b.DiskSpace().Total)/2/maxRecodeBatches))
@@ -226,7 +227,8 @@ func (r *recoder) attempt(ctx context.Context, batch []store.HeldRecord) (blocke
 	return blocked
 }
 
-// note records the outcome of a task. Recode and TakeOldShard may leave the old code behind, so another pass must follow them.
+// note records the outcome of a task. The actions Recode and TakeOldShard can leave shards of the old code behind, so
+// another pass must follow them.
 func (r *recoder) note(t *task, o outcome) {
 	isLeft := o != done && o != ignored
 	if !isLeft {

@@ -94,8 +94,9 @@ func (c *Coder) decode(ctx context.Context, class foci.Class, bucket string, w c
 	return census.DecodeError(*e, err)
 }
 
-// ForPull changes a stored record into the form that a pull requests; see [wire.Pull.For]. The source's group is from, and the
-// receiver's group is to. ForPull returns false if the record cannot be decoded and is not needed.
+// ForPull changes a stored record into the form that a pull requests; see [wire.Pull.For]. The "from" argument is the
+// source's group, and the "to" argument is the receiver's group. ForPull returns false if the record cannot be decoded
+// and is not needed.
 func (c *Coder) ForPull(ctx context.Context, from, to foci.Group, r *record.Record) (bool, error) {
 	bucket := r.Name.Bucket
 	if to == 0 {

@@ -47,7 +47,8 @@ func (s *sweeper) begin(stamp string, want func(*store.HeldRecord) bool) {
 	s.sweep = s.forms.Sweep(store.SweepOptions{Want: want, Count: s.queue.count, MaxHeld: s.queue.capacity / 2})
 }
 
-// advance continues the sweep until the queue has a batch of records that have had no attempt, but at most for one round.
+// advance continues the sweep until the queue has a batch of records that have had no attempt, but for no longer than
+// one round.
 func (s *sweeper) advance(ctx context.Context) error {
 	for began := time.Now(); s.sweep != nil && time.Since(began) < roundTime; {
 		if untried, _ := s.queue.state(); untried >= min(maxCensusRecords, s.queue.capacity/2) {

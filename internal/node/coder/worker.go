@@ -29,7 +29,7 @@ type worker struct {
 	queue   queue
 	sweeper sweeper
 	woken   chan struct{}
-	hurry   atomic.Bool // hurry ends the delays of all waiting records.
+	hurry   atomic.Bool // The hurry field ends the delays of all waiting records.
 
 	recoder atomic.Pointer[recoder] // recoder is nil unless the backend is converting buckets to another code.
 	// spaceChecked is when [worker.makeRoom] last checked the disk. It is zero unless a bucket is changing its code.
@@ -52,10 +52,10 @@ func (w *worker) signal() {
 	}
 }
 
-// stampOf returns a fingerprint of the parts of a layout that decide which of a backend's records in the given buckets
-// need conversion. The backend's token ranges are one part, because a backend regains ranges without a move when
-// healing undoes a switch. Its disk generation is another part, because a whole refill can pass between two rounds of
-// the worker.
+// stampOf returns a fingerprint of some parts of a layout. For the given buckets, those parts decide which of a
+// backend's records need conversion. The backend's token ranges are one part, because a backend regains ranges without
+// a move when healing undoes a switch. Its disk generation is another part, because a whole refill can pass between two
+// rounds of the worker.
 func stampOf(l *layout.Snapshot, id foci.BackendID, buckets []string) string {
 	var s strings.Builder
 	fmt.Fprint(&s, l.MoveTo(id) != nil)
@@ -195,7 +195,7 @@ func (w *worker) sweep(ctx context.Context, l *layout.Snapshot, stamp string) er
 // of chunks, so that a sweep need not read their headers.
 func mayHaveWork(l *layout.Snapshot, g foci.Group) func(*record.Entry) bool {
 	var expands bool
-	var lowest, highest uint32 // lowest and highest bound the thresholds of the buckets that are coding, or are zero.
+	var lowest, highest uint32 // The variables lowest and highest bound the size thresholds of the buckets in the Coding state, or are zero.
 	fitting := map[record.Shard]bool{}
 	for name := range l.Buckets {
 		s := l.SchemeOf(name)
