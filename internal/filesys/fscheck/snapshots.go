@@ -36,7 +36,7 @@ type snapshotSet = []fsformat.Generation
 type snapshotChecker struct {
 	*checker
 	blocks map[fsformat.BlockID][]snapshotSet // blocks holds the blocks that only snapshots use.
-	lacks  map[fsformat.Generation]string     // lacks is a map with the key of one missing object for each incomplete snapshot.
+	lacks  map[fsformat.Generation]string     // lacks maps each incomplete snapshot to the key of one missing object.
 }
 
 // checkSnapshots verifies the named snapshots. It skips them if the tree is damaged, because it assumes that the

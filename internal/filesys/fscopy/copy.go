@@ -35,7 +35,8 @@ type Options struct {
 	// Everything implies the Snapshots option, and also copies the trash and the held lists. In format 1, the trash is
 	// always copied.
 	Everything bool
-	// Limited protects a node from the bucket's writers. It bounds the memory of the copy, and sets [volume.Options.Limited].
+	// Limited protects a node from oversized or malicious objects in the bucket. It bounds the memory of the copy, and
+	// sets [volume.Options.Limited].
 	Limited bool
 	// Progress, if not nil, is called for each object that is read.
 	Progress func()
@@ -51,14 +52,14 @@ type Copy struct {
 	Paused time.Duration
 	// Sessions holds the sessions that had an intact object during the freeze.
 	Sessions map[fsformat.SessionID]fsformat.Session
-	// Damaged holds the error of each object that could not be read, and of each malformed session.
+	// Damaged holds the error of each object that could not be read, and the error of each malformed session object.
 	Damaged map[string]error
 	// Generation identifies the temporary snapshot that the copy shows, and Catalog is the first catalog with that
 	// snapshot. Both are zero in format 1. With Options.Snapshot, they describe the named snapshot instead.
 	Generation fsformat.Generation
 	Catalog    fsformat.Catalog
 
-	// latest is the catalog that was read last, to find the snapshots that have been removed.
+	// latest is the most recently read catalog. It shows which snapshots have been removed.
 	latest  fsformat.Catalog
 	memory  int64 // memory estimates the bytes that the copy keeps outside the spool.
 	session *client.Session
@@ -211,7 +212,7 @@ var ErrDisowned error = &foci.Error{Kind: foci.NotFound, Msg: "the page is a lef
 // and with [ErrDisowned].
 func (s *Copy) Page(id fsformat.PageID) (*fsformat.Page, error) { return s.PageIn(id, id.Key()) }
 
-// PageIn is like [Copy.Page] for a result of [Copy.KeyAt].
+// PageIn is like [Copy.Page], but reads the page from a key that [Copy.KeyAt] has returned.
 func (s *Copy) PageIn(id fsformat.PageID, key string) (*fsformat.Page, error) {
 	data, err := s.Read(key)
 	if err != nil {
@@ -227,7 +228,7 @@ func (s *Copy) PageIn(id fsformat.PageID, key string) (*fsformat.Page, error) {
 	return &p, nil
 }
 
-// IsDamage reports whether an error of Read or Page describes the file system, and not a failure of
+// IsDamage reports whether an error of Read or Page indicates damage in the file system, as opposed to a failure of
 // this process.
 func IsDamage(err error) bool {
 	return err != nil && (foci.KindOf(err) == foci.Corrupt || foci.KindOf(err) == foci.NotFound)

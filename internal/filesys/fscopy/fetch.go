@@ -59,7 +59,7 @@ func (l readLimits) get(ctx context.Context, s *client.Session, n foci.Name) (Ob
 	return o, err
 }
 
-// Fetch reads the objects whose keys have a prefix, and calls each for one object at a time, in no
+// Fetch reads the objects whose keys have a prefix, and calls the each function for one object at a time, in no
 // particular order. It skips objects that are removed while it runs.
 func Fetch(ctx context.Context, s *client.Session, bucket, prefix string, each func(Object) error) error {
 	return usualReads.fetchKeys(ctx, s, bucket, listKeys(ctx, s, bucket, prefix), each)

@@ -21,16 +21,16 @@ const (
 
 // freezer is a session that freezes a file system.
 type freezer struct {
-	// Super is the superblock. After a freeze, its format includes an upgrade that is recent or unfinished.
+	// Super is the superblock. After a freeze, its format number reflects any recent or unfinished upgrade.
 	Super fsformat.Superblock
 
 	bucket   string
 	volume   *volume.Volume
 	options  Options
 	patience time.Duration       // patience limits each step other than the freeze.
-	paused   time.Duration       // paused is how long the mounts were paused. The volume writes it until the freeze is thawed or ended.
+	paused   time.Duration       // paused is how long the mounts were paused. The volume updates this field until the freeze is thawed or ended.
 	frozen   bool                // frozen reports that the freeze may be in effect.
-	snapshot fsformat.Generation // snapshot is the temporary snapshot that has yet to be removed, or 0.
+	snapshot fsformat.Generation // snapshot is the temporary snapshot that still needs to be removed, or 0.
 }
 
 // WhileFrozen makes one call while all mounts are paused. An error message names the call as "cannot " + step.

@@ -12,15 +12,15 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// History lists the objects of a tree and of the named snapshots before that tree. Use it in these steps:
+// History lists the objects of a tree and of the named snapshots that are older than that tree. Use it in these steps:
 //
 //  1. Call [Take] with Options.Snapshots, [Copy.Tree] and [Copy.History].
 //  2. Read the blocks.
 //  3. Call [Copy.Release].
 //  4. Call [History.Export].
 //
-// Nothing keeps a user or a schedule from removing a named snapshot meanwhile, after which its pages and blocks vanish. A
-// removed snapshot never returns, so if a snapshot exists after a read, its objects existed during that read. Steps 1 and 3
+// A user or a schedule can remove a named snapshot during these steps, which deletes its pages and blocks. A removed
+// snapshot never returns, so if a snapshot exists after a read, its objects existed during that read. Steps 1 and 3
 // therefore end by reading the catalog, and drop the snapshots that are gone.
 type History struct {
 	// Blocks holds the sorted blocks of the tree and of the snapshots.
@@ -33,7 +33,7 @@ type History struct {
 	snapshots []fsformat.Snapshot
 	pages     map[fsformat.PageID]*big.Int // pages has a bit for each snapshot that needs the page.
 	damaged   big.Int                      // damaged has a bit for each snapshot that lacks a page.
-	// held holds the blocks that only snapshots need. The files never use a block again after they have dropped it, so
+	// held holds the blocks that only snapshots need. Once a block is no longer used, no file ever uses it again, so
 	// the snapshots that need a block form one interval.
 	held map[fsformat.BlockID]interval
 }
@@ -98,7 +98,7 @@ func (h *History) Needs(id fsformat.BlockID) bool {
 // maxNesting is more than the longest chain of pages that list each other. Only a malformed page can form a cycle.
 const maxNesting = fsformat.MaxDepth + 2
 
-// endless is the upper bound in the span of a page's current version.
+// endless marks an open-ended span. It is the upper bound in the span of a page's current version.
 const endless = math.MaxUint32
 
 // spanAt finds the page version that a snapshot reads, and returns that version's span.
@@ -182,7 +182,7 @@ func (h *History) hold(blocks []fsformat.BlockID, users *big.Int) {
 	}
 }
 
-// setOf returns the set of a key, which it adds if necessary.
+// setOf returns the set that is stored under a key, and creates the set if necessary.
 func setOf[K comparable](sets map[K]*big.Int, key K) *big.Int {
 	if sets[key] == nil {
 		sets[key] = new(big.Int)

@@ -18,8 +18,8 @@ import (
 //  3. A page that is not in the tree becomes a vacant page, which has no rows and only lists its saved copies.
 //  4. The vacant pages, and the blocks that are not in the tree, go into the held lists of the newest snapshots that need them.
 //
-// A version keeps the span of its stored object where possible. Its key and its content then stay the same while other
-// snapshots come and go, so that an incremental backup stores the version only once.
+// A version keeps the span of its stored object where possible. Its key and its content then stay the same when other
+// snapshots are created or removed, so that an incremental backup stores the version only once.
 
 // heldItems is the number of blocks or pages in one held list.
 const heldItems = 4096
@@ -133,7 +133,7 @@ func (h *History) exportPages(each func(Object) error) error {
 	return nil
 }
 
-// exportVersions exports the last version as the page itself, and the others as its saved copies.
+// exportVersions exports the last version as the page itself, and the earlier versions as the page's saved copies.
 func (h *History) exportVersions(versions []version, each func(Object) error) error {
 	var saved []fsformat.Span
 	for _, v := range versions {
@@ -221,7 +221,8 @@ type versionReader struct {
 	id fsformat.PageID
 
 	decoded version // decoded is the last stored version, without the rows of unlinked files.
-	// hasMoved reports that decoded has a [fsformat.MovedRow]. Such a row is garbage in the snapshots that lack its file.
+	// hasMoved reports that the decoded field has a [fsformat.MovedRow]. Such a row is garbage in any snapshot that
+	// does not contain the row's file.
 	hasMoved bool
 }
 

@@ -15,7 +15,7 @@ type readLimits struct {
 }
 
 var (
-	// usualReads allows objects that are far larger than those of a file system.
+	// usualReads is the default limit. It allows objects that are far larger than any object that a file system stores.
 	usualReads   = readLimits{objects: 64, size: 256 << 20}
 	limitedReads = readLimits{objects: 16, size: volume.MaxLimitedObject}
 )

@@ -58,7 +58,7 @@ func (s *Copy) CurrentCatalog(ctx context.Context) (catalog fsformat.Catalog, er
 }
 
 // copySnapshot copies the pages of the temporary snapshot while the mounts change the file system. If a page has
-// changed since the snapshot, its saved copy takes its place. Garbage may be missing from the result.
+// changed since the snapshot, copySnapshot reads the page's saved copy instead. Garbage may be missing from the result.
 func (s *Copy) copySnapshot(ctx context.Context, o Options) error {
 	prefixes, snapshots := []string{fsformat.CounterKey}, []fsformat.Snapshot{{Generation: s.Generation}}
 	if o.Everything {
@@ -102,7 +102,7 @@ func (s *Copy) addPage(o Object) error {
 	return s.add(o)
 }
 
-// savedKeys yields the keys of the saved pages that some snapshots read.
+// savedKeys yields the keys of the saved pages that a set of snapshots needs.
 func (s *Copy) savedKeys(snapshots []fsformat.Snapshot) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		for id, p := range s.headers {

@@ -13,15 +13,15 @@ import (
 // spoolMemory is the most data that a spool keeps in memory.
 const spoolMemory = 32 << 20
 
-// spool is an append-only byte store. It keeps its end in memory and the rest in a temporary file.
-// The objects may come from an encrypted bucket, so the spool encrypts them with a random key that
-// exists only in memory.
+// spool is an append-only byte store. It keeps the most recently appended bytes in memory and the rest in a temporary
+// file. The objects may come from an encrypted bucket, so the spool encrypts them with a random key that exists only in
+// memory.
 type spool struct {
 	aead    cipher.AEAD // aead is nil until the first object is added.
 	limit   int
 	tail    []byte
 	file    *vfs.TempFile
-	written int64 // written is the size of the file.
+	written int64 // written is the number of bytes in the temporary file.
 }
 
 // span is the position of one object in a spool.

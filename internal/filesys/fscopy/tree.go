@@ -85,8 +85,8 @@ func (s *Copy) Tree(ctx context.Context) (t Tree, err error) {
 		err = s.ListBlocks(ctx, func(id fsformat.BlockID, _ int64) { t.Blocks = append(t.Blocks, id) })
 	}
 	if err == nil {
-		// The pages and blocks may name sessions that have started during the copy. The counter is read again,
-		// so that a restored file system does not reuse the IDs of those sessions.
+		// The IDs of pages and blocks may refer to sessions that started during the copy. The session counter is read
+		// again, so that a restored file system does not reuse the IDs of those sessions.
 		err = s.addAll(ctx, fsformat.CounterKey)
 	}
 	slices.SortFunc(t.Blocks, CompareBlocks)
@@ -137,8 +137,8 @@ func (t *Tree) rows(id fsformat.PageID, c Content) []fsformat.Row {
 	return slices.DeleteFunc(c.Rows, func(r fsformat.Row) bool { return r.Kind() == fsformat.MovedRow && !t.pages[r.Ino(id).OwnPage()] })
 }
 
-// ListBlocks calls each, in order, for the blocks that the bucket has now. Before [Copy.Release],
-// they include all blocks of the files that have names in the copy.
+// ListBlocks calls the each function, in order, for every block that the bucket has now. Until [Copy.Release], those
+// blocks include all blocks of the copy's files, except for unlinked files.
 func (s *Copy) ListBlocks(ctx context.Context, each func(id fsformat.BlockID, size int64)) error {
 	for item, err := range s.session.List(ctx, s.bucket, client.ListOptions{Prefix: fsformat.BlockPrefix}) {
 		if err != nil {
@@ -151,8 +151,8 @@ func (s *Copy) ListBlocks(ctx context.Context, each func(id fsformat.BlockID, si
 	return nil
 }
 
-// Export calls each for every object that a restore needs besides the superblock and the blocks. The restored
-// file system has no sessions and no snapshots.
+// Export calls the each function for every object that a restore needs besides the superblock and the blocks. The
+// restored file system has no sessions and no snapshots.
 func (s *Copy) Export(ctx context.Context, t Tree, each func(Object) error) error {
 	if err := s.unreadable(); err != nil {
 		return err
@@ -172,7 +172,7 @@ func (s *Copy) Export(ctx context.Context, t Tree, each func(Object) error) erro
 	return s.exportCatalog(t, nil, each)
 }
 
-// unreadable returns the error of an object that an export needs and that could not be read, or nil.
+// unreadable returns the read error if an export needs an object that could not be read. Otherwise it returns nil.
 func (s *Copy) unreadable() error {
 	for key, err := range s.Damaged {
 		if _, isSession := fsformat.ParseSessionKey(key); !isSession {
@@ -193,8 +193,8 @@ func (s *Copy) exportCatalog(t Tree, snapshots []fsformat.Snapshot, each func(Ob
 	return each(Object{Key: fsformat.CatalogKey, Data: catalog.Encode()})
 }
 
-// exported returns the content that a copied object has in a backup. A snapshot does not preserve the trash, so
-// the backup of a snapshot leaves out the garbage, which nothing would ever delete.
+// exported returns the content that a copied object has in a backup. The backup of a snapshot leaves out the garbage. A
+// snapshot does not preserve the trash, so nothing would ever delete that garbage after a restore.
 func (s *Copy) exported(t Tree, key string) (data []byte, needed bool, err error) {
 	if id, ok := fsformat.ParsePageKey(key); ok {
 		switch p, err := s.Page(id); {

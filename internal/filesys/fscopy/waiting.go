@@ -11,7 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/core/mount"
 )
 
-// waitReportInterval is the time between two calls of [Options.Waiting]. A freeze that meets no problem ends sooner.
+// waitReportInterval is the time between two calls of [Options.Waiting]. A normal freeze completes within this
+// interval.
 const waitReportInterval = 3 * time.Second
 
 // waitReporter reports which mount a freeze is waiting for. The state of a freeze is visible only under the volume's
@@ -27,7 +28,7 @@ func (r *waitReporter) note(c *mount.Call) {
 	}
 }
 
-// start calls report periodically until stop is called.
+// start calls the report function periodically until the stop function is called.
 func (r *waitReporter) start(ctx context.Context, report func(reason string)) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup

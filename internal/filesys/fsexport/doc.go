@@ -1,23 +1,24 @@
 // Package fsexport presents a directory of a file system as a read-only bucket. The S3 gateway and the console use it.
 //
-// A [Pool] opens file systems on demand. [Pool.Stat] finds a file by its key, [File.Range] reads the file, and [Pool.List]
-// lists keys in order. The pool's volumes are read-only, so they have no session and take no leases. They are also
-// limited (see [volume.Options]), because the pool runs inside nodes and the file system's writers control every object.
+// A [Pool] opens file systems on demand. [Pool.Stat] finds a file by its key, [File.Range] reads the file, and
+// [Pool.List] lists keys in order. The pool's volumes are read-only, so they have no session and take no leases. They
+// are also limited (see [volume.Options]), because the pool runs inside nodes and anyone who can write to the file
+// system can store malicious objects.
 //
 // Each call sees all changes that were committed to a journal before the call began.
 //
 // # Keys
 //
-// A key is the path of a regular file that is below the export's directory and that the export's user may read. A path
-// has no key if it is not a valid key of a bucket, or if one of its names is .snapshots or a symbolic link. Following
-// links would let the writers of one directory publish the files of another directory, bypassing a policy that protects
-// that directory's prefix. Every call resolves the path of the export's directory again. The user has no supplementary
-// groups, and the user 0 may read everything.
+// A key is the path of a regular file below the export's directory. The export's user must be allowed to read the file.
+// A path has no key if it is not a valid key of a bucket, or if one of its elements is .snapshots or a symbolic link.
+// Following links would let the writers of one directory publish the files of another directory, bypassing a policy
+// that protects that directory's prefix. Every call resolves the path of the export's directory again. The user has no
+// supplementary groups, and the user 0 may read everything.
 //
 // # Errors
 //
-// The errors are of type [foci.Error]. NotFound means that no file has the key, and Denied that the user lacks a permission.
-// [ErrChanged] and [ErrUnavailable] are the other errors that callers should expect.
+// The errors are of type [foci.Error]. NotFound means that no file has the key, and Denied means that the user lacks a
+// permission. [ErrChanged] and [ErrUnavailable] are the other errors that callers should expect.
 //
 // # Goroutines and locks
 //

@@ -16,8 +16,8 @@ import (
 type Info struct {
 	Key  string
 	Size int64
-	// Written has the file's modification time, limited to the years 1970 to 2262. Its nonce changes whenever the content
-	// does, so Written can stand for [client.Info.Written], from which the gateway derives the ETag.
+	// Written has the file's modification time, limited to the years 1970 to 2262. Its nonce changes whenever the
+	// content does, so Written can take the place of [client.Info.Written], from which the gateway derives the ETag.
 	Written foci.Version
 	// Touched reports that the inode has changed since the modification time. A program may have set that time, so equal
 	// times do not imply equal content.
@@ -28,7 +28,8 @@ func (e *export) infoOf(key string, n *node) Info {
 	const lastSecond = math.MaxInt64/int64(time.Second) - 1
 	modified := time.Unix(min(max(n.mtime.Sec, 0), lastSecond), int64(n.mtime.Nsec))
 	// Inode numbers and stamps recur after a restore, which gives the file system a new origin. They also recur under
-	// the same origin if all disks return to earlier images. The change time then differs, because no program can set it.
+	// the same origin if all disks are rolled back to earlier images. The change time then differs, because no program
+	// can set it.
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %d %d %d %d", e.fs.volume.Origin(), n.ino, n.stamp, n.size, n.ctime))
 	written := foci.Version{Time: modified.UnixNano(), Nonce: binary.BigEndian.Uint64(sum[:])}
 	return Info{Key: key, Size: n.size, Written: written, Touched: n.mtime != n.ctime}

@@ -20,7 +20,8 @@ const (
 	callTimeout = 20 * time.Second
 	// maxHeldPages limits the pages that waiting calls keep in memory, beyond the page cache.
 	maxHeldPages = 64
-	// rateFactor multiplies the request rates of a limited volume, which are meant for background work.
+	// rateFactor multiplies the request rate limits of a limited volume, because the default limits are meant for
+	// background work.
 	rateFactor = 10
 )
 
@@ -67,8 +68,8 @@ func (fs *fileSystem) close() {
 	_ = fs.volume.Close(ctx) // never fails for a read-only volume
 }
 
-// isCurrent reports whether the volume still works, and shows what a new volume would show. The machine cannot decide
-// this, because a restored file system has the ID of the original.
+// isCurrent reports whether the volume still works, and shows what a new volume would show. The mount's state machine
+// cannot decide this, because a restored file system has the same ID as the file system that was backed up.
 func (fs *fileSystem) isCurrent(ctx context.Context) (bool, error) {
 	stopped := fs.volume.DoCancel(nil, func(c *mount.Call) error {
 		if err := c.Ready(); err != mount.ErrWait && err != mount.EACCES {
@@ -87,8 +88,8 @@ func (fs *fileSystem) isCurrent(ctx context.Context) (bool, error) {
 	return true, nil
 }
 
-// do runs one call of the machine, which sees all changes that were committed before the call. The pages argument is the
-// number of pages that the call waits for.
+// do runs one call of the mount's state machine. The call sees all changes that were committed before it began. The
+// pages argument is the number of pages that the call waits for.
 func (fs *fileSystem) do(ctx context.Context, pages int, f func(c *mount.Call) error) error {
 	limited, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()

@@ -19,8 +19,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// A directory is stored in pages by the hashes of its names, so even the first key of a listing needs all pages. A pool
-// therefore caches a sorted index of each directory that it has listed:
+// A directory's entries are distributed over pages by the hashes of their names, so finding even the first key of a
+// listing needs all pages. A pool therefore caches a sorted index of each directory that it has listed:
 //
 //  1. Every change of a directory changes the stamp of its inode. While the stamp stays the same, the index is current.
 //  2. Otherwise the pool gets the change tokens of all pages at once, and reads only the pages whose change tokens have changed.
@@ -32,7 +32,8 @@ const (
 	maxCachedBytes, maxIndexBytes = 128 << 20, 96 << 20
 	// entryCost and pageCost estimate the memory of an entry besides its key, and of a page besides its entries.
 	entryCost, pageCost = 48, 512
-	// maxBuilds is how many multi-page directories a pool reads at a time, with parallelPages requests each.
+	// maxBuilds is how many multi-page directories a pool reads at a time. Each directory uses up to parallelPages
+	// concurrent requests.
 	maxBuilds, parallelPages = 2, 8
 	// tokensTimeout limits the wait for the change tokens. Getting the tokens needs more nodes than reading the pages
 	// does, and the index can be built without them.
@@ -94,7 +95,7 @@ func newDirCache() *dirCache {
 }
 
 // get returns the cached index of a directory, or an empty index. It reports whether the index includes all changes
-// that were made before the time since. The caller must have read dir after that time.
+// that were made before the time in the since argument. The caller must have read dir after that time.
 func (d *dirCache) get(fs *fileSystem, dir *node, since time.Time) (x *index, current bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

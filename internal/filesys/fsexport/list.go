@@ -150,7 +150,7 @@ func (l *lister) walk(ctx context.Context, dir node, base string) error {
 	}
 }
 
-// isPassed reports whether the walk has passed a file's key, or all keys below a directory's key.
+// isPassed reports whether the walk is already past an entry. For a directory, the walk must be past all keys below it.
 func (l *lister) isPassed(key string) bool {
 	if strings.HasSuffix(key, "/") {
 		key += afterAll
@@ -158,9 +158,9 @@ func (l *lister) isPassed(key string) bool {
 	return key <= l.position
 }
 
-// nextBatch returns the next entries of a directory that follow the entry last. A batch ends at the first directory
-// that the walk may have to enter, because that directory may yield any number of items. It also ends at the first file
-// that has a common prefix, because the walk may then skip the entries after that file.
+// nextBatch returns the directory entries that follow the last argument. A batch ends at the first directory that the
+// walk may have to enter, because that directory may yield any number of items. It also ends at the first file that has
+// a common prefix, because the walk may then skip the entries after that file.
 func (l *lister) nextBatch(ctx context.Context, dir *node, base, last string) ([]entry, error) {
 	x, err := l.dirs.load(ctx, l.fs, dir, l.began)
 	if err != nil {
@@ -193,7 +193,7 @@ func (l *lister) readNodes(ctx context.Context, batch []entry) ([]node, error) {
 	}
 	slices.SortFunc(todo, func(a, b int) int { return cmp.Compare(batch[a].ino, batch[b].ino) })
 	for len(todo) > 0 {
-		var pages []mount.DirEntry // pages has one inode of each page.
+		var pages []mount.DirEntry // pages holds one representative inode for each page.
 		n := 0
 		for ; n < len(todo) && len(pages) < pagesPerCall; n++ {
 			if ino := batch[todo[n]].ino; n == 0 || ino.Page() != pages[len(pages)-1].Ino.Page() {
@@ -237,7 +237,7 @@ func (l *lister) visit(ctx context.Context, dir node, key string, e *entry, n no
 		l.pass(key)
 		return nil
 	}
-	if n.fileType == 0 { // Another file may have taken the name.
+	if n.fileType == 0 { // The name may now refer to another file.
 		n, err = l.resolve(ctx, dir, e.name())
 		l.work += visitCost
 	}

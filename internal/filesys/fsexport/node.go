@@ -42,8 +42,7 @@ func (n *node) isDir() bool  { return n.fileType == fsformat.ModeDir }
 // isListable reports whether the user may read a directory's names and the attributes of its files.
 func (n *node) isListable() bool { return n.isDir() && n.readable && n.searchable }
 
-// may reports whether the user has one permission for an inode. It decides as Linux does, which ignores an ACL whose mask
-// is empty.
+// may reports whether the user has one permission for an inode. Like Linux, it ignores an ACL whose mask is empty.
 func (e *export) may(a *mount.Attr, permission uint32) bool {
 	switch {
 	case e.UID == 0:
@@ -58,7 +57,8 @@ func (e *export) may(a *mount.Attr, permission uint32) bool {
 	return a.Mode&permission != 0
 }
 
-// aclPermissions returns the permissions that an inode's ACL gives the user, who is not the owner. A malformed ACL gives none.
+// aclPermissions returns the permissions that an inode's ACL gives the user. The user must not be the inode's owner. A
+// malformed ACL gives none.
 func (e *export) aclPermissions(a *mount.Attr) uint32 {
 	acl, _ := fsformat.ParseACL(a.ACL)
 	mask := a.Mode >> 3 & 7

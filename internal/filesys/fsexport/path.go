@@ -25,8 +25,8 @@ type export struct {
 	fs *fileSystem
 }
 
-// splitKey returns the names of a path, and reports whether a file can have that path. The names "", "." and ".." are
-// not interpreted, because they would bypass a policy for a prefix.
+// splitKey returns the elements of a path, and reports whether a file can have that path. The names "", "." and ".."
+// are not interpreted, because they would bypass a policy for a prefix.
 func splitKey(key string) (names []string, ok bool) {
 	names = strings.Split(key, "/")
 	return names, !slices.ContainsFunc(names, func(name string) bool { return name == snapshotsName || !fsformat.ValidName(name) })
@@ -57,7 +57,7 @@ func (e *export) root(ctx context.Context) (node, error) {
 func (e *export) resolve(ctx context.Context, at node, names ...string) (node, error) {
 	for at.ino == 0 || len(names) > 0 {
 		left := max(len(names)-namesPerCall, 0)
-		err := e.fs.do(ctx, namesPerCall, func(c *mount.Call) error { // A repeated call continues where it had to wait.
+		err := e.fs.do(ctx, namesPerCall, func(c *mount.Call) error { // If the call has to wait, its next attempt resumes at the same name.
 			if at.ino == 0 {
 				a, err := c.GetAttr(fsformat.Root)
 				if err != nil {

@@ -55,7 +55,8 @@ func (p *Pool) Close() {
 }
 
 // use runs an operation on a file system. If the volume turns out to be out of date afterwards, the operation may have
-// mixed the objects of two file systems. use then discards the result, and repeats the operation on a new volume.
+// mixed the objects of two file systems. The use method then discards the result, and repeats the operation on a new
+// volume.
 func (p *Pool) use(ctx context.Context, name string, op func(fs *fileSystem) error) error {
 	for range maxAttempts {
 		s, err := p.acquire(ctx, name)
@@ -95,7 +96,7 @@ func (p *Pool) acquire(ctx context.Context, name string) (*slot, error) {
 	}
 }
 
-// tryAcquire returns a slot, or a channel to wait for. The caller must open a new slot.
+// tryAcquire returns a slot, or a channel to wait for. If the slot is new, the caller must open it.
 func (p *Pool) tryAcquire(name string) (s *slot, isNew bool, changed <-chan struct{}, err error) {
 	var evicted *slot
 	defer func() { p.closeSlots(evicted) }()
@@ -143,7 +144,8 @@ func (p *Pool) release(s *slot, retire bool) {
 	})
 }
 
-// update calls change under the lock, wakes the waiting operations, and closes the slots that are not needed.
+// update calls the change function under the lock, wakes the waiting operations, and closes the slots that are not
+// needed.
 func (p *Pool) update(change func()) {
 	var unneeded []*slot
 	defer func() { p.closeSlots(unneeded...) }()

@@ -28,8 +28,8 @@ type Reader struct {
 	file      *File
 	ctx       context.Context
 	cancel    context.CancelFunc
-	next, end int64     // next and end delimit the bytes that are in no window yet.
-	windows   []*window // windows starts with the window that is being returned.
+	next, end int64     // next and end delimit the bytes that have not been assigned to a window yet.
+	windows   []*window // windows is a queue. Its first element is the window that the caller is currently reading.
 }
 
 // window is the part of a range that lies in one stripe.
@@ -160,8 +160,8 @@ func (f *File) readAt(ctx context.Context, fs *fileSystem, p []byte, offset int6
 	}
 }
 
-// plan copies the holes and the data that is in pages into p, and returns the pieces that hold the rest. It also reports
-// whether the file has lost its last name.
+// plan copies the holes and the data that is in pages into p, and returns the pieces that hold the rest. It also
+// reports whether the file's last link has been removed.
 func (f *File) plan(ctx context.Context, fs *fileSystem, p []byte, offset int64) (pieces []mount.Piece, deleted bool, err error) {
 	err = fs.do(ctx, 2, func(c *mount.Call) error {
 		h, a, err := c.Open(f.version.ino, nil)

@@ -15,7 +15,7 @@ import (
 // maxSwaps limits the attempts of a compare-and-set that races with another process.
 const maxSwaps = 8
 
-// apply makes a commit visible, unless it is nil or has been applied.
+// apply makes a commit visible. It does nothing if the commit is nil or has already been applied.
 func (r *Replica) apply(ctx context.Context, c *commit, report func(string)) error {
 	if c == nil {
 		return nil
@@ -99,9 +99,9 @@ const (
 	keptRecent = 4
 )
 
-// kept returns the snapshots to keep. The argument and the result are sorted by generation. If recentOnly is set, kept
-// keeps only the newest snapshots. Otherwise it drops a snapshot only if the catalog is full, and never drops the
-// oldest. It chooses the snapshot whose removal leaves the smallest time gap relative to that snapshot's age.
+// kept returns the snapshots to keep. The argument and the result are sorted by generation. If recentOnly is set, the
+// result has only the newest snapshots. Otherwise the function drops a snapshot only if the catalog is full, and never
+// drops the oldest. It chooses the snapshot whose removal leaves the smallest time gap relative to that snapshot's age.
 func kept(snapshots []fsformat.Snapshot, recentOnly bool) []fsformat.Snapshot {
 	if recentOnly {
 		return snapshots[max(0, len(snapshots)-keptRecent):]
@@ -172,8 +172,8 @@ func (r *Replica) unneeded(ctx context.Context, c *fsformat.Catalog, prefix stri
 	}
 }
 
-// release processes the held list of a removed snapshot, as a mount would. The blocks that an earlier snapshot
-// may need move to a list of that snapshot.
+// release processes the held list of a removed snapshot, as a mount would. If an earlier snapshot may need a block, the
+// block moves to a held list of that earlier snapshot.
 func (r *Replica) release(ctx context.Context, c *fsformat.Catalog, key string, remove func(context.Context, string) error) error {
 	o, err := r.get(ctx, key)
 	if err != nil {

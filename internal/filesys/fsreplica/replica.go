@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// originKey is the key of an object in the source that holds a random identifier. A backup leaves it out, because a
-	// restored file system reuses block IDs, and must not continue its former replica.
+	// originKey is the key of an object in the source that holds a random identifier. A backup leaves this object out.
+	// A restored file system reuses block IDs, so it must not send further snapshots to its former replica.
 	originKey = "origin"
 	// parallel is the number of objects that are copied or deleted at a time.
 	parallel = 16
@@ -33,7 +33,7 @@ type state struct {
 	// Claimed is the generation of the newest claim, and Sessions is the source's session counter at that time.
 	Claimed  fsformat.Generation `json:"claimed,omitempty"`
 	Sessions fsformat.SessionID  `json:"sessions,omitempty"`
-	// Promoting reports that a promotion has begun, which ends all claims.
+	// Promoting reports that a promotion has begun, which invalidates the claims of all senders.
 	Promoting bool    `json:"promoting,omitempty"`
 	Commit    *commit `json:"commit,omitempty"`
 
@@ -63,8 +63,8 @@ func decodeState(data []byte) (*state, error) {
 type Replica struct {
 	client *client.Client
 	bucket string
-	// data is a session that obeys the quota. meta is a session that may use the disks' reserve, so that a commit can
-	// always be applied.
+	// data is a session that is subject to the quota. meta is a session that may use the disks' reserve, so that a
+	// commit can always be applied.
 	data, meta *client.Session
 }
 
@@ -183,9 +183,9 @@ func (r *Replica) catalog(ctx context.Context) (c fsformat.Catalog, _ foci.Versi
 	return c, o.Version, err
 }
 
-// Prepare makes the bucket a replica of the file system in another bucket, and creates the bucket if necessary.
-// It fails with Conflict if the bucket holds anything else. A replica that has received snapshots of the same
-// file system is accepted only if resume is set. Prepare requires administrator rights in both clusters.
+// Prepare makes the bucket a replica of the file system in another bucket, and creates the bucket if necessary. It
+// fails with Conflict if the bucket holds anything else. A replica that has received snapshots of the same file system
+// is accepted only if the resume argument is set. Prepare requires administrator rights in both clusters.
 func (r *Replica) Prepare(ctx context.Context, from *client.Client, bucket string, resume bool) error {
 	super, err := volume.Superblock(ctx, from, bucket)
 	if err == nil && !super.Format2 {
@@ -228,7 +228,7 @@ func (r *Replica) Prepare(ctx context.Context, from *client.Client, bucket strin
 	return r.save(ctx, &state{Origin: string(origin.Data)})
 }
 
-// Check fails unless the replica accepts the snapshots of the file system in another bucket. It sends two requests.
+// Check fails unless the replica would accept snapshots from the given source file system. It sends two requests.
 func (r *Replica) Check(ctx context.Context, from *client.Client, bucket string) error {
 	_, err := r.stateFor(ctx, from, bucket)
 	return err

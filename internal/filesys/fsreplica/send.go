@@ -49,7 +49,8 @@ type round struct {
 	pages, blocks atomic.Int64
 
 	mu sync.Mutex // mu guards the fields below while pages are staged.
-	// wanted holds the blocks of the staged pages. present holds the blocks of the pages that the staged pages replace.
+	// wanted holds the blocks that the staged pages refer to. present holds the blocks that the old versions of those
+	// pages refer to.
 	wanted, present []fsformat.BlockID
 	// leftover holds the blocks that failed rounds may have copied.
 	leftover []fsformat.BlockID
@@ -127,18 +128,18 @@ func (d *round) damaged(why string) error {
 	return &foci.Error{Kind: foci.Corrupt, Where: "file system " + d.source.bucket, Msg: "cannot be mirrored, because " + why, Fix: "run foci fs check " + d.source.bucket}
 }
 
-// change is a page that differs at the replica.
+// change is a page that differs between the source and the replica.
 type change struct {
 	fsformat.Page
 	meta       []byte
 	sealedWith string
-	replaces   bool // replaces reports that the replica has the page.
+	replaces   bool // replaces is true if the replica already has a version of the page.
 }
 
 // errStopped ends an export early.
 var errStopped = errors.New("the export was stopped")
 
-// stage stages the pages that differ. It returns the pages that were vacant and stay vacant.
+// stage uploads staged copies of the pages that differ. It returns the pages that were vacant and stay vacant.
 func (d *round) stage(ctx context.Context) (vacant []client.Item, err error) {
 	if d.leftover, err = d.stagedBlocks(ctx, d.snap.Generation); err != nil {
 		return nil, err
@@ -170,8 +171,8 @@ func (d *round) stage(ctx context.Context) (vacant []client.Item, err error) {
 	return vacant, err
 }
 
-// export yields the snapshot's pages that differ from the replica's pages, which held lists. It deletes every page of
-// the snapshot from held.
+// export yields the snapshot's pages that differ from the replica's pages. The held argument lists the replica's pages,
+// and export deletes every page of the snapshot from that argument.
 func (d *round) export(ctx context.Context, held map[string]client.Item, yield func(*change, error) bool) error {
 	return d.snap.Export(ctx, d.tree, func(o fscopy.Object) error {
 		if o.Key == fsformat.TallyKey {

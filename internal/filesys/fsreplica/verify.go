@@ -30,9 +30,9 @@ type verifier struct {
 	report func(Problem)
 }
 
-// Verify checks that the pages of the last snapshot are those that the source sent, and that their blocks exist.
-// With content set, it also reads the blocks, and compares those that the source still has. It changes nothing,
-// and calls report for one problem at a time.
+// Verify checks that the pages of the last snapshot are those that the source sent, and that their blocks exist. If the
+// content argument is set, Verify also reads the blocks, and compares each block with the source's copy if that still
+// exists. It changes nothing, and calls the report function for one problem at a time.
 func (r *Replica) Verify(ctx context.Context, from *client.Client, bucket string, content bool, report func(Problem)) error {
 	s, err := r.state(ctx)
 	if err != nil {
@@ -83,7 +83,7 @@ func (v *verifier) checkPage(ctx context.Context, item client.Item) error {
 	p, err := v.page(ctx, id, item.Key)
 	key, existed := p.KeyAt(v.at)
 	switch {
-	case err != nil: // A vacant page may just have been deleted. The digest shows whether another page is missing.
+	case err != nil: // A vacant page may just have been deleted. If any other page is missing, the digest reveals it.
 		return v.found(ctx, item.Key, unless(foci.NotFound, err))
 	case !existed:
 		return nil

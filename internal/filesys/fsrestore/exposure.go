@@ -9,10 +9,11 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// Most files are readable by everybody, and rely on a directory to keep other users out. If that directory's permissions
-// have been widened, or somebody else has created it again, restoring such a file would publish it. A place in the target is
-// *exposed* if the target's directories admit users who could not reach that place in the source. Only files and directories
-// that are private to their owner are restored into an exposed place.
+// Most files are readable by everybody, and rely on a directory to keep other users out. If that directory's
+// permissions have been widened, or another user has recreated the directory, restoring such a file would make it
+// readable by those users. A place in the target is *exposed* if the target's directories let in users who could not
+// reach that place in the source. Only files and directories that are private to their owner are restored into an
+// exposed place.
 
 // The permissions that let the group and the other users list or enter a directory.
 const (
@@ -22,7 +23,8 @@ const (
 
 func isOwnerOnly(a *mount.Attr) bool { return a.Mode&0o077 == 0 }
 
-// admitsMore reports whether a directory of the target may admit a user whom a saved directory has kept out.
+// admitsMore reports whether a directory of the target might grant access to a user who had no access to a saved
+// directory.
 func admitsMore(found, saved *mount.Attr) bool {
 	allowed := saved.Mode
 	if acl, _ := fsformat.ParseACL(saved.ACL); acl != nil && found.ACL != saved.ACL {
@@ -83,7 +85,7 @@ func (e exposedError) Error() string {
 		"give that directory its former owner and permissions, or restore into a new directory with --as", e.dir)
 }
 
-// refuseExposure returns an error if restoring a name would publish it.
+// refuseExposure returns an error if restoring a name would expose it to more users.
 func refuseExposure(it item) error {
 	if it.exposure == "" || isOwnerOnly(&it.saved) {
 		return nil

@@ -58,7 +58,8 @@ func (r *Restore) refuseToReplace(saved, found *mount.Attr) error {
 // sameOwners reports whether two inodes have the same owner, group and access ACL.
 func sameOwners(a, b *mount.Attr) bool { return a.UID == b.UID && a.GID == b.GID && a.ACL == b.ACL }
 
-// noteLink lets the other names of a saved file use an inode of the target, if that inode grants the same access.
+// noteLink records an inode of the target, so that the saved file's other hard links are restored as links to that
+// inode. It does so only if the inode grants the same access.
 func (r *Restore) noteLink(saved *mount.Attr, restored mount.Attr) {
 	if saved.Nlink > 1 && sameOwners(saved, &restored) && saved.Mode == restored.Mode {
 		r.links[saved.Ino] = restored
@@ -125,7 +126,8 @@ func (r *Restore) hasSameContent(ctx context.Context, saved, found *mount.Attr) 
 
 func bufferFor(a *mount.Attr) []byte { return make([]byte, min(a.Size, fsformat.MaxBlockSize)) }
 
-// writeFile creates a file under a temporary name, and renames it. found describes the file to replace, or is zero.
+// writeFile creates a file under a temporary name, and renames it. The found argument describes the file to replace, or
+// is zero.
 func (r *Restore) writeFile(ctx context.Context, it item, found *mount.Attr) (err error) {
 	// The name is the same in every run, so that a repeated restore removes the leftover of a crash.
 	temporary := fmt.Sprintf(".foci-restore-%x", uint64(it.saved.Ino))
@@ -164,7 +166,7 @@ func (r *Restore) writeFile(ctx context.Context, it item, found *mount.Attr) (er
 	return err
 }
 
-// makeFile creates a complete copy of a saved file, or another name for an earlier copy.
+// makeFile creates a complete copy of a saved file, or a hard link to an earlier copy.
 func (r *Restore) makeFile(ctx context.Context, it item, name string) (made mount.Attr, err error) {
 	if it.saved.Nlink > 1 {
 		if first, ok := r.links[it.saved.Ino]; ok && first.Mode == it.saved.Mode {

@@ -26,7 +26,7 @@ type Outcome int
 const (
 	Restored  Outcome = iota
 	Unchanged         // The target has the saved content.
-	Kept              // The target keeps other content. Result.Err says why.
+	Kept              // The target has different content, which is kept. Result.Err says why.
 	Deleted
 	Failed
 )
@@ -72,7 +72,7 @@ type Restore struct {
 	files *errgroup.Group
 	// links holds the restored inode for each saved inode that has several names.
 	links map[mount.Ino]mount.Attr
-	// created holds the new directories. They get their times last, because each new entry changes those times.
+	// created holds the new directories. Their timestamps are set last, because each new entry changes those times.
 	created []createdDir
 }
 
@@ -184,8 +184,8 @@ func (r *Restore) restoreTop(ctx context.Context) error {
 }
 
 // makeParent creates the next directory below some parents of ToPath. If the directory is also a parent of Path, it
-// gets its saved attributes. Any other directory admits only its owner, because it takes the place of saved parents
-// that may have been private.
+// gets its saved attributes. Any other directory is accessible only to its owner, because it takes the place of saved
+// parents that may have been private.
 func (r *Restore) makeParent(ctx context.Context, parents []mount.Attr) (mount.Attr, error) {
 	n := len(parents)
 	it := item{dir: parents[n-1].Ino, name: r.names[n-1], path: path.Join(r.names[:n]...)}
@@ -251,7 +251,7 @@ func (r *Restore) restoreDirectory(ctx context.Context, it item) error {
 	if err != nil {
 		return r.report(it, Failed, err)
 	}
-	return r.restoreEntries(ctx, it, made, "") // The directory is not exposed, or admits only its owner.
+	return r.restoreEntries(ctx, it, made, "") // The directory is not exposed, or is accessible only to its owner.
 }
 
 // makeDirectory creates a directory and reports it. It returns 0 in a dry run.

@@ -28,7 +28,7 @@ type side struct {
 // ErrDamaged marks a failure that is due to damage in the source.
 var ErrDamaged = errors.New("it is damaged in the backup")
 
-// limit runs a call that may wait for the cluster, and translates its error.
+// limit applies the side's timeout to a call that may wait for the cluster, and translates its error.
 func (s side) limit(ctx context.Context, call func(context.Context) error) error {
 	if s.saved {
 		err := call(ctx)
@@ -149,7 +149,8 @@ func (f *file) close(ctx context.Context) {
 	_ = f.do(ctx, func(c *mount.Call) error { return c.Release(f.handle) })
 }
 
-// seek returns the first offset from off on that has data, or that is in a hole. It returns [math.MaxInt64] if there is none.
+// seek returns the offset of the next data or of the next hole, at or after off. It returns [math.MaxInt64] if there is
+// none.
 func (f *file) seek(ctx context.Context, off int64, hole bool) (int64, error) {
 	found, err := get(ctx, f.side, func(c *mount.Call) (int64, error) { return c.Seek(f.handle, off, hole) })
 	if err == mount.ENXIO {

@@ -25,8 +25,8 @@ type surplusEntry struct {
 	descendants []surplusEntry
 }
 
-// FindSurplus compares the directories, and changes nothing. It fails with [ErrDamaged] if it cannot read a saved directory,
-// whose files would all look like surplus.
+// FindSurplus compares the directories, and changes nothing. It fails with [ErrDamaged] if it cannot read a saved
+// directory, because all files in the target's directory would then look like surplus.
 func (r *Restore) FindSurplus(ctx context.Context) (s *Surplus, err error) {
 	s = new(Surplus)
 	if len(r.found) > len(r.names) && r.top().Ino.IsDir() && r.found[len(r.names)].Ino.IsDir() {
@@ -35,7 +35,7 @@ func (r *Restore) FindSurplus(ctx context.Context) (s *Surplus, err error) {
 	return s, err
 }
 
-// findSurplus compares a directory with its saved version. If saved is 0, all entries are surplus.
+// findSurplus compares a directory with its saved version. If the saved argument is 0, all entries are surplus.
 func (r *Restore) findSurplus(ctx context.Context, s *Surplus, saved, dir mount.Ino, dirPath string) (list []surplusEntry, err error) {
 	savedEntries := map[string]mount.Ino{}
 	if saved != 0 {

@@ -36,7 +36,7 @@ func AwaitAbandoned(server *fuse.Server, thread uint32, done <-chan struct{}) bo
 	}
 }
 
-// connected reports whether the kernel still has the file system. go-fuse reports the end of the connection like an
-// interrupt. To test the connection, connected invalidates the attributes of the root directory. That notification
+// connected reports whether the kernel's FUSE connection is still open. go-fuse reports the end of the connection like
+// an interrupt. To test the connection, connected invalidates the attributes of the root directory. That notification
 // never waits for a request.
 func connected(server *fuse.Server) bool { return server.InodeNotify(fuse.FUSE_ROOT_ID, -1, 0).Ok() }

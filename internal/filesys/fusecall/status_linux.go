@@ -80,8 +80,8 @@ func isKilled(stat string) bool {
 const harmlessSignals = 1<<(syscall.SIGCHLD-1) | 1<<(syscall.SIGURG-1) | 1<<(syscall.SIGWINCH-1) | 1<<(syscall.SIGCONT-1) |
 	1<<(syscall.SIGSTOP-1) | 1<<(syscall.SIGTSTP-1) | 1<<(syscall.SIGTTIN-1) | 1<<(syscall.SIGTTOU-1)
 
-// dying reports whether a pending signal ends the process as soon as the thread's system call returns. The
-// kernel turns most such signals into SIGKILL, but not a signal that dumps core or follows another signal.
+// dying reports whether a pending signal ends the process as soon as the thread's system call returns. The kernel turns
+// most such signals into SIGKILL, but it does not do so for a signal that dumps core or that follows another signal.
 func (s Status) dying() bool {
 	fatal := ^(s.signals("SigBlk") | s.signals("SigIgn") | s.signals("SigCgt") | harmlessSignals)
 	if tracer, _ := strconv.Atoi(s.Field("TracerPid")); tracer != 0 {

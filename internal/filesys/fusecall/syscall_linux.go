@@ -35,8 +35,9 @@ type Syscall struct {
 	args   [6]uint64
 }
 
-// SyscallOf returns the system call behind a request. A request can arrive before its thread has gone to sleep,
-// and SyscallOf waits up to patience for that. The call is unknown unless this process may trace the thread.
+// SyscallOf returns the system call behind a request. A request can arrive before its thread has gone to sleep, and
+// SyscallOf waits for that, for at most the duration in the patience argument. The call is unknown unless this process
+// may trace the thread.
 //
 // Do not use SyscallOf before Linux 5.7, where it waits for the end of the thread's execve.
 func SyscallOf(thread uint32, patience time.Duration) Syscall {
@@ -78,7 +79,7 @@ func parseSyscall(thread uint32, text string) Syscall {
 		return Syscall{} // A worker of io_uring shows the registers of the thread that created it.
 	}
 	if strconv.IntSize == 64 && values[7]>>32 == 0 {
-		return Syscall{} // A 32-bit program uses other numbers. On x86, its open has the number of fstat.
+		return Syscall{} // A 32-bit program uses different system call numbers. On x86, the 32-bit open has the same number as the 64-bit fstat.
 	}
 	return Syscall{thread, values[0], [6]uint64(values[1:7])}
 }

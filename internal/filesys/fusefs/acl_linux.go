@@ -13,9 +13,9 @@ import (
 
 // sentACL is an inode's access ACL as of the last attributes that were sent to the kernel.
 //
-// The kernel fetches the mode and the ACL with separate requests. If it combined the mode and the ACL of different
-// times, it could grant access that neither state allows. For example, once an ACL is removed, the mask in the old
-// mode would count as the permissions of the owning group. Two rules prevent that:
+// The kernel fetches the mode and the ACL with separate requests. If it combined a mode and an ACL from different
+// times, it could grant access that neither state allows. For example, once an ACL is removed, the mask in the old mode
+// would count as the permissions of the owning group. Two rules prevent that:
 //
 //  1. A request for the access ACL returns the sentACL, even if the volume has a newer ACL.
 //  2. After the sentACL has changed, the kernel may not cache attributes until it sends GetAttr. The kernel drops its
@@ -43,7 +43,8 @@ func (t *nodeTable) knowsACL(ino mount.Ino) bool {
 	return t.nodes[ino] != nil || t.acls[ino] != sentACL{}
 }
 
-// replaceACL is like noteACL, but the caller must hold the mutex. If known is false, the inode is new to the kernel.
+// replaceACL is like noteACL, but the caller must hold the mutex. If the known argument is false, the inode is new to
+// the kernel.
 func (t *nodeTable) replaceACL(a *mount.Attr, known bool) {
 	if a.ACL != t.acls[a.Ino].value() {
 		t.acls[a.Ino] = sentACL{unique.Make(a.ACL), known}

@@ -24,8 +24,8 @@ type appendRest struct {
 // restOfAppend returns the part of the caller's append that follows this request, or nil.
 //
 // A request holds a fixed number of pages, and each buffer of a writev takes at least one page. The kernel therefore
-// splits even a small writev with many buffers, and does not mark the parts. Only the system call has the total. The
-// kernel locks the inode for the whole call, so the parts arrive in order.
+// splits even a small writev with many buffers, and does not mark the parts. Only the system call's arguments give the
+// total length. The kernel locks the inode for the whole call, so the parts arrive in order.
 func (r *request) restOfAppend(h *handle, in *fuse.WriteIn) *appendRest {
 	size, total := uint64(in.Size), uint64(0)
 	if rest := h.rest.Swap(nil); rest != nil && rest.thread == in.Pid && rest.offset == in.Offset {
@@ -41,7 +41,7 @@ func (r *request) restOfAppend(h *handle, in *fuse.WriteIn) *appendRest {
 	return &appendRest{in.Pid, in.Offset + size, total - size}
 }
 
-// sizeRange holds the file sizes from low up to, but not including, high. The zero value is empty.
+// sizeRange holds the file sizes in the range [low, high). The zero value is empty.
 type sizeRange struct{ low, high int64 }
 
 func (s *sizeRange) add(size int64) {
@@ -76,8 +76,8 @@ func (r *request) hasFlag(in *fuse.WriteIn, flag uint64) bool {
 // bits that it has cleared.
 //
 // The request has the descriptor's current flags, but omits RWF_APPEND and RWF_NOAPPEND. For RWF_APPEND the kernel
-// sends its cached size as the offset, where another mount may have appended data. Reading the system call is slow,
-// so place does that only if the offset suggests such a flag.
+// sends its cached size as the offset, but another mount may already have appended data at that offset. Reading the
+// system call is slow, so the place method does that only if the offset suggests such a flag.
 func (r *request) place(h *handle, in *fuse.WriteIn, data []byte, lose privileges) (end int64, cleared uint32, err error) {
 	t, off := r.fs.nodes, int64(in.Offset)
 	appending, onlyAtEnd := false, false

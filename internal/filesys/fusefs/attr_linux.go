@@ -138,7 +138,7 @@ func attrChange(in *fuse.SetAttrIn) (change mount.AttrChange) {
 	return change
 }
 
-// privileges is a set of the rights that a program file can grant.
+// privileges is a set of the privileges that an executable file can grant.
 type privileges uint8
 
 const (
@@ -153,7 +153,7 @@ func (r *request) modify(lose privileges, change func(c *mount.Call) error) (cle
 	return r.modifyWith(r.do, lose, change)
 }
 
-// modifyWith is like modify. run is r.do or r.commit.
+// modifyWith is like modify. The run argument is r.do or r.commit.
 func (r *request) modifyWith(run func(func(*mount.Call) error) error, lose privileges, change func(*mount.Call) error) (cleared uint32, err error) {
 	if lose == 0 || r.ino.IsDir() {
 		return 0, run(change)

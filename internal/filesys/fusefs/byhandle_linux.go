@@ -21,14 +21,14 @@ import (
 //  3. For a directory, it looks up "..", searches the parent's listing for the inode number, and looks up that name.
 //     It repeats this step until it reaches a directory whose path it knows.
 //
-// Step 3 fails with ESTALE if another mount moves the directory between those requests, unless the kernel has learned
-// a path meanwhile. The mount therefore supplies a path itself before it responds to "." or "..". The kernel's own
-// search is needed only if the mount cannot look up the path, for example after a lazy unmount.
+// Step 3 fails with ESTALE if another mount moves the directory between those requests, unless the kernel has learned a
+// path meanwhile. The mount therefore makes the kernel look up the directory's path before it responds to "." or "..".
+// The kernel's own search is needed only if the mount cannot look up the path, for example after a lazy unmount.
 //
 // Clients can forge handles, so the mount does not trust the node ID in step 1.
 
 // generationSeed identifies the files that a volume shows. Inode numbers recur after a restore, in a clone and in
-// snapshots, and the generation keeps the handles of those files apart. A change of this function invalidates the
+// snapshots, and the generation distinguishes the handles of such files. A change of this function invalidates the
 // handles of all NFS clients.
 func generationSeed(v *volume.Volume) uint64 {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %d", v.Origin(), v.Root(), v.Snapshot()))
@@ -53,7 +53,7 @@ func isDot(name string) bool { return name == "." || name == ".." }
 func (r *request) lookupDot(name string, out *fuse.EntryOut) error {
 	fs := r.fs
 	if r.ino == fs.volume.Root() {
-		return mount.ESTALE // The kernel always has the root, under another node ID.
+		return mount.ESTALE // The kernel always has the root cached, but under a different node ID.
 	}
 	r.admitted = true // resolve applies a stricter check.
 	ino, err := subtree{r: r}.resolve(r.ino, name)

@@ -20,11 +20,12 @@ type openFile struct {
 	readers   int    // readers counts the handles that can use the page cache.
 	misplaced int    // misplaced counts the appends that the kernel has cached at a wrong offset.
 	stamp     uint64 // stamp is the Stamp of the oldest pages that the readers can see.
-	// ends covers the sizes that the kernel may use instead of node.size after another mount's change. The kernel
-	// discards attributes that race with a write, and a write may have chosen its offset before they arrived.
+	// ends is the range of file sizes that the kernel might still use instead of node.size after another mount has
+	// changed the file. The kernel discards attributes that race with a write, and a write may have chosen its offset
+	// before the new attributes arrived.
 	ends sizeRange
 
-	// closed is closed when every close that has begun so far has dropped its locks. It may be nil.
+	// closed is a channel that is closed once every close(2) in progress has dropped its locks. It may be nil.
 	closed chan struct{}
 	// unlocking is the last handle that was closed while it still held locks, and unlockingAt is the time.
 	unlocking   *handle
@@ -135,10 +136,11 @@ func (t *nodeTable) sending(a *mount.Attr) time.Duration {
 // revealChange drops outdated pages before GetAttr responds, so that a program which has seen the new attributes
 // reads the new content. For a directory, it updates the parent.
 //
-// Dropping the pages takes a notification. After that notification, the kernel passes the GetAttr response on to a
-// stat, but does not cache the response. In two cases the kernel must cache it, so revealChange leaves the notification
-// to the next request. First, if the size has changed, the kernel needs the new size, and then drops the pages itself.
-// Second, if the mode or an owner has changed, a permission check must see the new values.
+// Dropping the pages requires a notification to the kernel. After that notification, the kernel passes the GetAttr
+// response on to a stat, but does not cache the response. In two cases the kernel must cache the response, so
+// revealChange leaves the notification to the next request. First, if the size has changed, the kernel needs the new
+// size, and then drops the pages itself. Second, if the mode or an owner has changed, a permission check must see the
+// new values.
 func (r *request) revealChange(a *mount.Attr) {
 	if a.Ino.IsDir() {
 		r.followMove(a)
@@ -186,8 +188,8 @@ func (fs *fileSystem) refreshPages(a *mount.Attr) {
 	}
 }
 
-// bypassed makes the page cache consistent with a write that has bypassed it. A length of 0 extends to
-// the end of the file.
+// bypassed is called after a write has bypassed the page cache, and makes the cache consistent with that write. A
+// length of 0 extends to the end of the file.
 func (fs *fileSystem) bypassed(f *openFile, off, length int64) {
 	inUse := false
 	fs.nodes.update(f.ino, func(n *node) {
@@ -201,7 +203,8 @@ func (fs *fileSystem) bypassed(f *openFile, off, length int64) {
 }
 
 // dropMisplaced drops the pages from off on, after an append was stored at a different offset than the kernel assumed.
-// The writing thread keeps such a page locked until it has the response, so the pages are dropped in the background.
+// The writing thread keeps such a page locked until the write request has returned, so the pages are dropped in the
+// background.
 func (fs *fileSystem) dropMisplaced(f *openFile, off int64) {
 	t := fs.nodes
 	t.mu.Lock()

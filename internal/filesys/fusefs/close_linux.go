@@ -19,8 +19,8 @@ var noWait = func() <-chan struct{} {
 	return c
 }()
 
-// queueClose appends a step to the closes of a file. The step may run once the channel previous is closed,
-// and must then close the channel done. The work of a close can continue after its request has ended. Without
+// queueClose adds a step to the file's queue of closes. The step may run once the previous channel is closed, and must
+// close the done channel when it has finished. The work of a close can continue after its request has ended. Without
 // this order, that work could drop a lock that was taken later.
 func (t *nodeTable) queueClose(f *openFile) (previous <-chan struct{}, done chan struct{}) {
 	previous, done = f.closed, make(chan struct{})
@@ -78,8 +78,9 @@ func (fs *fileSystem) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Statu
 }
 
 // watchCloser returns a channel that is closed when the closing process has stopped waiting. It replaces request.wait,
-// because a killed process closes its files without an interrupt, and could not end while the cluster has no quorum.
-// A process that exits normally waits, since its parent may rely on the output. Call stop when the close has ended.
+// which depends on interrupts. A killed process closes its files without an interrupt, so with request.wait it could
+// not exit while the cluster has no quorum. A process that exits normally waits, since its parent may rely on the
+// output. Call stop when the close has ended.
 func (r *request) watchCloser() (abandoned <-chan struct{}, stop func()) {
 	server, thread, interrupt := r.fs.server, r.caller.Pid, r.cancel
 	abort, done := make(chan struct{}), make(chan struct{})
@@ -124,8 +125,8 @@ func (fs *fileSystem) release(h *handle) {
 	})
 }
 
-// finish runs step once previous is closed, and then calls after. It never gives up, and continues in the
-// background if it has to wait.
+// finish runs the step function once the previous channel is closed, and then calls the after function. It never gives
+// up, and continues in the background if it has to wait.
 func (fs *fileSystem) finish(previous <-chan struct{}, step func(c *mount.Call) error, after func()) {
 	end := func(err error) {
 		if err != nil && !errors.Is(err, volume.ErrClosed) {

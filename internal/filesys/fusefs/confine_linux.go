@@ -18,8 +18,8 @@ import (
 //  1. An inode must be in the subtree. Like a permission check, this check may use cached pages.
 //  2. As an exception, programs keep access to their open files and directories, their working directory, and
 //     everything below those directories.
-//  3. open_by_handle_at gets no such exception. Its check uses current pages, unless the call only serves to describe
-//     an entry of a listing.
+//  3. open_by_handle_at gets no such exception. Its check uses current pages instead of cached pages, unless the call
+//     only fetches the attributes of an entry in a directory listing.
 
 const (
 	// foundGrace is how long a file counts as part of the subtree after a lookup has found it there. A system call
@@ -34,7 +34,7 @@ func (fs *fileSystem) confines() bool {
 	return fs.volume.Root() != fsformat.Root && !fs.volume.IsSnapshot()
 }
 
-// admit fails with ESTALE if the request may not use an inode.
+// admit fails with ESTALE if the request is not allowed to use an inode.
 func (r *request) admit(ino mount.Ino) error {
 	fs := r.fs
 	if !fs.confines() || ino == fs.volume.Root() || inSnapshots(uint64(ino)) {
@@ -81,8 +81,9 @@ func (t *nodeTable) isOpen(ino mount.Ino) bool {
 	return t.files[ino] != nil
 }
 
-// justFound reports whether the kernel may have had a cached name of the inode within foundGrace. The result holds even
-// if the name from the last lookup has been removed, because the kernel may have cached other hard links.
+// justFound reports whether a name of the inode might have been in the kernel's cache at some time during the last
+// foundGrace. The result holds even if the name from the last lookup has been removed, because the kernel may have
+// cached other hard links.
 func (t *nodeTable) justFound(ino mount.Ino) (found bool) {
 	t.update(ino, func(n *node) {
 		longest := instant(max(t.cachedUntil-time.Since(t.start), 0)/tick) + 2*foundGrace
@@ -111,8 +112,8 @@ const maxDepth = 1 << 14
 type subtree struct {
 	r        *request
 	snapshot fsformat.Generation // snapshot is 0 unless the inodes are below .snapshots.
-	fresh    bool                // fresh disables the use of cached pages.
-	// kept reports whether a directory counts as part of the subtree wherever it is. It may be nil.
+	fresh    bool                // fresh is true if cached pages must not be used.
+	// kept reports whether a directory counts as part of the subtree regardless of its location. It may be nil.
 	kept func(dir mount.Ino) bool
 }
 

@@ -11,7 +11,7 @@ const (
 	// The smallest sizes of an entry in a response, without and with attributes.
 	entrySize     = 32
 	entryPlusSize = 160
-	// prefetchEntries is how many entries ahead of a listing the inodes are loaded.
+	// prefetchEntries is the number of upcoming entries whose inodes a listing loads in advance.
 	prefetchEntries = 512
 )
 
@@ -63,7 +63,8 @@ func (fs *fileSystem) ReadDirPlus(cancel <-chan struct{}, in *fuse.ReadIn, out *
 	}))
 }
 
-// list returns about limit entries after an offset. The entries "." and ".." have the offsets 1 and 2.
+// list returns the entries after an offset. The limit argument is their approximate number. The entries "." and ".."
+// have the offsets 1 and 2.
 func list(c *mount.Call, dir mount.Ino, after uint64, limit int) ([]mount.DirEntry, error) {
 	entries, err := c.ReadDir(dir, after, max(limit, 1))
 	if err != nil || after >= 2 {

@@ -20,7 +20,7 @@ import (
 //  1. Ganesha calls statfs on a file system before it exports that file system.
 //  2. From that request on, the kernel may not cache the attributes of inodes that have an ACL.
 //  3. Before that request, the kernel may cache those attributes for at most maxACLValid. The response to the statfs
-//     waits until they have expired.
+//     waits until the cached attributes have expired.
 //
 // The kernel keeps the last mode that it has received. A permission check that races with Ganesha's stat can therefore
 // use the reduced mode, which may deny access but never grants more.
@@ -102,7 +102,8 @@ func (r *request) listedDir() mount.Ino {
 	return 0
 }
 
-// opensListedEntry reports whether an open only serves to describe an entry of a listing.
+// opensListedEntry reports whether the only purpose of an open is to get the attributes of an entry in a directory
+// listing.
 func (r *request) opensListedEntry(flags uint32) bool {
 	dir := r.listedDir()
 	return dir != 0 && !writable(flags) && r.fs.nodes.nameOf(r.ino).dir == dir && r.syscall(time.Millisecond).OpensHandle()

@@ -42,7 +42,7 @@ func (t *nodeTable) locked(h *handle, l mount.Lock) {
 	}
 }
 
-// awaitCloses waits until the closes of a file that have begun have dropped their locks.
+// awaitCloses waits until all closes of a file that are in progress have dropped their locks.
 func (r *request) awaitCloses(f *openFile) error {
 	r.fs.nodes.mu.Lock()
 	closed := f.closed

@@ -29,7 +29,7 @@ const (
 type Options struct {
 	Name       string // Name is shown as the source of the mount.
 	ReadOnly   bool   // ReadOnly refuses changes. A read-only volume implies it.
-	AllowOther bool   // AllowOther admits users other than the one who mounts.
+	AllowOther bool   // AllowOther lets all users access the mount, and not only the user who mounted it.
 	Debug      bool   // Debug logs every request and response.
 	// Extra lists further mount options, such as "noexec". The defaults are "nosuid" and "nodev".
 	Extra  []string
@@ -98,7 +98,7 @@ func Mount(v *volume.Volume, dir string, o Options) (*Mounted, error) {
 	return &Mounted{server, fs}, nil
 }
 
-// mountFlags maps the options that mount(2) takes as flags and that go-fuse does not translate.
+// mountFlags maps mount options to mount(2) flags. It has only the options that go-fuse does not translate itself.
 var mountFlags = map[string]uintptr{
 	"ro": unix.MS_RDONLY, "noatime": unix.MS_NOATIME, "nodiratime": unix.MS_NODIRATIME, "nosymfollow": unix.MS_NOSYMFOLLOW,
 }
@@ -115,9 +115,9 @@ func mountOptions(o Options) *fuse.MountOptions {
 		EnableLocks: !o.ReadOnly, EnableSymlinkCaching: true,
 		EnableAcl:         true, // A file system of format 1 can get ACLs while it is mounted.
 		DirectMountStrict: os.Geteuid() == 0, DirectMountFlags: unix.MS_NOSUID | unix.MS_NODEV,
-		// With KILLPRIV_V2, the kernel does not ask for security.capability before every write. With DONT_MASK,
-		// the kernel leaves the umask to the mount, which ignores it below a default ACL. With EXPORT_SUPPORT, the
-		// kernel looks up the handles of inodes that it has not cached.
+		// With KILLPRIV_V2, the kernel does not ask for security.capability before every write. With DONT_MASK, the
+		// kernel leaves the umask to the mount, which ignores the umask in a directory with a default ACL. With
+		// EXPORT_SUPPORT, the kernel looks up the handles of inodes that it has not cached.
 		ExtraCapabilities: fuse.CAP_HANDLE_KILLPRIV_V2 | fuse.CAP_DIRECT_IO_ALLOW_MMAP | fuse.CAP_DONT_MASK | fuse.CAP_SETXATTR_EXT |
 			fuse.CAP_EXPORT_SUPPORT,
 		// AUTO_INVAL_DATA would drop a file's pages after each of this mount's own writes. The kernel still

@@ -41,7 +41,7 @@ func (fs *fileSystem) Lookup(cancel <-chan struct{}, in *fuse.InHeader, name str
 		}
 		a, err := c.Lookup(r.ino, name)
 		if stat && a.Mode&fsformat.ModeType == fsformat.ModeSymlink {
-			c.CurrentNames() // r.missing cannot tell which symbolic links the kernel has followed.
+			c.CurrentNames() // The r.missing method cannot tell which symbolic links the kernel has followed.
 			a, err = c.Lookup(r.ino, name)
 		}
 		if err == nil {
@@ -60,9 +60,9 @@ func (fs *fileSystem) Lookup(cancel <-chan struct{}, in *fuse.InHeader, name str
 	return r.end(err)
 }
 
-// missing returns the error for a stat of a name that is not in the request's directory. If another mount has
-// changed the path to that directory, the path may lead to a different directory. ESTALE then makes the kernel
-// resolve the path again.
+// missing returns the error for a stat when the name is not in the request's directory. If another mount has changed
+// the path to that directory, the path may lead to a different directory. ESTALE then makes the kernel resolve the path
+// again.
 func (r *request) missing(c *mount.Call) error {
 	path := r.fs.nodes.path(r.ino)
 	err := c.CheckPath(path)

@@ -16,7 +16,8 @@ const (
 	aliasGrace = instant(250 * time.Millisecond / tick)
 	// maxAliases limits the additional names that are remembered for one inode.
 	maxAliases = 8
-	// minSweep is the number of inodes that must gain aliases before the next sweep of expired aliases.
+	// minSweep is the minimum number of inodes that must get aliases between two sweeps. A sweep removes the expired
+	// aliases.
 	minSweep = 1024
 	// maxPath limits the names that one open revalidates.
 	maxPath = 1024
@@ -62,10 +63,10 @@ type nodeTable struct {
 	mu      sync.Mutex
 	nodes   map[mount.Ino]*node
 	aliases map[mount.Ino][]alias
-	sweepAt int // sweepAt is the size of aliases at which expired entries are removed.
+	sweepAt int // sweepAt is the size of the aliases map at which expired entries are removed.
 	files   map[mount.Ino]*openFile
 	acls    map[mount.Ino]sentACL // acls omits the inodes that have never had an ACL.
-	// cachedUntil is when the last name in the kernel's cache expires, measured from start.
+	// cachedUntil is when the last name in the kernel's cache expires, measured from the start field.
 	cachedUntil time.Duration
 }
 
@@ -107,7 +108,7 @@ func (t *nodeTable) found(l link, a *mount.Attr) {
 	n.expires = t.now() + instant(a.NameValid/tick) + 2 // Both terms are rounded down.
 }
 
-// forget drops count of the kernel's references to an inode.
+// forget subtracts count from the number of the kernel's references to an inode.
 func (t *nodeTable) forget(ino mount.Ino, count uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -120,7 +121,7 @@ func (t *nodeTable) forget(ino mount.Ino, count uint64) {
 	}
 }
 
-// moved records that the kernel has renamed an inode. If to is zero, the name was removed.
+// moved records that the kernel has renamed an inode. If the to argument is zero, the name was removed.
 func (t *nodeTable) moved(ino mount.Ino, from, to link) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -25,7 +25,7 @@ type handle struct {
 	*mount.Handle
 	id     uint64
 	file   *openFile
-	reader *volume.Reader // reader is nil unless reads is set.
+	reader *volume.Reader // reader is nil unless the reads field is set.
 	reads  bool           // reads reports that the handle is a readable file, which can use the page cache.
 	writes bool           // writes reports that the handle is open for writing.
 	direct bool           // direct reports that writes bypass the page cache.
@@ -33,14 +33,14 @@ type handle struct {
 	dropping atomic.Bool // dropping reports that the open has told the kernel to drop the file's pages.
 	stamp    uint64      // stamp is the file's Stamp at that open.
 
-	rest atomic.Pointer[appendRest] // rest is set between the requests of one append.
+	rest atomic.Pointer[appendRest] // rest describes the unsent part of an append that the kernel has split into several requests.
 
 	lister uint32 // lister is the thread that lists the directory, or 0. The handle table's mutex protects it.
 
 	// The node table's mutex protects the following fields.
-	owners   []uint64      // owners lists the lock owners that have taken byte-range locks and not closed the handle.
+	owners   []uint64      // owners lists the lock owners that have taken byte-range locks and have not yet closed the handle.
 	flocked  bool          // flocked reports that the handle has taken a flock lock.
-	released chan struct{} // released is closed after the last close. It is nil unless a lock may wait for it.
+	released chan struct{} // released is a channel that is closed after the handle's last close(2). It is nil unless a lock may wait for it.
 }
 
 // handleTable maps the kernel's file handles to handles. The zero value is empty.

@@ -27,10 +27,11 @@ func (r *request) followMove(a *mount.Attr) {
 	}
 }
 
-// connect gives the kernel a path to a directory, and reports whether it has succeeded.
+// connect gives the kernel a path to a directory, and reports whether that succeeded.
 //
-// Another mount can change the real path faster than this mount can look it up, so retries might never end. The
-// directory then gets a secret name in its last parent, or else in the root, until followMove finds the real name.
+// Another mount can change the real path faster than this mount can look it up, so retries might never end. The mount
+// then gives the kernel a temporary secret name for the directory, in its last known parent or else in the root. That
+// name is used until followMove finds the real name.
 func (r *request) connect(dir mount.Ino) bool {
 	if err := r.visit(dir, "", dir); !pathChanged(err) {
 		return err == nil

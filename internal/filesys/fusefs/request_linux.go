@@ -24,8 +24,8 @@ type request struct {
 	trace  *calltrace.Call
 	// interruptible reports that any signal ends the request, and not only a signal that ends the process.
 	interruptible bool
-	admitted      bool // admitted reports that the check of ino by admit has begun, or is not needed.
-	describes     bool // describes reports that the request is an open for which opensListedEntry is true.
+	admitted      bool // admitted is true if the admit method has begun to check that ino is in the mounted subdirectory, or if no check is needed.
+	describes     bool // describes is true if the request is an open for which opensListedEntry is true.
 }
 
 func (fs *fileSystem) begin(op string, cancel <-chan struct{}, h *fuse.InHeader) request {
@@ -65,9 +65,9 @@ func (r *request) do(f func(c *mount.Call) error) error {
 // commit is like do for a change that must be durable when the request ends; see [mount.Durable].
 func (r *request) commit(change func(c *mount.Call) error) error { return r.do(mount.Durable(change)) }
 
-// wait calls run, which must be repeatable. The kernel reports every signal as an interrupt, so wait calls
-// run again after an interrupt. That second call is aborted only if the request is interruptible or its caller
-// has abandoned it.
+// wait calls the run function, which must be repeatable. The kernel reports every signal as an interrupt, even a
+// harmless one, so the function is called again after an interrupt. That second call is aborted only if the request is
+// interruptible or its caller has abandoned it.
 func (r *request) wait(run func(cancel <-chan struct{}) error) error {
 	err := run(r.cancel)
 	if !interrupted(err) {

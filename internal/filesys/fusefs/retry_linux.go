@@ -8,7 +8,8 @@ import (
 	"github.com/foci-store/foci/internal/core/mount"
 )
 
-// The kernel does not say when a repeated system call ends, so these limits end a retry that opens nothing.
+// The kernel does not say when a repeated system call ends, so the mount considers a retry finished when it exceeds one
+// of these limits without opening a file.
 const (
 	retryIdle    = time.Second // retryIdle is the longest pause between two requests of a retry.
 	retryLookups = 256         // retryLookups is the largest number of lookups in a retry.
@@ -16,7 +17,7 @@ const (
 
 // retry describes a thread that is repeating a system call after ESTALE.
 type retry struct {
-	opening bool      // opening reports that the system call is an open.
+	opening bool      // opening is true if the system call is an open.
 	ino     mount.Ino // ino is the result of the last lookup, or the stale inode before the first lookup.
 	lookups int
 	expires time.Time

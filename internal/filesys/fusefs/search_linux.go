@@ -36,7 +36,7 @@ type miss struct {
 // hintTable remembers where files of a mounted subdirectory were last seen. A hint may be outdated or come from
 // another snapshot, so it must be validated. The table stays empty until the first search.
 type hintTable struct {
-	searching chan struct{} // searching holds a value during a search.
+	searching chan struct{} // searching is a semaphore that is held during a search.
 
 	mu     sync.Mutex
 	names  map[mount.Ino]link
@@ -99,7 +99,7 @@ func (t *hintTable) addMiss(m miss, took time.Duration) {
 }
 
 // search reports whether a file has a name in the subtree. The first pass may use cached pages. The second pass uses
-// current pages, and also finds a file that was moved behind the first pass.
+// current pages, and also finds a file that was moved into a directory that the first pass had already listed.
 func (t subtree) search(a *mount.Attr) (inside bool, err error) {
 	hints, m := &t.r.fs.hints, miss{snapshotNode{t.snapshot, a.Ino}, a.Ctime}
 	if hints.missed(m) {
@@ -168,7 +168,7 @@ func (t subtree) collectHints(file mount.Ino) (read int, err error) {
 			queue, after = queue[1:], 0
 		}
 	}
-	fs.hints.add(file, found) // This hint comes last, so that no other hint evicts it.
+	fs.hints.add(file, found) // This hint is added last, so that no other hint evicts it.
 	return read, nil
 }
 

@@ -61,9 +61,9 @@ func (t *probeTable) find(name string) (mount.Ino, bool) {
 	return 0, false
 }
 
-// sizeState compares the kernel's size of a file with the attributes, if another mount has changed the file. The size
-// is doubtful if it is wrong. It is also doubtful if the file is open, because the kernel may then have discarded a
-// response.
+// sizeState compares the kernel's size of a file with the attributes, if another mount has changed the file. The
+// kernel's size counts as doubtful if it differs from the attributes. It also counts as doubtful if the file is open,
+// because the kernel may then have discarded a response.
 func (t *nodeTable) sizeState(a *mount.Attr) (wrong, doubtful bool) {
 	t.update(a.Ino, func(n *node) {
 		if n.sized != fold(a.Stamp) {
@@ -73,13 +73,13 @@ func (t *nodeTable) sizeState(a *mount.Attr) (wrong, doubtful bool) {
 	return wrong, doubtful
 }
 
-// sizeOf returns the size of a file that the kernel has last received.
+// sizeOf returns the file size that the kernel received most recently.
 func (t *nodeTable) sizeOf(ino mount.Ino) (size int64) {
 	t.update(ino, func(n *node) { size = n.size })
 	return size
 }
 
-// extended records that the kernel's size of a file is at least end.
+// extended records that the kernel's size of a file is at least the end argument.
 func (t *nodeTable) extended(ino mount.Ino, end int64) {
 	t.update(ino, func(n *node) { n.size = max(n.size, end) })
 }

@@ -13,15 +13,15 @@ import (
 // inode in other snapshots, or programs such as cp and diff treat them as one file. File handles contain the ID, so it
 // should also be the same in every mount.
 //
-// A snapshot's generation and an inode number do not always fit into 64 bits, but their parts are counters that are
-// usually small. A packed ID stores the bit lengths of the generation and the session, and omits the leading 1 bit of
-// each:
+// A snapshot's generation and an inode number together do not always fit into 64 bits. However, they consist of
+// counters that are usually small. A packed ID stores the bit lengths of the generation and the session, and omits the
+// leading 1 bit of each:
 //
 //	1 | length of generation | length of session | page counter | session | generation | position in the page
 //
-// If the three counters need more than 48 bits, the mount numbers the snapshots and the ranges of inode numbers that it
-// has seen. A numbered ID is valid only until the unmount. A later mount may give the ID to another inode, but the
-// generation in a file handle distinguishes the two inodes.
+// If the three counters need more than 48 bits, the mount instead assigns sequence numbers to the snapshots and to the
+// ranges of inode numbers that it has seen. The resulting numbered ID is valid only until the unmount. A later mount
+// may give the ID to another inode, but the generation in a file handle distinguishes the two inodes.
 //
 //	1 | 00000 | number of the snapshot | number of the range | position in the range
 //
@@ -71,7 +71,7 @@ func (n *numbering[T]) number(value T, width int) uint64 {
 
 // snapshotIDs translates between inodes in snapshots and node IDs. The zero value is ready to use.
 type snapshotIDs struct {
-	base fsformat.SessionID // base is subtracted from sessions, to keep them small.
+	base fsformat.SessionID // base is subtracted from session IDs, to keep them small.
 
 	mu        sync.Mutex
 	snapshots numbering[fsformat.Generation]

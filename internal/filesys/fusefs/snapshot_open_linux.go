@@ -53,8 +53,9 @@ func (s *snapshotFS) open(r *request, flags uint32, out *fuse.OpenOut) error {
 	return nil
 }
 
-// refusePrivileges fails with EACCES for a program that gains privileges when it runs. A vulnerable program would
-// otherwise stay exploitable after its update. The file keeps its mode and capabilities, so that a copy restores them.
+// refusePrivileges fails with EACCES for a program that gains privileges when it runs. Otherwise the snapshot's copy of
+// a vulnerable program would stay exploitable after the live copy has been patched. The file keeps its mode and
+// capabilities, so that a copy restores them.
 func refusePrivileges(c *mount.Call, n snapshotNode) error {
 	a, err := c.GetAttr(n.ino)
 	if err == nil && a.Mode&(syscall.S_ISUID|syscall.S_ISGID) == 0 {
@@ -72,7 +73,7 @@ func (s *snapshotFS) release(id uint64) {
 	s.handles.Delete(id)
 }
 
-// withFile calls use with a handle's file, which stays open during the call. use must be repeatable.
+// withFile passes a handle's file to the use function, which must be repeatable. The file stays open during the call.
 func (s *snapshotFS) withFile(r *request, handle uint64, use func(cancel <-chan struct{}, f *viewFile) error) error {
 	n, err := s.ids.node(uint64(r.ino))
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 // tables are needed. A request borrows a view of its snapshot, and no node or open file keeps a view open.
 type snapshotFS struct {
 	live    *fileSystem
-	devices bool // devices reports that the mount has the option "dev".
+	devices bool // devices is true if the mount has the option "dev".
 	ids     snapshotIDs
 
 	handles    sync.Map // handles maps the kernel's file handles to values of type *snapshotHandle.

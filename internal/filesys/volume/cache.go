@@ -39,7 +39,7 @@ type span struct {
 	// fromDisk reports that data comes from the disk cache, whose copy may end before the block does.
 	fromDisk bool
 
-	// cached and cost are guarded by the cache's mutex. cost is zero until the span has its data.
+	// The fields cached and cost are guarded by the cache's mutex. cost is zero until the span has its data.
 	cached bool
 	cost   int64
 }
@@ -76,8 +76,8 @@ func newBlockCache(limit int64) *blockCache {
 	return c
 }
 
-// acquire returns a span that contains the start of a range, and that the caller must release. If
-// isNew is true, the caller must fetch the span and call complete.
+// acquire returns a span that contains the start of a range. The caller must release the span. If isNew is true, the
+// caller must fetch the span and call complete.
 func (c *blockCache) acquire(block fsformat.BlockID, start, end int) (s *span, isNew bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -90,8 +90,8 @@ func (c *blockCache) acquire(block fsformat.BlockID, start, end int) (s *span, i
 	return s, isNew
 }
 
-// reserve is acquire for read-ahead. The caller gets no reference of its own, and the span is nil if
-// too many fetches are in progress.
+// reserve is like acquire, but for read-ahead. The caller gets no reference of its own, and the span is nil if too many
+// fetches are in progress.
 func (c *blockCache) reserve(block fsformat.BlockID, start, end int) (s *span, isNew bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -129,7 +129,7 @@ func (o *CreateOptions) validate() error {
 	return nil
 }
 
-// ensureBucket creates a file system bucket, or waits for the one that an earlier call began to create.
+// ensureBucket creates a file system bucket, or waits for the bucket if an earlier call has begun to create it.
 func ensureBucket(ctx context.Context, c *client.Client, bucket string, o *CreateOptions) error {
 	if !isFileSystem(c, bucket) {
 		if err := refuseOrdinaryBucket(ctx, c, bucket); err != nil {
@@ -162,8 +162,8 @@ func ensureBucket(ctx context.Context, c *client.Client, bucket string, o *Creat
 	return c.AwaitBucket(ctx, bucket)
 }
 
-// refuseOrdinaryBucket fails if a marker object shows that an ordinary bucket has the name. The keepers cannot refuse
-// such a bucket, because it has no entry in the layout.
+// refuseOrdinaryBucket fails if a marker object shows that an ordinary bucket has the name. The keepers cannot detect
+// that conflict, because such a bucket has no entry in the layout.
 func refuseOrdinaryBucket(ctx context.Context, c *client.Client, bucket string) error {
 	switch _, err := session(c).Stat(ctx, reserved.Name(reserved.Marker, bucket)); {
 	case err == nil && !c.HasBucket(bucket): // The read has refreshed an outdated layout.

@@ -15,7 +15,8 @@ import (
 type diskTier struct {
 	cache *diskcache.Cache
 	id    string // id is the ID in the superblock.
-	// permit is nil for a volume that opens files without a request. The machine confirms the rights of such a volume.
+	// permit is nil for a volume that opens files without a request. For such a volume, the state machine checks the
+	// access rights.
 	permit *diskcache.Permit
 	warned sync.Once
 }
@@ -46,8 +47,8 @@ func (s *store) mayCache(encrypted bool) bool {
 	return false
 }
 
-// load returns the content of a new span from the disk cache or from the cluster. Content from the disk reaches at
-// least the offset need.
+// load returns the content of a new span from the disk cache or from the cluster. Content from the disk cache extends
+// at least to the offset in the need argument.
 func (s *store) load(ctx context.Context, sp *span, referrer *mount.Referrer, need int) (*buffer.Buffer, mount.Status) {
 	if !s.mayCache(false) || s.disk.permit != nil && s.disk.permit.Check(ctx) != nil {
 		data, _, status := s.fetch(ctx, sp.block, sp.start, sp.end)
@@ -98,7 +99,8 @@ func (r *Reader) Warm(ctx context.Context, w *diskcache.Warming) error {
 	return err
 }
 
-// warmInline copies the file's inline content into the disk cache. A failure is a span with the failure's status.
+// warmInline copies the file's inline content into the disk cache. On failure, it returns a span with the failure's
+// status.
 func (r *Reader) warmInline(ctx context.Context, w *diskcache.Warming) (failed *span, err error) {
 	var page mount.InlinePage
 	err = r.v.Do(ctx, func(c *mount.Call) (err error) {
@@ -114,7 +116,7 @@ func (r *Reader) warmInline(ctx context.Context, w *diskcache.Warming) (failed *
 	return nil, nil
 }
 
-// mergePieces returns one piece for each block, which covers all pieces of that block.
+// mergePieces merges all pieces of the same block into one piece that covers them.
 func mergePieces(pieces []mount.Piece) (merged []mount.Piece) {
 	positions := map[fsformat.BlockID]int{}
 	for _, p := range pieces {

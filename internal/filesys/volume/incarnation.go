@@ -22,8 +22,8 @@ func (v *Volume) vouch(ctx context.Context, version foci.Version) mount.Status {
 	return mount.Unavailable
 }
 
-// vouchForView verifies that the first superblock that a view reads belongs to the same file system as the volume that
-// owns the view. The view compares all later superblocks with the first.
+// vouchForView checks the first superblock that a view reads. That superblock must belong to the same file system as
+// the volume that owns the view. The view compares all later superblocks with the first.
 func (v *Volume) vouchForView(r *mount.Request, response mount.Response) mount.Response {
 	if v == v.store.owner || r.Key != fsformat.SuperKey || response.Status != mount.OK || v.vouched.Load() {
 		return response

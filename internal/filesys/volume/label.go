@@ -27,7 +27,7 @@ type label struct {
 	key      diskcache.Key
 	referrer diskcache.Key // referrer is the hash of the current read's referrer.
 	hashes   []diskcache.Key
-	changed  bool // changed reports that hashes must be stored.
+	changed  bool // changed is true if the hashes field has changed and must be stored.
 }
 
 // readLabel returns the label of a block, which has no hashes if the cache lacks it.
@@ -43,7 +43,8 @@ func (s *store) readLabel(block fsformat.BlockID, r *mount.Referrer) *label {
 	return l
 }
 
-// validate reports whether the label names the right content for its referrer. It asks the cluster if necessary.
+// validate reports whether the content that the label points to is correct for the current read's referrer. It asks the
+// cluster if necessary.
 func (s *store) validate(ctx context.Context, l *label) bool {
 	if len(l.hashes) == 0 || l.isValid() {
 		return l.isValid()

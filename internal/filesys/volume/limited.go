@@ -25,7 +25,7 @@ const (
 	limitedCache = 32 << 20
 
 	requestsPerSecond, bytesPerSecond = 2000, 16 << 20
-	// burst is how far the requests may run ahead of those rates, so that the rates do not prolong a freeze.
+	// burst is how far requests may temporarily exceed the rate limits. It keeps the limits from prolonging a freeze.
 	burst = 10 * time.Second
 )
 
@@ -69,12 +69,13 @@ func (b *budget) setFactor(factor int64) {
 	b.factor = factor
 }
 
-// charge counts an amount against a rate, and returns how far the volume is ahead of its rates. b.mu must be held.
+// charge counts an amount against a rate, and returns how far the volume has run ahead of its rate limits. b.mu must be
+// held.
 func (b *budget) charge(amount, perSecond int64) time.Duration {
 	return b.rate.Charge(time.Now(), rate.Cost(amount, perSecond*max(b.factor, 1)))
 }
 
-// pace delays a request of a limited volume that is ahead of its rates. Heartbeats are never delayed.
+// pace delays a request of a limited volume that has exceeded its rate limits. Heartbeats are never delayed.
 func (v *Volume) pace(r *mount.Request) {
 	if !v.limited || r.Kind == mount.Swap && strings.HasPrefix(r.Key, fsformat.SessionPrefix) {
 		return
@@ -116,8 +117,8 @@ func (v *Volume) giveUp(why any) {
 	})
 }
 
-// contain makes a panic of the machine stop a limited volume instead of the process. Defer contain while v.mu is
-// held. If err is not nil, contain sets it after a panic.
+// contain recovers from a panic in the machine of a limited volume. It stops the volume, so that the process does not
+// crash. Defer contain while v.mu is held. If err is not nil, contain sets it after a panic.
 func (v *Volume) contain(err *error) {
 	if !v.limited {
 		return

@@ -15,8 +15,9 @@ const (
 	randomPrefix = originPrefix + "random "
 )
 
-// Origin returns an identifier that is stable throughout an incarnation. [Volume.Incarnation] is not stable, because the
-// cluster can store the superblock again under a new version, as after the replacement of a disk.
+// Origin returns an identifier that is stable throughout an incarnation of the file system. The result of
+// [Volume.Incarnation] is not stable, because the cluster can store the superblock again under a new version, as after
+// the replacement of a disk.
 //
 // The origin is the metadata of the superblock's object, which no backup, clone or mirror copies. If that object has no
 // such metadata, its version serves as the origin. Equal origins therefore always mean the same incarnation.

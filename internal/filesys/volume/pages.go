@@ -19,8 +19,8 @@ import (
 // reported that version: either during the request, or when the machine last validated the page. An entry holds the
 // length of the page and then the page, because the cache may return only a part of an entry.
 //
-// A page's label says that the cache may have some version of the page. Without a label, the store reads the page at
-// once, instead of asking for its version first.
+// A page's label says that the cache may have some version of the page. Without a label, the store reads the page
+// directly from the cluster, instead of asking for its version first.
 
 // pageLabel is the content of the label of every page.
 var pageLabel = []byte{1}

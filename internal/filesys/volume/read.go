@@ -14,7 +14,7 @@ import (
 // the memory of the fetches.
 const maxRead = 16 << 20
 
-// readBackoff spaces the attempts of a read that finds no quorum.
+// readBackoff sets the delay between the attempts of a read that finds no quorum.
 var readBackoff = backoff.Policy{First: 10 * time.Millisecond, Max: time.Second}
 
 // Reader reads the content of one open file, and reads ahead if the reads are sequential. It is safe
@@ -45,10 +45,11 @@ func (r *Reader) read(ctx context.Context, p []byte, off int64) (int, error) {
 	return r.withPlan(ctx, p, off, true, func(plan *readPlan) (*span, error) { return r.fill(ctx, p, off, plan) })
 }
 
-// withPlan plans a read and calls use, until use returns no failed span. If ahead is set, the first plan includes read-ahead.
+// withPlan plans a read and passes the plan to the use function. It repeats both steps until the function returns no
+// failed span. If the ahead argument is set, the first plan includes read-ahead.
 //
-// A block may be missing because another mount has replaced it since the file's extents were cached.
-// withPlan then repeats the read with fresh extents. If those still name the block, the data is lost.
+// A block may be missing because another mount has replaced it since the file's extents were cached. withPlan then
+// repeats the read with fresh extents. If the fresh extents still refer to the block, the data is lost.
 func (r *Reader) withPlan(ctx context.Context, p []byte, off int64, ahead bool, use func(*readPlan) (failed *span, err error)) (int, error) {
 	var missing []fsformat.BlockID
 	shortOnDisk := false
@@ -86,9 +87,9 @@ func (r *Reader) withPlan(ctx context.Context, p []byte, off int64, ahead bool, 
 // readPlan is the machine's result for one read.
 type readPlan struct {
 	n      int
-	pieces []mount.Piece // pieces must be fetched to complete the read.
-	ahead  []mount.Piece // ahead should be fetched for later reads.
-	behind []mount.Piece // behind will probably not be read again.
+	pieces []mount.Piece // pieces holds the ranges that must be fetched to complete the read.
+	ahead  []mount.Piece // ahead holds the ranges that should be fetched for later reads.
+	behind []mount.Piece // behind holds the ranges that will probably not be read again.
 	// shortOnDisk reports that the disk cache had too little of a block in an earlier attempt. The read then accepts only
 	// complete spans from the disk, because several pieces may share a span.
 	shortOnDisk bool
@@ -144,7 +145,7 @@ func (r *Reader) lostBlockError(c *mount.Call) error {
 	return mount.EIO
 }
 
-// part is the share of a read that one span serves.
+// part is the portion of a read that one span serves.
 type part struct {
 	span *span
 	from int // from is the position in the span's data.

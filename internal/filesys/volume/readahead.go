@@ -21,8 +21,8 @@ type stream struct {
 	dropped int64 // dropped is the end of the range that was dropped from the cache.
 }
 
-// advance records a read, and returns the range to read ahead, which may be empty. The window is at most limit bytes. A
-// large window ends at a stripe boundary, so that whole blocks are fetched.
+// advance records a read, and returns the range to read ahead, which may be empty. The limit argument caps the window,
+// in bytes. A large window ends at a stripe boundary, so that whole blocks are fetched.
 func (s *stream) advance(off, n, stripe, limit int64) (from, to int64) {
 	slack := min(s.length, maxReorder)
 	if off < s.next-slack || off > s.next+slack+n {
@@ -46,7 +46,7 @@ func (s *stream) advance(off, n, stripe, limit int64) (from, to int64) {
 	return from, to
 }
 
-// drop returns the range that the stream has left behind, once the stream is longer than keep bytes.
+// drop returns the range that the stream has left behind, once the stream has read more bytes than the keep argument.
 func (s *stream) drop(stripe, keep int64) (from, to int64) {
 	to = s.next - maxReorder
 	to -= to % stripe

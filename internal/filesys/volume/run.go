@@ -104,7 +104,7 @@ func (v *Volume) setTime() time.Duration {
 	return mono
 }
 
-// schedule wakes the loop if the machine has work. v.mu must be held.
+// schedule wakes the loop goroutine if the machine has work. v.mu must be held.
 func (v *Volume) schedule() {
 	if v.machine.NeedsRun() {
 		signal(v.work)
@@ -119,7 +119,7 @@ func signal(c chan<- struct{}) {
 	}
 }
 
-// loop runs the machine whenever it has work or its timer fires, and stops it at the end.
+// loop runs the machine whenever it has work or its timer fires, and stops the machine when the volume stops.
 func (v *Volume) loop() {
 	var clientClosed <-chan struct{}
 	if v.store.offline == nil {
@@ -146,8 +146,8 @@ func (v *Volume) loop() {
 	}
 }
 
-// run calls prepare under the lock. If prepare returns true, run runs the machine, carries out its
-// output, and lets the waiting calls try again.
+// run calls the prepare function under the lock. If that function returns true, this method runs the machine, carries
+// out its output, and lets the waiting calls try again.
 func (v *Volume) run(prepare func(m *mount.Machine) bool) {
 	for _, e := range v.runLocked(prepare) {
 		level := slog.LevelInfo

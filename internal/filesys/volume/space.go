@@ -36,8 +36,8 @@ type Space struct {
 	Used int64
 }
 
-// spacePoller keeps an estimate of the space, so that the machine can refuse a write before it has
-// accepted data that the cluster would refuse.
+// spacePoller keeps an estimate of the space, so that the machine can refuse a write early. Otherwise the machine would
+// accept data that the cluster later refuses.
 type spacePoller struct {
 	v       *Volume
 	changed chan struct{} // changed reports that the usage has changed.
@@ -166,8 +166,8 @@ func (p *spacePoller) awaitFirst(ctx context.Context) {
 	_, _ = p.v.Space(ctx) // Without an estimate, the replicas still enforce the limits.
 }
 
-// Space returns the capacity of the file system. The result is at most about a second old, unless
-// the cluster does not respond: then it is the last known result. If there is none, Space waits.
+// Space returns the capacity of the file system. The result is normally at most about a second old. If the cluster does
+// not respond, Space returns the last known result, or waits if it has none.
 func (v *Volume) Space(ctx context.Context) (Space, error) {
 	p := v.space
 	for waited := false; v.ctx.Err() == nil; waited = true {

@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// requestTimeout replaces a client timeout that is disabled or longer. The machine retries a
-	// failed request, but would wait forever for one that never ends.
+	// requestTimeout is used instead of the client's timeout if that timeout is disabled or longer. The machine retries
+	// a failed request, but would wait forever for one that never ends.
 	requestTimeout = 30 * time.Second
 	// maxObject bounds the memory for one object. It is far above the size of any valid object.
 	maxObject = 256 << 20
@@ -38,9 +38,9 @@ type store struct {
 	origin      string       // See [Volume.Origin].
 	log         *slog.Logger
 	owner       *Volume // owner is the volume that Open has returned. Its views share the store.
-	// data, accepted and metadata are views of one session, with the three write priorities.
+	// The fields data, accepted and metadata are views of one session. Each has a different write priority.
 	data, accepted, metadata *client.Session
-	fetches                  chan struct{} // fetches is a semaphore. The machine limits its own requests.
+	fetches                  chan struct{} // fetches is a semaphore. It limits only block fetches, because the machine limits its own requests.
 	disk                     diskTier
 	offline                  Objects // offline, if not nil, replaces the sessions.
 
@@ -311,7 +311,7 @@ func IsDamaged(err error) bool {
 	return kind == foci.Corrupt || kind == foci.NoQuorum && isCorruptEverywhere(err)
 }
 
-// isCorruptEverywhere reports whether all replicas responded, and each copy that they have is damaged.
+// isCorruptEverywhere reports whether all replicas responded, and every existing copy is damaged.
 func isCorruptEverywhere(err error) bool {
 	replicas, _ := errors.AsType[foci.Replicas](err)
 	for _, replica := range replicas {

@@ -15,8 +15,8 @@ import (
 const (
 	// maxViews is how many views stay open. Views that are in use may exceed the limit.
 	maxViews = 8
-	// maxViewBytes limits their cached pages in the same way. Two views with full caches must fit, because
-	// comparing two snapshots uses both in turn.
+	// maxViewBytes limits the total size of the views' cached pages. Views that are in use may exceed this limit too.
+	// Two views with full caches must fit, because comparing two snapshots uses both in turn.
 	maxViewBytes = 200 << 20
 	// viewIdle is how long an unused view stays open.
 	viewIdle = time.Minute
@@ -35,7 +35,7 @@ type viewPool struct {
 	closing sync.WaitGroup // closing counts the closed views that still have goroutines.
 
 	mu    wait.Mutex
-	open  []*view     // open is sorted by the time at which each view's last use began.
+	open  []*view     // open holds the views, sorted by the time at which each view's last use began.
 	timer *time.Timer // timer closes idle views. It is nil while no view is open.
 }
 

@@ -50,8 +50,9 @@ type Options struct {
 	MaxDirty int64
 	// WriteBack is as in [mount.Config].
 	WriteBack bool
-	// Limited protects a node from the bucket's writers, who control every object. It bounds the volume's memory, CPU
-	// time and request rate. The volume stops if the objects exceed a limit, or if they make the machine panic.
+	// Limited protects a node from malicious objects, which anyone who can write to the bucket could store. It bounds
+	// the volume's memory, CPU time and request rate. The volume stops if the objects exceed a limit, or if they make
+	// the machine panic.
 	Limited bool
 	// RateFactor multiplies the request rates of a limited volume. The default is 1.
 	RateFactor int64
@@ -85,7 +86,7 @@ type Volume struct {
 	ctx        context.Context
 	stop       context.CancelCauseFunc
 	goroutines sync.WaitGroup
-	work       chan struct{} // work tells the loop to run the machine.
+	work       chan struct{} // work is the channel that tells the loop to run the machine.
 	closeOnce  wait.Once
 	closeErr   error
 
@@ -93,7 +94,7 @@ type Volume struct {
 	machine *mount.Machine
 	stopped bool          // stopped reports that the machine must not be used any more.
 	final   mount.Stats   // final has the statistics of the stopped machine.
-	ran     chan struct{} // ran is closed after the next run. It is nil if no call is waiting.
+	ran     chan struct{} // ran is a channel that is closed after the machine's next run. It is nil if no call is waiting.
 	timer   *time.Timer
 	wake    time.Duration // wake is when the timer fires, or 0 if it is not set.
 }
@@ -250,8 +251,8 @@ type Stats struct {
 	Mount mount.Stats
 	// CacheBytes is the memory that the block cache uses.
 	CacheBytes int64
-	// CacheHits counts the block ranges that a read found in the cache or already on their way.
-	// CacheMisses counts the ranges for which a read had to start a fetch.
+	// CacheHits counts the block ranges that a read found in the cache or that were already being fetched. CacheMisses
+	// counts the ranges for which a read had to start a fetch.
 	CacheHits, CacheMisses uint64
 	// BytesFetched and BytesStored count the bytes of blocks that were read from and written to the
 	// cluster. BytesStored also counts the file data in journal slots.

@@ -26,11 +26,11 @@ import (
 type Query struct {
 	// Operation is the name of an S3 operation, such as ListObjectsV2, or BypassGovernanceRetention.
 	Operation   string
-	Bucket, Key string // Key is empty for an operation on a bucket, and both are empty for ListBuckets.
+	Bucket, Key string // Key is empty for an operation on a bucket, and both Bucket and Key are empty for ListBuckets.
 	Version     string // Version is the version ID that the request names, or "".
 
 	// Object holds the attributes of the version that the caller has read. If Object is nil and the decision depends on
-	// them, the authorizer looks them up.
+	// those attributes, the authorizer looks them up.
 	Object *objmeta.Attributes
 	// OnNewObject reports whether the operation, such as PutObjectAcl, is a part of the write that creates the object.
 	OnNewObject bool
@@ -43,8 +43,8 @@ type Query struct {
 	ForSummary bool
 	Tags       string     // Tags holds the encoded tags that the request gives to the object.
 	Listing    url.Values // Listing holds the parameters prefix, delimiter and max-keys.
-	// Header holds the headers that policies can test, such as User-Agent. The headers x-amz-object-lock-* also stand for
-	// the body of PutObjectRetention and PutObjectLegalHold.
+	// Header holds the headers that policies can test, such as User-Agent. The headers x-amz-object-lock-* also
+	// represent the fields in the body of PutObjectRetention and PutObjectLegalHold.
 	Header http.Header
 	Origin request.Origin
 	TLS    *tls.ConnectionState // TLS is nil unless the client's own connection ends in this process.
@@ -88,7 +88,8 @@ func (a Authorizer) decide(ctx context.Context, client *account.Client, query Qu
 	return all[0], nil, nil
 }
 
-// decideFinally makes a final decision, for an access that no handler will check again after reading the object.
+// decideFinally is for an access that no handler will check again after reading the object. Its decision is therefore
+// never provisional.
 func (c *Checker) decideFinally(q *access) error {
 	if q.name.Bucket == "" {
 		q.why = cause{source: ByGateway}
@@ -182,7 +183,8 @@ func RightFor(operation string) rights.Op {
 }
 
 // newQuery returns the query for a name that a person has entered, in any letter case. The name is an operation such as
-// ListObjectsV2, or an action such as s3:ListBucket. For a listing, key is the prefix. newQuery fails with Invalid.
+// ListObjectsV2, or an action such as s3:ListBucket. For a listing, the key argument is the prefix. newQuery fails with
+// Invalid.
 func newQuery(name, bucket, key, version string) (Query, error) {
 	q := Query{Operation: name, Bucket: bucket, Key: key, Version: version}
 	bare := strings.TrimPrefix(strings.ToLower(name), "s3:")

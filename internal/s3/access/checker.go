@@ -26,7 +26,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/upload"
 )
 
-// Uploads looks up multipart uploads, whose original headers a policy can test.
+// Uploads looks up multipart uploads. A policy can test the headers of the request that created an upload.
 type Uploads interface {
 	// Find fails with NoSuchUpload if the upload is not open.
 	Find(ctx context.Context, n foci.Name, id string) (*upload.Upload, error)
@@ -49,7 +49,7 @@ type Checker struct {
 	// queried names the operation that a [Query] asks about, which can differ from req.Op. It is empty for a real request.
 	queried     string
 	uploadEnded bool
-	// earlier holds the [Checker.Conditions] of an earlier request that is authorized again. Otherwise it is nil.
+	// earlier is set only when a past request is authorized again. It holds that request's [Checker.Conditions].
 	earlier map[string]string
 }
 

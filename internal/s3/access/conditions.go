@@ -63,7 +63,8 @@ func (c *Checker) value(q *access, key string) (string, bool) {
 	return one(c.req.Query[strings.TrimPrefix(key, "s3:")]) // prefix, delimiter, max-keys
 }
 
-// ownKeys lists the extended keys that describe the request itself, even if the request continues an upload.
+// ownKeys lists the extended condition keys that always describe the current request, even if that request is a later
+// step of a multipart upload.
 var ownKeys = []string{iam.TLSVersion, iam.CopySource, iam.AuthType, iam.SignatureAge, iam.IfNoneMatch, iam.CreatesObject}
 
 // extendedValues implements [iam.Request.Values].
@@ -144,7 +145,7 @@ func (c *Checker) tlsVersion() string {
 	return tlsVersions[c.req.HTTP.TLS.Version]
 }
 
-// tagValues returns the values of the tags whose names, in lower case, equal name.
+// tagValues returns the values of the tags whose lowercase names equal the name argument.
 func tagValues(encoded, name string) (values []string) {
 	tags, _ := url.ParseQuery(encoded) // The handler refuses malformed tags.
 	for tag, v := range tags {
@@ -223,9 +224,9 @@ func (c *Checker) continuesUpload() bool {
 	return c.req.Op.Name == "UploadPart" || c.req.Op.Name == "UploadPartCopy" || c.req.Op.Name == "CompleteMultipartUpload"
 }
 
-// completesEndedUpload reports whether the request completes an upload that does not exist. If so, the
-// request writes nothing. At most, it gets the response of an earlier completion, which the policy has
-// already allowed.
+// completesEndedUpload reports whether the request completes an upload that does not exist. If so, the request writes
+// nothing. The most that it can get is the response of an earlier completion, and the policy already allowed that
+// completion.
 func (c *Checker) completesEndedUpload(q *access) bool {
 	if c.req.Op.Name == "CompleteMultipartUpload" && c.uploadOf(q).ID == "" {
 		c.uploadEnded = true
@@ -233,8 +234,8 @@ func (c *Checker) completesEndedUpload(q *access) bool {
 	return c.uploadEnded
 }
 
-// uploadOf returns the upload that the request continues. It is empty if the upload does not exist,
-// which the handler reports.
+// uploadOf returns the upload that the request continues. The result is empty if the upload does not exist. The handler
+// reports that error.
 func (c *Checker) uploadOf(q *access) *upload.Upload {
 	if q.upload != nil {
 		return q.upload

@@ -49,8 +49,8 @@ func (c *Checker) Permitted(right rights.Op, call, version, key string) (bool, e
 	return err == nil, err
 }
 
-// NotDeniedOn fails if any policy denies an action that the request performs as a side effect, on an object whose
-// attributes the caller has. Unlike [Checker.May], it does not require an Allow.
+// NotDeniedOn fails if any policy denies an action that the request performs on an object as a side effect. The caller
+// supplies the object's attributes. Unlike [Checker.May], it does not require an Allow.
 func (c *Checker) NotDeniedOn(call, version string, n foci.Name, a *objmeta.Attributes) error {
 	return c.checkAccess(&access{implied: true, call: call, version: version, name: n, object: a})
 }
@@ -63,7 +63,7 @@ func (c *Checker) NotDeniedOn(call, version string, n foci.Name, a *objmeta.Attr
 //  4. The Deny statements of the bucket policy.
 //  5. The grants: the rights, the identity policies, the bucket policy and the ACLs. In the bucket of a file system,
 //     wildcards do not count. An access that weakens a bucket needs a grant from an administrator.
-//  6. The Deny statements of the bucket policy that the access could evade.
+//  6. A check that the access would not let the client evade a Deny statement of the bucket policy.
 func (c *Checker) decide(q *access) error {
 	if err := c.decideGrant(q); err != nil {
 		return err
@@ -85,7 +85,7 @@ func (c *Checker) decideGrant(q *access) error {
 	case c.req.Client.Name == "" && signedOnly[call] != nil && !q.onNewObject:
 		return signedOnly[call]
 	case c.req.Client.Link != nil && !c.linkAllows(q):
-		return s3err.AccessDenied // Neither a policy nor an ACL extends a share link.
+		return s3err.AccessDenied // Neither a policy nor an ACL can give a share link additional access.
 	}
 	r := c.accessRequest(q)
 	granted, err := c.checkIdentity(q, r)
@@ -111,8 +111,8 @@ func (c *Checker) decideGrant(q *access) error {
 	return c.decideInBucket(q, r, granted)
 }
 
-// decideInBucket applies the bucket's policy and the ACLs. granted reports whether the client's own rights or policies
-// allow the access.
+// decideInBucket applies the bucket's policy and the ACLs. The granted argument reports whether the client's own rights
+// or policies allow the access.
 func (c *Checker) decideInBucket(q *access, r *iam.Request, granted bool) error {
 	policy, err := c.catalog.Policy(c.req.Context(), q.name.Bucket)
 	if err != nil {
@@ -208,8 +208,8 @@ func (c *Checker) explain(policy *iam.Policy, denial *s3err.Fault) error {
 		"Put the policy again to see which element.)", denial.Msg)
 }
 
-// signedOnly maps the operations that require a signature, regardless of any policy, to the error for
-// an anonymous request.
+// signedOnly lists the operations that require a signature regardless of any policy. It maps each operation to the
+// error that an anonymous request gets.
 var signedOnly = func() map[string]error {
 	all := map[string]error{
 		"CreateMultipartUpload":      s3err.AccessDenied.With("Anonymous users cannot initiate multipart uploads.  Please authenticate."),

@@ -59,7 +59,8 @@ func (a Authorizer) Explain(ctx context.Context, client *account.Client, query Q
 	return q.describe(client, denial), nil
 }
 
-// explained adds the deciding rule to a denial if an administrator watches the request. err is the result of deciding q.
+// explained adds the deciding rule to a denial if an administrator is watching the request. err is the result of
+// deciding q.
 func (c *Checker) explained(q *access, err error) error {
 	if err == nil || !c.req.Watched {
 		return err
@@ -117,8 +118,8 @@ func (q *access) describe(client *account.Client, denial *s3err.Fault) Explanati
 	return e
 }
 
-// ExplainFor is like [Authorizer.Explain] for a client that is given by name. It fails as [account.Users.Describe] does,
-// except that a subject without any access gets an explanation.
+// ExplainFor is like [Authorizer.Explain] for a client that is given by name. It fails as [account.Users.Describe]
+// does, except that it returns an explanation instead of an error for a subject without any access.
 func (a Authorizer) ExplainFor(ctx context.Context, users account.Users, s account.Subject, query Query) (Explanation, error) {
 	if err := query.check(); err != nil {
 		return Explanation{}, err

@@ -9,9 +9,9 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// The objects of a file system hold the content of all its files. A client that can read those objects bypasses the
-// directory, the user and the Deny statements of every export. Wildcards therefore do not cover a file system's bucket:
-// the client needs the admin right, or a grant that names the bucket.
+// The objects of a file system hold the content of all its files. A client that can read those objects bypasses every
+// export's restrictions: its directory, its user's permissions and its Deny statements. Wildcards therefore do not
+// cover a file system's bucket: the client needs the admin right, or a grant that names the bucket.
 
 // exposesFileSystem reports whether an access reads or lists the objects of a file system, or could grant such access.
 func (c *Checker) exposesFileSystem(q *access) bool {
@@ -39,8 +39,8 @@ func (c *Checker) isGrantedByName(q *access, r *iam.Request) bool {
 	return client.HasNamedRight(rights.Read, q.name.Bucket) || client.Policies.AllowsByName(&read)
 }
 
-// decideWithoutWildcards decides an access to a file system that the client's own grants allow only through a wildcard.
-// The bucket's policy and ACL count as naming the bucket, so they can still allow the access.
+// decideWithoutWildcards decides an access to a file system when only a wildcard in the client's own grants allows that
+// access. The bucket's policy and ACL count as naming the bucket, so they can still allow the access.
 func (c *Checker) decideWithoutWildcards(q *access, r *iam.Request) error {
 	q.why = cause{source: ByDefault}
 	err := c.decideInBucket(q, r, false)

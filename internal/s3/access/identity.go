@@ -43,8 +43,8 @@ func (c *Checker) checkKeyPolicies(q *access, r *iam.Request) error {
 	return c.denial(q, r, "because no policy of the access key allows the action")
 }
 
-// evaluate fails if identity policies deny an access, and otherwise reports whether they allow it. The parameter has holds
-// the rights that the client has in addition to the policies.
+// evaluate fails if identity policies deny an access, and otherwise reports whether they allow it. The parameter named
+// "has" holds the client's rights, which apply in addition to the policies.
 func (c *Checker) evaluate(q *access, r *iam.Request, policies iam.Attachments, has rights.Rights) (bool, error) {
 	const explicit = "with an explicit deny in an identity-based policy"
 	d, match := policies.Decide(r)
@@ -82,9 +82,9 @@ func (c *Checker) evaluate(q *access, r *iam.Request, policies iam.Attachments, 
 var dataCalls = []string{"ListObjects", "GetObject", "PutObject", "DeleteObject"}
 
 // passedOn lists the operations that delegate access to other clients or to the cluster, and maps each of them to the
-// operations that it delegates. The client's identity policies do not restrict those delegates. A client may therefore
-// call such an operation only if its identity policies let it perform all the listed operations itself, on the whole
-// bucket or on the one object.
+// operations that it delegates. The client's identity policies do not restrict the recipients of that access. A client
+// may therefore call such an operation only if its identity policies let it perform all the listed operations itself,
+// on the whole bucket or on the one object.
 var passedOn = map[string][]string{
 	"PutBucketPolicy": dataCalls, "DeleteBucketPolicy": dataCalls, "PutBucketAcl": dataCalls,
 	"PutPublicAccessBlock": dataCalls, "DeletePublicAccessBlock": dataCalls,
@@ -119,7 +119,8 @@ func (q *access) missingAction(r *iam.Request, calls []string, policies iam.Atta
 	return iam.Target{}, false
 }
 
-// exposed returns the requests that an access delegates through the given operations. No Deny may match these requests.
+// exposed returns the requests that an access would let others make through the given operations. The access is refused
+// if a Deny matches any of these requests.
 func (q *access) exposed(calls []string) (all []iam.Target) {
 	if q.call == "PutBucketPolicy" { // A bucket policy can grant any action in an existing bucket.
 		for _, action := range iam.SupportedActions() {
@@ -152,9 +153,10 @@ func (c *Checker) denial(q *access, r *iam.Request, why string) error {
 	return s3err.AccessDenied.With("User: %s is not authorized to perform: %s on resource: %q %s", c.req.Client.Name, r.Action, "arn:aws:s3:::"+r.Resource, why)
 }
 
-// Visible reports whether ListBuckets shows a bucket to a client. It does so if the client's rights or identity policies
-// could allow something in the bucket, or if those policies allow s3:ListAllMyBuckets. A bucket that is outside the limits
-// of a named key, or whose data the policies deny completely, is hidden. Bucket policies and ACLs do not count.
+// Visible reports whether ListBuckets shows a bucket to a client. It does so if the client's rights or identity
+// policies could allow something in the bucket, or if those policies allow s3:ListAllMyBuckets. A bucket is hidden if
+// it is outside the limits of a named key, or if the policies deny all access to its data. Bucket policies and ACLs do
+// not count.
 func Visible(client *account.Client, bucket string) bool {
 	if rights.IsReserved(bucket) || !client.Within(rights.Read, bucket) && !client.Within(rights.Write, bucket) {
 		return false

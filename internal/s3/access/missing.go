@@ -10,7 +10,8 @@ import (
 )
 
 // MayLearnOfAbsence fails with AccessDenied unless a read may report that a key does not exist. As in AWS, the client
-// must be allowed to list the bucket with that key as the prefix. A Deny of reading the key also hides its absence.
+// must be allowed to list the bucket with that key as the prefix. A policy that denies reading the key also hides
+// whether the key exists.
 func (c *Checker) MayLearnOfAbsence(n foci.Name) error {
 	if err := c.NotDeniedOn("GetObject", "", n, new(objmeta.Attributes)); err != nil {
 		return err

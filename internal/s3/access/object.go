@@ -37,7 +37,7 @@ type access struct {
 	upload *upload.Upload
 	// provisional reports whether the decision used an object that the handler has not read.
 	provisional bool
-	// why records what has decided the access.
+	// why records the rule that has decided the access.
 	why cause
 	// err is the error of a failed lookup. It fails the request.
 	err error

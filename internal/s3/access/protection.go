@@ -22,7 +22,7 @@ import (
 // LiftsHold is the value of [Query.Weakens] for lifting a legal hold.
 const LiftsHold = "lift a legal hold"
 
-// weakeningCalls lists an operation for each action that can weaken a bucket or a lock.
+// weakeningCalls lists one representative operation for each policy action that can weaken a bucket or a lock.
 var weakeningCalls = []string{
 	bypass, "PutObjectLegalHold", "PutObjectLockConfiguration", "PutBucketVersioning", "PutBucketEncryption", "PutPublicAccessBlock",
 	"PutBucketPolicy", "DeleteBucketPolicy", "DeleteBucket",
@@ -73,8 +73,8 @@ func (q *access) refuseWeakening(r *iam.Request) error {
 	return s3err.AccessDenied.With("The write right is not enough to %s. That needs the admin right, or a policy from an administrator that allows %s.", q.weakening(), r.Action)
 }
 
-// refuseEvasion fails if an allowed access would let a client without privilege evade a Deny of the bucket's policy. Such an
-// access has the effect of removing the Deny.
+// refuseEvasion fails if an allowed access would let a client without privilege evade a Deny of the bucket's policy.
+// Such an access would be equivalent to removing the Deny.
 func (c *Checker) refuseEvasion(q *access) error {
 	passed := passedOn[q.call]
 	switch {

@@ -7,11 +7,11 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// checkScope fails if an access is outside the scope of the credentials. The scope consists of a named key's own
-// rights and policies, and of a session's policies. The scope grants nothing, and no bucket policy or ACL extends it.
+// checkScope fails if an access is outside the scope of the credentials. The scope consists of a named key's own rights
+// and policies, and of a session's policies. The scope grants nothing, and no bucket policy or ACL can widen it.
 //
-// The scope is checked before any grant counts. Restricted credentials therefore never have
-// access that their parent lacks.
+// The scope is checked before any grant counts. Restricted credentials therefore never have more access than the
+// credentials from which they were derived.
 func (c *Checker) checkScope(q *access, r *iam.Request) error {
 	if err := c.checkKeyScope(q); err != nil {
 		q.why = cause{source: ByKeyLimit}
@@ -58,7 +58,8 @@ var ownerOnly = map[string]bool{
 	"PutBucketOwnershipControls": true, "DeleteBucketOwnershipControls": true, "PutBucketCors": true, "DeleteBucketCors": true,
 	// A stolen key must not be able to hide its requests.
 	"PutBucketLogging": true,
-	// Lifecycle rules delete with the cluster's rights, whatever the policy denies, and keep running after the key has ended.
+	// Lifecycle rules delete with the cluster's rights, whatever the policy denies, and keep running after the key has
+	// expired or been removed.
 	"PutBucketLifecycleConfiguration": true, "DeleteBucketLifecycle": true,
 	// A website's redirects outlast the key.
 	"PutBucketWebsite": true, "DeleteBucketWebsite": true,
@@ -66,13 +67,13 @@ var ownerOnly = map[string]bool{
 	"DeleteBucket": true, "DeleteBucketEncryption": true,
 }
 
-// RestrictedKeyError returns the denial of a change that a named key with its own rights or an expiry may not make.
-// The argument completes the phrase "The key cannot".
+// RestrictedKeyError returns the denial of a change that is forbidden to a restricted key, which is a named key with
+// its own rights or an expiry. The argument completes the phrase "The key cannot".
 func RestrictedKeyError(change string) error {
 	return s3err.AccessDenied.With("An access key with its own rights or an expiry cannot %s. Use the credentials of the key's owner.", change)
 }
 
-// checkKeyScope applies the restrictions of a named key, which also bind the key's sessions.
+// checkKeyScope applies the restrictions of a named key, which also apply to the key's sessions.
 func (c *Checker) checkKeyScope(q *access) error {
 	client, bucket := c.req.Client, q.name.Bucket
 	switch {
@@ -89,9 +90,9 @@ func (c *Checker) checkKeyScope(q *access) error {
 	return nil
 }
 
-// RequireInScope fails if an operation on the request's bucket is outside the scope of a named key or a session, or
-// if the client's identity policies deny it. A client with identity policies also needs a right or an Allow. It consults
-// neither the bucket's policy nor its ACL, so it suits requests that have no bucket yet.
+// RequireInScope fails if an operation on the request's bucket is outside the scope of a named key or a session, or if
+// the client's identity policies deny it. A client with identity policies also needs a right or an Allow.
+// RequireInScope consults neither the bucket's policy nor its ACL, so it suits requests that have no bucket yet.
 func (c *Checker) RequireInScope(call string) error {
 	return c.requireInScope(&access{right: rights.Write, call: call, name: foci.Name{Bucket: c.req.Bucket}})
 }

@@ -27,7 +27,7 @@ func (c *Checker) signatureAge() string {
 	switch {
 	case c.req.Client.Name == "":
 		return ""
-	case claim == nil, claim.Version2 && c.authType() == iam.AuthHeader: // Version 2 has the age 0, as in AWS.
+	case claim == nil, claim.Version2 && c.authType() == iam.AuthHeader: // A Signature Version 2 request has the age 0, as in AWS.
 		return "0"
 	}
 	return strconv.FormatInt(claim.Age(c.req.Now()).Milliseconds(), 10)

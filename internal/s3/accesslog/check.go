@@ -23,17 +23,17 @@ const readsAtOnce = 32
 type Problem struct {
 	Bucket string
 	Status // Status is zero if the setting is malformed.
-	// Ended says why no line can be delivered at present, or is empty. Cause is then Denied, NoTarget or Quota, or
-	// Unknown for a malformed setting.
+	// Ended says why no line can be delivered at present, or is empty. If Ended is set, Cause is Denied, NoTarget or
+	// Quota, or else Unknown for a malformed setting.
 	Ended string
 	Cause Cause
 	// Gap is set if Ended is empty.
 	Gap Gap
 }
 
-// Check returns the problems of the logs, ordered by bucket. Each log costs about ten small reads, so Check examines only
-// the first limit logs, and the logs that have lost lines. The result "more" is true if there are further logs. After an
-// error, Check still returns the problems that it has found.
+// Check returns the problems of the logs, ordered by bucket. Each log costs about ten small reads, so the limit
+// argument caps how many logs Check examines. Logs that have lost lines are examined even beyond that limit. The result
+// "more" is true if there are further logs. After an error, Check still returns the problems that it has found.
 func Check(ctx context.Context, s *client.Session, limit int, now time.Time) (problems []Problem, more bool, err error) {
 	c := cluster{session: s}
 	buckets, err := c.logged(ctx, limit+1)
@@ -106,7 +106,7 @@ func OwnedBy(ctx context.Context, s *client.Session, user string) ([]string, err
 	})
 }
 
-// logged returns up to limit buckets that have a logging setting, or all such buckets if limit is zero.
+// logged returns the buckets that have a logging setting. The limit argument caps their number, unless it is zero.
 func (c cluster) logged(ctx context.Context, limit int) (buckets []string, err error) {
 	if !c.enabled() {
 		return nil, nil
@@ -120,7 +120,8 @@ func (c cluster) logged(ctx context.Context, limit int) (buckets []string, err e
 	return buckets, nil
 }
 
-// gather calls examine concurrently for all buckets. It returns the results that are not nil, in order, and the first error.
+// gather calls the examine function concurrently for all buckets. It returns the results that are not nil, in order,
+// and the first error.
 func gather[T any](buckets []string, examine func(bucket string) (*T, error)) (found []T, err error) {
 	results := make([]*T, len(buckets))
 	var eg errgroup.Group

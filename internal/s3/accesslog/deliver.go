@@ -23,7 +23,7 @@ import (
 )
 
 func (c cluster) deliver(ctx context.Context, b *batch) error {
-	if b.name.Key == "" { // A retry keeps the name, so that the lines are stored at most once.
+	if b.name.Key == "" { // A retry uses the same object name, so that the lines are stored at most once.
 		b.name = b.record.newName(b.bucket, b.day, time.Now())
 	}
 	if err := restoring.Refuse(ctx, c.session); err != nil {
@@ -44,7 +44,8 @@ func (c cluster) deliver(ctx context.Context, b *batch) error {
 	return err
 }
 
-// putClaimed stores a batch while its target cannot be removed. [reserved.DeliveryClaims] describes the protocol.
+// putClaimed stores a batch under a claim that keeps the target bucket from being removed. [reserved.DeliveryClaims]
+// describes the protocol.
 func (c cluster) putClaimed(ctx context.Context, b *batch) error {
 	ctx, cancel := context.WithTimeout(ctx, reserved.ClaimTime)
 	defer cancel()
