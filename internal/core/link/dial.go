@@ -67,7 +67,7 @@ func (m *Machine) Inbound(out []Effect, now time.Duration, change int) []Effect 
 const staleDialAge = 200 * time.Millisecond
 
 // Revive records that the peer is alive, so that the next dial happens without delay. If a dial in progress fails
-// afterwards, the count of failures starts again at one.
+// afterwards, that failure counts as the first failure.
 func (m *Machine) Revive(out []Effect, now time.Duration) []Effect {
 	m.addrs.Backoffs(func(b *path.Backoff) { b.RetryAt, b.Failures = min(b.RetryAt, now), min(b.Failures, 1) })
 	m.failures = min(m.failures, 1)

@@ -81,7 +81,8 @@ func (v *freezeView) watch(t *task, obj object) {
 }
 
 // requireCatalog reads the catalog, and waits until the catalog is intact. A mount that missed a snapshot would
-// overwrite that snapshot's pages. If the mount has no changes yet, it stops permanently instead of waiting.
+// overwrite that snapshot's pages. If the session is still starting, and so has no changes, the mount fails instead of
+// waiting.
 func (v *freezeView) requireCatalog(t *task) {
 	for !v.catalog.read(t) {
 		if !v.session.ready {

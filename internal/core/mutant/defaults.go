@@ -18,7 +18,8 @@ const (
 	RenewalUnpaused Name = "renewal-unpaused"
 	// FollowerRenewed lets the followers that have an entry switch to a new default without a conversion (invariant 4).
 	FollowerRenewed Name = "follower-renewed"
-	// PinnedWithSince gives an existing bucket a new Since together with its entry (invariant 5).
+	// PinnedWithSince gives an existing bucket a new Since value when the bucket gets its own layout entry (invariant
+	// 5).
 	PinnedWithSince Name = "pinned-with-since"
 	// RemovedEntriesFree does not count the entries of removed buckets against a prefix's quota, so a tenant can fill the layout.
 	RemovedEntriesFree Name = "removed-entries-free"

@@ -14,11 +14,11 @@ const (
 	ImportsUnreported Name = "imports-unreported"
 	// MinoritySettled reports and settles a record that only one replica holds.
 	MinoritySettled Name = "minority-settled"
-	// CursorPassesOpen saves a cursor that has passed unsettled records.
+	// CursorPassesOpen saves a cursor that lies beyond unsettled records.
 	CursorPassesOpen Name = "cursor-passes-open"
-	// ThroughPassesOpen advances the reported time although an unreported record may have been acknowledged.
+	// ThroughPassesOpen advances the feed's Through time although an unreported record may have been acknowledged.
 	ThroughPassesOpen Name = "through-passes-open"
-	// ThroughByOneGroup advances the reported time when one group has no more records.
+	// ThroughByOneGroup advances the feed's Through time as soon as one group has no more records.
 	ThroughByOneGroup Name = "through-by-one-group"
 	// FormerOwnersIgnored trusts a group although an unread backend has left the group.
 	FormerOwnersIgnored Name = "former-owners-ignored"

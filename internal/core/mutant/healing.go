@@ -1,7 +1,7 @@
 package mutant
 
-// These mutants break the invariants of automatic healing; see docs/internals/healing.md. Packages layout and healplan,
-// which are as pure as a state machine, guard some of them.
+// These mutants break the invariants of automatic healing; see docs/internals/healing.md. Some of these mutants are
+// implemented in packages layout and healplan, which are as pure as a state machine.
 const (
 	// HealingAcceptsLoss accepts the loss of data when a rebuild has too few sources (invariant 1).
 	HealingAcceptsLoss Name = "healing-accepts-loss"
@@ -11,7 +11,7 @@ const (
 	HealingWithoutSources Name = "healing-without-sources"
 	// HealingIgnoresOneGroup rebuilds a failed disk although a bucket has no other group (invariant 2).
 	HealingIgnoresOneGroup Name = "healing-ignores-one-group"
-	// HealingDisownsEarly gives up the data of an absent disk when the rebuild starts (invariant 3).
+	// HealingDisownsEarly treats the data of an absent disk as lost as soon as the rebuild starts (invariant 3).
 	HealingDisownsEarly Name = "healing-disowns-early"
 	// HealingFillsDisk ignores the free space of the target disks (invariant 4).
 	HealingFillsDisk Name = "healing-fills-disk"

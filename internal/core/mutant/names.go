@@ -34,8 +34,8 @@ const (
 	// WriterStats makes a read query replicas as a write does, so that write permission is enough
 	// to learn that an object exists.
 	WriterStats Name = "writer-stats"
-	// BroughtUnasked lets a reader that delegated its write-back to a replica return without
-	// querying the replicas again.
+	// BroughtUnasked lets a reader return without querying the replicas again, after the reader has delegated its
+	// write-back to a replica.
 	BroughtUnasked Name = "brought-unasked"
 	// LogsComparedWhole compares all appends of an object to deliver a hint for one append.
 	LogsComparedWhole Name = "logs-compared-whole"
@@ -84,8 +84,8 @@ const (
 	HastyReturn Name = "hasty-return"
 	// FirstTable keeps a channel in the route table in which it was dialed.
 	FirstTable Name = "first-table"
-	// FailoverForgets assumes that a refusal covers both transmissions of a request that was resent over another
-	// channel or route table.
+	// FailoverForgets applies to a request that was resent over another channel or route table. It assumes that one
+	// refusal covers both transmissions.
 	FailoverForgets Name = "failover-forgets"
 	// EqualShares splits a class's traffic equally among its route tables, regardless of their
 	// throughput.
@@ -100,7 +100,7 @@ const (
 	ManyProbes Name = "many-probes"
 	// LongChoice keeps assuming that all relays are backing off after a backoff has ended.
 	LongChoice Name = "long-choice"
-	// TombstonesInDigest includes lone tombstones in anti-entropy digests.
+	// TombstonesInDigest includes objects that are only a tombstone in anti-entropy digests.
 	TombstonesInDigest Name = "tombstones-in-digest"
 	// HistoryInDigest keeps records that a newer base superseded in the digests.
 	HistoryInDigest Name = "history-in-digest"

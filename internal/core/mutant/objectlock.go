@@ -23,8 +23,8 @@ const (
 	KeepTrusted Name = "keep-trusted"
 	// ContentUnchecked lets a version be stored again with other content.
 	ContentUnchecked Name = "content-unchecked"
-	// AdmittedUnnoted admits content for a version that has no fingerprint, and does not note the content in the lock
-	// record.
+	// AdmittedUnnoted accepts content for a version that has no fingerprint, and does not record the content's
+	// fingerprint in the lock record.
 	AdmittedUnnoted Name = "admitted-unnoted"
 	// TakenIDAccepted stores a new version although its ID has the lock record of another request.
 	TakenIDAccepted Name = "taken-id-accepted"
@@ -62,7 +62,7 @@ const (
 	VouchedUncompared Name = "vouched-uncompared"
 	// TriedUncompared lets a tombstone pass the trial although the replica holds another record under the erasure's version.
 	TriedUncompared Name = "tried-uncompared"
-	// ImpliedUncompared admits a header whose erasure has the version of another record.
+	// ImpliedUncompared accepts a header whose erasure has the version of another record.
 	ImpliedUncompared Name = "implied-uncompared"
 	// VouchedUnhinted leaves no hint for a replica that has missed the lock record of a vouched write.
 	VouchedUnhinted Name = "vouched-unhinted"
@@ -70,7 +70,7 @@ const (
 	ReservedSent Name = "reserved-sent"
 	// ReservedForever vouches for a reserved record in a later layout.
 	ReservedForever Name = "reserved-forever"
-	// AlwaysQuiet promises a ballot outside the commit queue although the object has unfinished writes.
+	// AlwaysQuiet promises a ballot without going through the commit queue, although the object has unfinished writes.
 	AlwaysQuiet Name = "always-quiet"
 	// AloneOnOne lists a key without its noncurrent versions if any owner lacks them.
 	AloneOnOne Name = "alone-on-one"

@@ -19,7 +19,7 @@ const (
 	// Paxos promise.
 	ReadsUnconfirmed Name = "reads-unconfirmed"
 	// InheritedCounts counts a replica toward a quorum although the old owners of its range disagreed on the records
-	// that it took over.
+	// that the replica took over.
 	InheritedCounts Name = "inherited-counts"
 	// DoubtOutvoted ends a reader's repair without a confirmation if enough replicas in all groups are sure of the content.
 	DoubtOutvoted Name = "doubt-outvoted"
@@ -30,12 +30,11 @@ const (
 	StrictUnseen Name = "strict-unseen"
 	// HeldByFewer concludes that every quorum has seen a record when one replica too few holds the record.
 	HeldByFewer Name = "held-by-fewer"
-	// JudgedAfresh retries a preempted change as if it had never been sent.
+	// JudgedAfresh retries a change that another ballot has preempted, as if it had never been sent.
 	JudgedAfresh Name = "judged-afresh"
 	// NoUnconfirmed returns a result based on content on which the replicas disagree.
 	NoUnconfirmed Name = "no-unconfirmed"
-	// OwnUnderWay reports a change as refused although a record that the proposer has sent for it may still take
-	// effect.
+	// OwnUnderWay reports a change as refused although one of the change's records may still take effect.
 	OwnUnderWay Name = "own-under-way"
 	// AppendsUnnamed omits the list of appends from confirmed content.
 	AppendsUnnamed Name = "appends-unnamed"
@@ -49,8 +48,8 @@ const (
 	RemovesUnfence Name = "removes-unfence"
 	// FollowsPlain skips the prepare phase for an object that also accepts plain changes.
 	FollowsPlain Name = "follows-plain"
-	// RefusedLate refuses a change based on the result of another change that began before the
-	// refused change was requested.
+	// RefusedLate refuses a change because of the result of an earlier change. The earlier change began before the
+	// refused change was requested, so that result may be outdated.
 	RefusedLate Name = "refused-late"
 	// PromiseForgotten forgets a Paxos promise that is evicted from the table.
 	PromiseForgotten Name = "promise-forgotten"

@@ -18,10 +18,10 @@ const (
 	UnmountedDiskCreated Name = "unmounted-disk-created"
 	// MissingDiskRecreated gives an empty directory to a disk that is merely absent (invariant 4).
 	MissingDiskRecreated Name = "missing-disk-recreated"
-	// NamesakeForgotten lets a node replace another node of the same name, although it has seen that node running
+	// NamesakeForgotten lets a node replace another node of the same name, although it has seen the other node running
 	// (invariant 5).
 	NamesakeForgotten Name = "namesake-forgotten"
-	// SurvivalUnchecked gives up a machine without asking whether that machine runs (invariant 6).
+	// SurvivalUnchecked treats a machine as lost without checking whether that machine still runs (invariant 6).
 	SurvivalUnchecked Name = "survival-unchecked"
 	// LayoutSavedFirst stores the layout before the identity (invariant 7).
 	LayoutSavedFirst Name = "layout-saved-first"

@@ -2,7 +2,8 @@ package mutant
 
 // These mutants break rules of versioned objects, and are caught by the simulator.
 const (
-	// UnconfirmedKept builds on a record that only a minority holds, and so makes it a version.
+	// UnconfirmedKept stores a change on top of a record that only a minority holds, and so makes that record a
+	// version.
 	UnconfirmedKept Name = "unconfirmed-kept"
 	// UnversionedAccepted lets a replica of a versioned bucket accept unversioned records.
 	UnversionedAccepted Name = "unversioned-accepted"
@@ -20,8 +21,8 @@ const (
 	DeletionsIgnored Name = "deletions-ignored"
 	// LostRepaired makes a repair copy older records that no Keep fact names.
 	LostRepaired Name = "lost-repaired"
-	// DeleteUnsettled lets the deletion of a noncurrent version return without checking whether
-	// that version is becoming current.
+	// DeleteUnsettled lets the deletion of a noncurrent version return without checking whether a concurrent change is
+	// making that version current.
 	DeleteUnsettled Name = "delete-unsettled"
 	// VersionsUndelivered makes a repair skip noncurrent versions and facts.
 	VersionsUndelivered Name = "versions-undelivered"

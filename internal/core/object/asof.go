@@ -19,8 +19,8 @@ type AsOf struct {
 	base, newest bool // whether the log contains found.Base and found.Newest; if either is zero, any base or version matches it
 }
 
-// NewAsOf returns an AsOf for the given version. The found argument is the state that a read
-// resolved before the log was listed, or nil if there was no such read.
+// NewAsOf returns an AsOf for the given version. The argument named "found" is the state that a read resolved before
+// the log was listed, or nil if there was no such read.
 func NewAsOf(at foci.Version, found *record.ReplicaState) *AsOf { return &AsOf{at: at, found: found} }
 
 // Add processes the next transaction, in ascending order. meta has the same meaning as in
@@ -60,10 +60,9 @@ func (a *AsOf) Add(e *record.Entry, meta []byte) error {
 // Result returns the replica state for the transactions up to the version. Void records are
 // left out, because no single group needs to hold all of them.
 //
-// Result fails with NotFound if the version does not exist, removed the object, or was voided.
-// It fails with Gone if the log does not match the replica state that was passed to [NewAsOf]. In
-// that case the object was destroyed while its log was read, possibly between a page with a voided
-// version and the page with its void record.
+// Result fails with NotFound if the version does not exist, removed the object, or was voided. It fails with Gone if
+// the log does not match the replica state that was passed to [NewAsOf]. In that case the object was destroyed while
+// its log was being read. The pages may then include a voided version but not its void record.
 func (a *AsOf) Result() (record.ReplicaState, error) {
 	switch {
 	case a.Void():

@@ -31,9 +31,8 @@ func (b *ballots) add(e *record.Entry, meta []byte) error {
 	return nil
 }
 
-// counted reports whether a transaction took effect, as far as the history shows. A transaction
-// that lost to another ballot stays in some replicas' logs, but later ballots do not list it as
-// done.
+// counted reports whether a transaction took effect, as far as the history shows. A transaction that lost to another
+// ballot stays in some replicas' logs, but the lineage of later ballots does not list it as done.
 func (b ballots) counted(e *record.Entry) bool {
 	for i := len(b) - 1; i >= 0 && e.Version.Less(b[i].version); i-- {
 		if b[i].Since.Less(e.Version) {

@@ -23,10 +23,9 @@ type voiding struct {
 
 // removes reports whether w removes transaction v. The base argument is as in [record.Void.Covers].
 //
-// If w replaced the current content, it also removes all appends between the voided version and w.
-// Any base in that interval arrived after w was written, and does not protect those appends. A
-// transaction newer than w is never removed: it belongs to another base, even if that base has
-// since been destroyed.
+// If w replaced the current content, it also removes all appends between the voided version and w. Any base in that
+// interval arrived after w was written, and does not protect those appends. A transaction newer than w is never
+// removed, because it belongs to another base, even if that base has since been destroyed.
 func (w *voiding) removes(v, base foci.Version) bool {
 	if w.recordVersion.Less(v) {
 		return false
@@ -144,9 +143,9 @@ type Voiding struct {
 	Taken []foci.Version // Taken lists the versions that a restore or retract undoes.
 }
 
-// Plan decides how to remove transaction v. The history must end with the object's current
-// content, and a quorum must hold that content from its base up. Plan fails with NotFound, or
-// with TooLarge if the content that would become current does not fit in one record.
+// Plan decides how to remove transaction v. The history must end with the object's current content, and a quorum must
+// hold that content's base and all later records. Plan fails with NotFound, or with TooLarge if the content that would
+// become current does not fit in one record.
 //
 // Voiding the current base or the newest transaction removes the current content. The newest
 // earlier content that is not voided replaces it. If that is a tombstone, or there is none, the

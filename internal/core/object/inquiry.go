@@ -16,7 +16,7 @@ type Inquiry struct {
 	owners      int   // number of owners asked
 	open        int   // owners without a response
 	unreachable int   // owners that could not be reached
-	held        int64 // held is the highest reported timestamp that justifies the record.
+	held        int64 // held is the highest timestamp that an owner has reported as evidence for the record.
 	found       bool
 }
 
@@ -41,10 +41,9 @@ func (q *Inquiry) Answer(seen *foci.Version) {
 // owners have responded.
 func (q *Inquiry) Done() bool { return q.found || q.open <= 0 }
 
-// Result returns the timestamp that justifies the record. Call it once Done reports true. If
-// there is none, the record must not be stored. The error is then ClockAhead if every owner
-// responded, or Busy if an unreachable owner might hold such a timestamp. After Busy nothing
-// has been applied, and the sender may retry.
+// Result returns the timestamp that justifies the record. Call it once Done reports true. If there is no such
+// timestamp, the record must not be stored. The error is then ClockAhead if every owner responded, or Busy if an
+// unreachable owner might hold such a timestamp. After Busy nothing has been applied, and the sender may retry.
 func (q *Inquiry) Result(now int64) (held int64, err error) {
 	ahead := time.Duration(q.at - now).Round(time.Second)
 	switch {

@@ -35,7 +35,7 @@ import (
 //
 // A repair may be at or below the watermark, because the watermark covers a whole range and the replica may have missed
 // this object. The sender of such a repair must have seen the replica's current watermark. If the watermark has risen
-// since, more objects have been destroyed, and the repair could bring a destroyed object back.
+// since the sender saw it, more objects have been destroyed, and the repair could bring a destroyed object back.
 //
 // Chunks have no order and no tombstones, so the watermark does not apply to them. Their
 // timestamps are checked like any other.
@@ -75,9 +75,8 @@ func Fits(v *record.ReplicaState, e *record.Entry) error {
 	return nil
 }
 
-// Applied returns the replica state after adding the new entry e. The newer iterator yields the
-// object's entries that are newer than e, in any order. The iterator is used only when e becomes
-// the base below newer appends.
+// Applied returns the replica state after adding the new entry e. The iterator named "newer" yields the object's
+// entries that are newer than e, in any order. The iterator is used only when e becomes the base below newer appends.
 func Applied(v record.ReplicaState, e *record.Entry, newer iter.Seq[record.Entry]) record.ReplicaState {
 	switch {
 	case e.Version.Less(v.Base):
@@ -110,7 +109,7 @@ func rebase(v record.ReplicaState, e *record.Entry, newer iter.Seq[record.Entry]
 	return including(n, newer)
 }
 
-// including is separate from rebase so that the common case of rebase does not allocate.
+// including is a separate function from rebase, so that the common case of rebase does not allocate.
 func including(v record.ReplicaState, newer iter.Seq[record.Entry]) record.ReplicaState {
 	for e := range newer {
 		v.Include(&e)

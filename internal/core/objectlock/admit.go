@@ -74,11 +74,11 @@ func NewAdmit(cfg quorum.Config, a Admission) *Machine {
 // comparison describes the records that the replicas already hold under a new record's ID.
 type comparison struct {
 	same  bool       // same reports that a replica holds exactly this record.
-	other *foci.Name // other is the name in a chunk with the same ID and another version, or nil.
+	other *foci.Name // other is the object name that is stored in a chunk with the same ID and another version, or nil.
 }
 
-// compare fails if a replica holds other content under the record's version. Otherwise a replica that has
-// missed the original would accept the forgery, and would serve it to readers.
+// compare fails if a replica holds other content under the record's version. Otherwise a replica that has missed the
+// genuine record would accept a forged record with the same version, and would serve it to readers.
 func (m *Machine) compare(now time.Duration, s *wire.Store, next stepWith[*comparison]) quorum.Out {
 	r := &s.Record
 	fetch := wire.Fetch{ID: r.ID, From: r.Version, To: r.Version, Limit: 1}

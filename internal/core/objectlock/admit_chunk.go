@@ -16,7 +16,7 @@ var (
 	errOtherName  = lockedError("the bucket has object lock, and the chunk's upload belongs to another object", "start a new upload")
 )
 
-// FreesChunk reports whether the admission of a record may ask replicas about their references. The
+// FreesChunk reports whether the admission of a record may ask replicas whether they still reference an upload. The
 // machine must then run in the recovery traffic class.
 func FreesChunk(r *record.Record) bool { return r.Op == record.OpChunk && r.Length == 0 }
 

@@ -16,7 +16,8 @@ var (
 	errTaken    = foci.Errorf(foci.Outbid, "another request has already used the new version's ID")
 	errNotEmpty = foci.Errorf(foci.Outbid, "the object still has versions")
 	errAlters   = lockedError("in a bucket with object lock, only the tags and the ACL of a version can change", "write a new version instead")
-	// ErrDeleted is the error for inserting a deleted version whose released lock record has not been removed yet.
+	// ErrDeleted is the error for an attempt to insert a deleted version again while its released lock record still
+	// exists.
 	ErrDeleted error = &foci.Error{Kind: foci.Gone, Msg: "the version ID cannot be used, because that version was deleted recently", Fix: "store the content as a new version, or try again in a few days"}
 	errClosing       = &foci.Error{
 		Kind: foci.Busy, Msg: "the bucket is being removed", Fix: "if the removal was interrupted, repeat it or set the bucket's object lock again", RetryAfter: 100 * time.Millisecond,
@@ -74,7 +75,7 @@ func takesNull(null foci.Version, h *record.VersionHeader) bool {
 }
 
 // checkNull refuses a header that would take the name "null" from a version that has had a lock. Readers find that
-// version through the current header. Setting the version's first lock has copied the version to every replica, so the
+// version through the current header. The version was copied to every replica when its first lock was set, so the
 // replica's own null ID is reliable.
 func (m *Machine) checkNull(now time.Duration, null foci.Version, h *record.VersionHeader, next step) quorum.Out {
 	if !takesNull(null, h) {
@@ -122,8 +123,9 @@ func (m *Machine) create(now time.Duration, a *Admission, c content, next step) 
 	})
 }
 
-// refuseInsertion returns the step for a record whose version has a released lock record. The version's erasure may already be
-// destroyed. An inserted version would then keep the released record alive, and could never be locked.
+// refuseInsertion returns the step for a record whose version has a released lock record. The version's erasure may
+// already be destroyed. If the version were then inserted again, it would keep the released lock record from being
+// removed, and could never be locked.
 func (m *Machine) refuseInsertion(a *Admission, next step) step {
 	if !a.Store.Adds {
 		return next
@@ -131,9 +133,10 @@ func (m *Machine) refuseInsertion(a *Admission, next step) step {
 	return func(time.Duration) quorum.Out { return m.Fail(ErrDeleted) }
 }
 
-// match admits content for an existing version. If the lock record has no content fingerprint yet, match saves the
-// fingerprint of c in the field Seen, so that a concurrent first lock cannot protect different content. If the version
-// was deleted, match calls released instead of next.
+// match checks new content for an existing version against the version's fingerprint. If the lock record has no content
+// fingerprint yet, match saves the fingerprint of c in the field Seen, so that a concurrent first lock cannot protect
+// different content. If the version was deleted, match calls the continuation named "released" instead of the one named
+// "next".
 func (m *Machine) match(now time.Duration, version foci.Version, c content, next, released step) quorum.Out {
 	return m.read(now, version, func(now time.Duration, s *snapshot) quorum.Out {
 		if s.Released {

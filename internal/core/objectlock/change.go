@@ -80,9 +80,10 @@ func NewChange(cfg quorum.Config, q Change) *Machine {
 	return m
 }
 
-// confirm ends a change that has taken effect. After the first lock of a version that predates object lock or was
-// inserted, confirm checks that the version still exists. Such a lock may have created the lock record. The creation
-// also succeeds if, after the call of pin, the version was deleted and its released lock record was removed.
+// confirm ends a change that has taken effect. If the change is the version's first lock, and the version predates
+// object lock or was inserted, confirm checks that the version still exists. Such a lock may have created the lock
+// record. The creation proves nothing, because it also succeeds if the version was deleted after the call of pin and
+// its released lock record was removed.
 func (m *Machine) confirm(now time.Duration, s *snapshot) quorum.Out {
 	if s.Seen == (Fingerprint{}) || s.Revision > 1 || mutant.On(mutant.FirstLockUnconfirmed) {
 		return m.finish(s.Record)
@@ -111,9 +112,9 @@ func changed(l record.Lock, q *wire.ObjectLock) record.Lock {
 
 // pin checks that a version exists, stores its Keep fact, and sets its fingerprint in s.
 //
-// Until the fingerprint is set, individual replicas may hold an erasure of the version, or different content for it,
-// that was written before the bucket had object lock. Repair would spread those records later, so pin then asks all
-// groups. However, pin cannot ask a group that is about to join or has just left.
+// Until the fingerprint is set, individual replicas may hold records from before the bucket had object lock. Such a
+// record can be an erasure of the version, or different content for it. Repair would spread those records later, so pin
+// asks all groups in that case. However, pin cannot ask a group that is about to join or has just left.
 func (m *Machine) pin(now time.Duration, version foci.Version, s *snapshot, next step) quorum.Out {
 	cfg := m.Config
 	if !s.isBound() && !mutant.On(mutant.AdoptedByQuorum) {

@@ -53,8 +53,8 @@ func sortedClocks(replies []*wire.QueryReply) []int64 {
 	return all
 }
 
-// unlessRetained continues with next if a lock has no retention, or if that retention is bypassed or has
-// ended. Otherwise the operation fails. The action argument names the refused action.
+// unlessRetained calls the next continuation if a lock has no retention, or if that retention is bypassed or has ended.
+// Otherwise the operation fails. The action argument names the refused action.
 func (m *Machine) unlessRetained(now time.Duration, l *record.Lock, bypass bool, action string, next step) quorum.Out {
 	if l.Mode == 0 || bypass && (l.Mode == record.Governance || mutant.On(mutant.ComplianceBypassed)) {
 		return next(now)

@@ -12,8 +12,8 @@
 //  3. Store the record under the epoch of its request.
 //
 // A writer inside a storage node runs [NewVouch] before it sends a record, and then *vouches* for the record. A replica
-// skips step 2 for a record if [IsVouched] is true, and either [IsFullyVouched] is true or [Admission.NeedsCheck] is
-// false.
+// may skip step 2 only for a record for which [IsVouched] is true. It then skips the step if [IsFullyVouched] is true
+// or [Admission.NeedsCheck] is false.
 //
 // A replica serves a [wire.ObjectLock] request with [NewRead] or [NewChange].
 //
@@ -21,15 +21,16 @@
 //
 //  1. A replica stores an erasure only after the version's lock record is released. A change of the lock
 //     is a compare-and-set on the same record, so it either precedes the release or fails.
-//  2. A lock record is released only if it has no legal hold, and its retention is bypassed or has ended
-//     by the clocks of a quorum.
-//  3. Every record that holds a version has the fingerprint in the version's lock record.
+//  2. A lock record is released only if it has no legal hold. In addition, its retention must be bypassed or must have
+//     ended by the clocks of a quorum.
+//  3. Every record that holds a version's content matches the fingerprint in the version's lock record.
 //  4. The record that a Keep fact names has the content of the fact's version, and is stored on a quorum.
-//  5. A lock is acknowledged only after a quorum has a Keep fact for the version. No later header can
-//     then make the version look like a losing ballot.
+//  5. A lock is acknowledged only after a quorum has a Keep fact for the version. No later header can then make the
+//     version look like a change that lost to another ballot.
 //  6. A chunk is replaced only after its upload is dead; see package claims.
 //  7. A lock record is removed only if it is released or its lock has ended. A removal therefore cannot shorten a retention.
-//  8. A retention that a client without the admin right asks for is within the [Maximum], by the clocks of a quorum.
+//  8. If a client lacks the admin right, the retention that it asks for is within the [Maximum], by the clocks of a
+//     quorum.
 //
 // The machines need the rights of a storage node. They use the plan of the bucket that holds the version, and they set
 // the scope of their requests themselves. The package has no goroutines, locks or clock.

@@ -26,8 +26,8 @@ type Keys interface {
 type content struct {
 	plain Fingerprint
 	// key names the record's master key. It is empty unless the record's hash is salted. The salt is a safe criterion:
-	// all replicas agree on whether the hash is salted, and an unsalted hash already lets an attacker confirm guessed
-	// content.
+	// all replicas agree on whether the hash is salted, and if the hash is unsalted, an attacker can confirm guessed
+	// content anyway.
 	key string
 }
 

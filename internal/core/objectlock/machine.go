@@ -101,8 +101,8 @@ func (m *Machine) read(now time.Duration, version foci.Version, next stepWith[*s
 	})
 }
 
-// fetch gets a complete record from any group, or calls gone if no group has the record. The wanted
-// argument is passed to [quorum.Any.Only], and may be nil.
+// fetch gets a complete record from any group, or calls the continuation named "gone" if no group has the record. The
+// wanted argument is passed to [quorum.Any.Only], and may be nil.
 func (m *Machine) fetch(now time.Duration, id foci.ID, v foci.Version, wanted func(*wire.FetchedEntry) bool, next stepWith[*record.Record], gone step) quorum.Out {
 	y := quorum.NewAny(m.Config, wire.Fetch{ID: id, From: v, To: v, Limit: 1, MaxBytes: foci.MaxPayload}).Only(wanted)
 	return m.Begin(now, y, func(now time.Duration) quorum.Out {

@@ -38,8 +38,8 @@ func subjectMeta(key string, id foci.Version) []byte {
 	return append(codec.AppendVersion([]byte{subjectFormat}, id), key...)
 }
 
-// Subject returns the key and the version ID that a lock record protects, given the record's content metadata
-// (see [record.ContentMeta]). It reports false for a record without metadata, as releases before 0.5.0 stored it.
+// Subject returns the key and the version ID that a lock record protects, given the record's content metadata (see
+// [record.ContentMeta]). It reports false for a record without metadata. Releases before 0.5.0 stored such records.
 func Subject(meta []byte) (key string, id foci.Version, ok bool) {
 	fixed := len(subjectMeta("", id))
 	if len(meta) <= fixed || len(meta) > fixed+foci.MaxKeyLen || meta[0] != subjectFormat {
@@ -60,9 +60,9 @@ type Record struct {
 	// Content is the version's fingerprint. It is zero for a delete marker. For a version that was written
 	// before the bucket had object lock, it is zero until the first lock.
 	Content Fingerprint
-	// Seen is zero if Content was set when the version was written. Otherwise it is the fingerprint of the
-	// records that replicas have admitted for the version, or [mixed] if those records differ. Such a record
-	// may still be on its way to a log.
+	// Seen is zero if Content was set when the version was written. Otherwise it is the fingerprint of the records that
+	// replicas have accepted for the version, or [mixed] if those records differ. Such a record may still be on its way
+	// to a log.
 	Seen     Fingerprint
 	Key      KeyID  // Key, if not zero, names the data key that hides both fingerprints.
 	Revision uint64 // Revision counts the changes by [NewChange].
@@ -92,7 +92,7 @@ func (r *Record) Decode(from *codec.Reader) {
 	}
 }
 
-// isBound reports whether the version's content is fixed.
+// isBound reports whether the lock record already determines the version's content.
 func (r *Record) isBound() bool { return r.Content != Fingerprint{} }
 
 // Fingerprint identifies the parts of a version that must not change. It is a SHA-256 hash, because a

@@ -11,9 +11,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// NewRemove returns a machine that removes the lock record named n, provided that the record's version is still base.
-// After reading base, the caller must have checked two things: no group has the object version that the record
-// protects, and the watermarks prevent that version's ID from being stored again.
+// NewRemove returns a machine that removes the lock record named n, provided that the record still has the version in
+// the base argument. After reading that version, the caller must have checked two things: no group has the object
+// version that the record protects, and the watermarks prevent that version's ID from being stored again.
 //
 // The machine does not rely on the caller to protect a retention. It fails with the cause [foci.ErrLocked] if the record is
 // not released and its lock is in force.

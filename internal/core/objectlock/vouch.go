@@ -25,18 +25,19 @@ import (
 // chosen. For the erasure in a tombstone's header, the replicas make an equivalent check (the trial) in the prepare
 // phase; see [Clearing]. All other vouched records derive their versions from the writer's random ballot.
 //
-// A forger can still store a different record under such a version before the writer does, but a comparison would not
-// prevent that either. A replica that has the forged record then refuses the write or reports a duplicate. After a
-// duplicate, the writer does not vouch for the Keep fact.
+// A forger can still store a different record under such a version before the writer stores its own record, but a
+// comparison would not prevent that either. A replica that has the forged record then refuses the write or reports a
+// duplicate. After a duplicate, the writer does not vouch for the Keep fact.
 
-// NewVouch returns a machine that succeeds if its storage node may vouch for a record; see [quorum.Voucher]. The result is nil
-// if the replicas must check the record themselves. The setting must not be older than the plan of cfg.
+// NewVouch returns a machine that succeeds if its storage node may vouch for a record; see [quorum.Voucher]. The result
+// is nil if the replicas must check the record themselves. The bucket's object lock setting that the caller passes must
+// not be older than the plan of cfg.
 func NewVouch(cfg quorum.Config, r *record.Record, setting record.BucketLock, keys Keys) quorum.Check {
 	if !mayVouchFor(r) || r.Op == record.OpKeep { // Only the proposer that stored a version can vouch for its Keep fact; see package paxos.
 		return nil
 	}
 	a := &Admission{Store: &wire.Store{Record: *r, LockOptions: cfg.LockOptions}, Setting: setting, Admin: true}
-	// The options of the writer's record must not apply to the lock record.
+	// The options of the writer's record must not be used for the write of the lock record.
 	cfg.LockOptions, cfg.Access, cfg.Shared, cfg.Voucher = wire.LockOptions{}, wire.AccessObject, false, nil
 	m := newMachine(cfg, r.Name)
 	m.keys, m.guesses = keys, true
@@ -102,8 +103,8 @@ func IsFullyVouched(r *record.Record) bool {
 // NeedsCheck reports whether a replica must run [NewAdmit] although the record is vouched (see [IsVouched]). It applies
 // only to records for which IsFullyVouched is false.
 //
-// The writer vouches only for the record's own version. It has copied the rest of the header from the previous record, which may
-// be older than the bucket's object lock, and so may never have been checked.
+// The writer vouches only for the record's own version. It has copied the rest of the header from the previous record.
+// That record may be older than the bucket's object lock, so the header may never have been checked.
 func (a *Admission) NeedsCheck() bool {
 	h, _ := record.VersionHeaderOf(a.Store.Record.Meta) // the record is valid
 	if mutant.On(mutant.VouchedHeaderTrusted) {

@@ -81,10 +81,9 @@ func (m *Machine) send(l *request, e *txn.Effect) {
 	m.out = append(m.out, Effect{Do: Send, Attempt: a})
 }
 
-// cancelEarlier cancels the earlier attempts of a query that is being resent. Those attempts made no
-// progress for a whole stall time, and the peer executes every copy, so each copy slows a busy
-// peer further. Attempts of a mutation are not canceled, because the peer applies a mutation
-// only once.
+// cancelEarlier cancels the earlier attempts of a query that is being resent. Those attempts made no progress for a
+// whole stall time, and the peer executes every attempt, so each additional attempt slows a busy peer further. Attempts
+// of a mutation are not canceled, because the peer applies a mutation only once.
 func (m *Machine) cancelEarlier(l *request) {
 	if l.mutation || mutant.On(mutant.ResendsFeed) {
 		return

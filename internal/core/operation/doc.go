@@ -39,8 +39,8 @@
 //
 // # Timeouts
 //
-// An operation ends at its deadline. An operation that stores a long payload may also have a
-// [ProgressTimeout], which starts over while enough replicas make progress.
+// An operation ends at its deadline. An operation that stores a long payload may also have a [ProgressTimeout], which
+// restarts whenever enough replicas make progress.
 //
 // # Forwarding
 //

@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// IsCopy reports whether the attempt is a copy request. A copy request has no body. It goes to the
-// forwarder in Relay, which adds the body of the attempt with the same Ticket.
+// IsCopy reports whether the attempt is a copy request. A copy request has no body. It goes to the forwarder that the
+// Relay field names. The forwarder adds the body of the attempt with the same Ticket.
 func (a *Attempt) IsCopy() bool { return a.Ticket != 0 && a.Copies == 0 }
 
 // Uploaded records how many bytes of an attempt's request its channel has sent. The shell calls it
@@ -24,8 +24,8 @@ func (m *Machine) Uploaded(now time.Duration, a *Attempt, written int64) {
 	}
 }
 
-// sharing returns how many requests at the start of asks store the same payload, if that payload may
-// be forwarded. Otherwise it returns 0.
+// sharing returns how many of the leading requests in the asks slice store the same payload, if that payload may be
+// forwarded. Otherwise it returns 0.
 func (m *Machine) sharing(o *Operation, asks []quorum.Ask) int {
 	first, ok := asks[0].Msg.(*wire.Store)
 	if !ok {
@@ -75,8 +75,8 @@ func (m *Machine) patience(o *Operation) time.Duration {
 	return patience
 }
 
-// fallbackAttempts is the number of attempts that a request needs if it falls back: the copy request,
-// a Have request, and the attempt with the body.
+// fallbackAttempts is the number of attempts that a request needs if forwarding fails: the copy request, a Have
+// request, and the attempt with the body.
 const fallbackAttempts = 3
 
 // awaitsTurn reports whether a request of the operation waits for a send window or a forwarder.

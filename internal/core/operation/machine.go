@@ -152,7 +152,7 @@ func (m *Machine) Tick(out []Effect, now time.Duration) []Effect {
 	return m.leave()
 }
 
-// Closing prepares for shutdown. Requests of answered operations end after Linger even if they
+// Closing prepares for shutdown. Once an operation has returned its result, its requests end after Linger even if they
 // are making progress, and end at once if their node is unreachable.
 func (m *Machine) Closing(out []Effect, now time.Duration) []Effect {
 	m.enter(out, now)

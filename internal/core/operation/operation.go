@@ -129,9 +129,8 @@ func (m *Machine) giveUp(o *Operation) {
 // caller's context has its own timer, which may fire slightly before the operation's deadline.
 const deadlineSlack = 10 * time.Millisecond
 
-// expire ends the open requests of an operation. The quorum machine gets the outcomes. The requests
-// count as expired only if the operation has run out of time, because callers also give up operations
-// whose results they do not need.
+// expire ends the open requests of an operation. The quorum machine gets the outcomes. The requests count as expired
+// only if the operation has run out of time, because callers also abandon operations whose results they do not need.
 func (m *Machine) expire(o *Operation) {
 	endRequest := m.txns.Expire
 	if m.now < o.end()-deadlineSlack {

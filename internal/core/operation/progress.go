@@ -46,10 +46,9 @@ func (w *watch) remove(a *Attempt) {
 	}
 }
 
-// With up to fewLong long attempts, ToPoll returns all of them before every Tick, so progress is
-// always seen before a request is declared stalled. With more, ToPoll returns all of them at most
-// pollsPerStall times per stall time. In between, it returns only the attempts whose operation
-// the Tick will wake.
+// If there are at most fewLong long attempts, ToPoll returns all of them before every Tick, so progress is always seen
+// before a request is declared stalled. If there are more long attempts, ToPoll returns all of them at most
+// pollsPerStall times per stall time. In between, it returns only the attempts whose operation the Tick will wake.
 const (
 	fewLong       = 64
 	pollsPerStall = 8

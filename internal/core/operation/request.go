@@ -105,7 +105,7 @@ func (l *request) init(o *Operation, a *quorum.Ask) txn.Target {
 	q := a.Msg.(wire.Aimed)
 	to := q.Aim()
 	to.Trace = o.Trace
-	if m, ok := q.(scoped); ok && o.Scope.Named() && !m.Named() { // A stage names its own scope if it works on another object.
+	if m, ok := q.(scoped); ok && o.Scope.Named() && !m.Named() { // A stage that works on another object sets its own scope in the message.
 		m.Declare(o.Scope)
 	}
 	l.op, l.ask, l.msg, l.method, l.group = o, a.RequestID, q, wire.MethodOf(q), to.Group

@@ -7,10 +7,10 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// ProgressTimeout ends an operation that stores a long payload when too few of its replicas make
-// progress. The timeout restarts whenever at least Need replicas have either acknowledged the
-// payload or made progress (see [txn.Machine.LastProgress]). A slow or queued write therefore does
-// not time out. A write that lacks a quorum times out even if the remaining replicas make progress.
+// ProgressTimeout ends an operation that stores a long payload when too few of its replicas make progress. The timeout
+// restarts whenever enough replicas have either acknowledged the payload or made progress (see
+// [txn.Machine.LastProgress]). The Need field says how many are enough. A slow or queued write therefore does not time
+// out. A write that lacks a quorum times out even if the remaining replicas make progress.
 //
 // The zero value is no timeout.
 type ProgressTimeout struct {
@@ -54,8 +54,8 @@ func (o *Operation) nextWake(now time.Duration) time.Duration {
 	return min(o.quorumWake, check)
 }
 
-// acknowledged counts a replica that has stored the long payload. When Need replicas have stored
-// it, the timeout restarts to give later phases their full time.
+// acknowledged counts a replica that has stored the long payload. Once the number of such replicas reaches the Need
+// field, the timeout restarts to give later phases their full time.
 func (o *Operation) acknowledged(now time.Duration) {
 	if o.acks++; o.acks == o.Timeout.Need {
 		o.Timeout.restart(now)
@@ -64,8 +64,8 @@ func (o *Operation) acknowledged(now time.Duration) {
 
 func (t *ProgressTimeout) restart(at time.Duration) { t.Ends = max(t.Ends, at+t.Length) }
 
-// checkProgress restarts the timeout of a woken operation, or gives the operation up. It returns
-// false if the caller must also wake the quorum machine.
+// checkProgress restarts the timeout of a woken operation, or ends the operation if it has timed out. It returns false
+// if the caller must also wake the quorum machine.
 func (m *Machine) checkProgress(o *Operation) bool {
 	times := make([]time.Duration, 0, foci.MaxGroups)
 	for _, l := range o.requests {

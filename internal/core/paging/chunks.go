@@ -33,8 +33,8 @@ func (c *Chunk) Check(reply *wire.FetchReply, body []byte, err error) error {
 	return nil
 }
 
-// Compressed returns the range of a chunk that has turned out to be compressed. The start argument holds the first bytes of the
-// chunk's payload, and may be empty.
+// Compressed returns the range of a chunk that has turned out to be compressed. The argument named "start" holds the
+// first bytes of the chunk's payload, and may be empty.
 func (c *Chunk) Compressed(e record.Entry, start []byte) *Compressed {
 	return &Compressed{Entry: e, Offset: c.Offset, Length: c.Length, Start: start}
 }
@@ -72,7 +72,7 @@ func openChunks(e *record.Entry, payload []byte, offset int64) (chunks, error) {
 
 func (c *chunks) more() bool { return len(c.manifests) > 0 }
 
-// next returns the rest of the current chunk, but at most limit bytes.
+// next returns the rest of the current chunk, but no more bytes than the limit argument.
 func (c *chunks) next(limit int64) Chunk {
 	m := &c.manifests[0]
 	index, offset := c.offset/uint64(m.Chunk), c.offset%uint64(m.Chunk)

@@ -14,7 +14,7 @@ import (
 //  3. Call [Compressed.Expand].
 //  4. If Expand fails and [Compressed.Restart] returns true, start again at step 1.
 //
-// The bytes of Start and of every fetch must stay valid until Expand has returned.
+// The bytes in the Start field and of every fetch must stay valid until Expand has returned.
 type Compressed struct {
 	Entry          record.Entry
 	Offset, Length uint32 // Offset and Length select a nonempty range of the content.

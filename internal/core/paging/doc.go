@@ -25,9 +25,8 @@
 //     only the sum of all records shows that none was added or dropped.
 //  2. A reader returns a record's bytes only if it knows that the record is in the snapshot. It skips other records in
 //     a reply, and asks another group for a missing record.
-//  3. Memory does not grow with the number of records, apart from one summary for
-//     each page of the log. A reader lists a page again when it gets there, and
-//     compares the page with its summary.
+//  3. Memory does not grow with the number of records, apart from one summary for each page of the log. When a reader
+//     reaches a page, it lists that page again and compares the result with the summary.
 //
 // The first page of the listing carries payload, so a small object needs one request.
 //

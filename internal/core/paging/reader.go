@@ -77,10 +77,9 @@ type listing struct {
 	tries int
 }
 
-// Reader returns a reader for length bytes from offset, or fewer if the content ends earlier.
-// The groups argument is the number of the bucket's groups. The cached argument may be nil, or the
-// result of [Reader.Listed] of an earlier reader of the same snapshot; passing it saves a request
-// when this reader begins in the same span.
+// Reader returns a reader for length bytes from offset, or fewer if the content ends earlier. The groups argument is
+// the number of the bucket's groups. The argument named "cached" may be nil, or the result of [Reader.Listed] from an
+// earlier reader of the same snapshot. Passing it saves a request when this reader begins in the same span.
 func (s *Snapshot) Reader(offset, length int64, groups int, cached *Listed) Reader {
 	at := s.spanAt(offset)
 	return Reader{
@@ -222,8 +221,8 @@ func (r *Reader) requestPayload(offset, maxBytes uint32) {
 	}
 }
 
-// Add processes the reply to a [Fetch] step. It reports whether the reader keeps body in place of
-// the previous body. It fails with Gone if no group has the records of the snapshot any more.
+// Add processes the reply to a [Fetch] step. It reports whether the reader retains the body argument in place of the
+// previous body. It fails with Gone if no group has the records of the snapshot any more.
 func (r *Reader) Add(reply *wire.FetchReply, body []byte) (kept bool, err error) {
 	p, err := newPage(&r.request, reply, body)
 	if err != nil {

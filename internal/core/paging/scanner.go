@@ -20,8 +20,8 @@ type Scanner struct {
 	total    record.ReplicaState
 }
 
-// NewScanner returns a scanner whose first request also asks for up to prefetch
-// bytes of payload.
+// NewScanner returns a scanner whose first request also asks for payload, up to the number of bytes in the prefetch
+// argument.
 func NewScanner(cfg Config, o Object, prefetch uint32) Scanner {
 	return Scanner{
 		snapshot: &Snapshot{cfg: cfg, object: o},

@@ -62,9 +62,8 @@ func (s *Snapshot) addSpan(entries []wire.FetchedEntry) record.ReplicaState {
 	next := span{from: entries[0].Version, to: entries[len(entries)-1].Version, offset: s.Size(), listed: &Listed{span: len(s.spans)}}
 	next.listed.add(&s.object, &next.state, entries)
 	s.spans = append(s.spans, next)
-	// Keep the records of the first span, where most reads begin, and of the last
-	// two. Late appends are ordered near the end, and a span that has gained an
-	// append cannot be listed again.
+	// Keep the records of the first span, where most reads begin, and of the last two. Late appends are ordered near
+	// the end, and a span that has gained an append would no longer match its summary if it were listed again.
 	if old := len(s.spans) - 3; old > 0 {
 		s.spans[old].listed = nil
 	}

@@ -30,9 +30,9 @@ type address struct {
 	stalled time.Duration // time until which the address is avoided
 }
 
-// NewAddresses returns an empty address list. The classes argument gives each class's route table
-// preferences. The returnDelay argument is how long a failed route table must be healthy before classes
-// return to it, and how long a failed dial counts against an address. Zero selects [DefaultReturn].
+// NewAddresses returns an empty address list. The classes argument gives each class's route table preferences. The
+// returnDelay argument is how long a failed route table must be healthy before classes return to it. It is also how
+// long a failed dial counts against an address. Zero selects [DefaultReturn].
 func NewAddresses(classes Classes, returnDelay time.Duration) *Addresses {
 	if returnDelay == 0 {
 		returnDelay = DefaultReturn
@@ -119,10 +119,9 @@ func (a *Addresses) Failed(addr route.Address, now time.Duration) {
 // maxStall is the longest time for which a stalled channel counts against an address.
 const maxStall = 5 * time.Minute
 
-// Stalled records that a channel went silent while pings in its route table still succeed. The born
-// argument is when the channel was opened. If the channel was opened recently, the path probably
-// drops large packets, so the address is avoided for a while. The penalty doubles each time the
-// stall recurs soon after the previous penalty ended.
+// Stalled records that a channel went silent while pings in its route table still succeed. The argument named "born" is
+// when the channel was opened. If the channel was opened recently, the path probably drops large packets, so the
+// address is avoided for a while. The penalty doubles each time the stall recurs soon after the previous penalty ended.
 func (a *Addresses) Stalled(addr route.Address, openedAt, now time.Duration) {
 	v := a.find(addr)
 	if v == nil || now-openedAt >= a.returnDelay || now < v.stalled {
@@ -182,10 +181,9 @@ func (a *Addresses) pick(class foci.Class, n int, now time.Duration, eligible fu
 	return best.Address, true
 }
 
-// Better returns the address to which the open n-th channel of a class should move, or false if the
-// channel should stay. The address is in a healthy route table that the class either prefers to the
-// channel's current table or uses together with that table. If the current table has failed, any
-// healthy table qualifies.
+// Better returns the address to which the open n-th channel of a class should move, or false if the channel should
+// stay. The address is in a healthy route table. The class either prefers that table to the channel's current table, or
+// uses both tables together. If the current table has failed, any healthy table qualifies.
 func (a *Addresses) Better(class foci.Class, n int, present foci.Table, now time.Duration) (route.Address, bool) {
 	best, is := a.choose(class, n, now, func(t *table) bool { return t.up && t.RetryAt <= now })
 	if best == nil || is != healthy || best.Table == present || mutant.On(mutant.FirstTable) {

@@ -52,7 +52,7 @@ type Advice struct {
 	// VerySlow lists the slow groups that are worth avoiding even if the other groups must then read more bytes.
 	VerySlow []foci.Group
 	// Probe, unless it is zero, is a group that needs a new measurement. The caller sends that group a request of the
-	// kind ProbeKind in the background, and discards the response.
+	// kind in the ProbeKind field in the background, and discards the response.
 	Probe     foci.Group
 	ProbeKind Kind
 }
@@ -71,13 +71,13 @@ const (
 	CautiousHedge = 500 * time.Millisecond
 	minEscape     = 100 * time.Millisecond
 	// hedgesPerTimeout limits the delay of a fetch to a fraction of the time until the deadline. A response that
-	// arrives slowly may be hedged only after nine delays, and the next group needs the remaining time.
+	// arrives slowly may be hedged only after nine hedging delays, and the next group needs the remaining time.
 	hedgesPerTimeout = 15
 )
 
 // A disk is slow if it takes slowFactor times as long as its peers, and at least [distanceStep]. If the disk's response
-// time is below maxSeek, most of its requests must be that slow. Otherwise a few cache misses would make a healthy hard
-// disk look slow.
+// time is below maxSeek, the disk counts as slow only if most of its requests are that slow. Otherwise a few cache
+// misses would make a healthy hard disk look slow.
 const (
 	slowFactor = 3
 	maxSeek    = 32 * time.Millisecond
@@ -139,9 +139,9 @@ func (m *Machine) assess(list []ranked, purpose Purpose, kind Kind, bytes int, n
 
 // isOnlyQueued reports whether a disk looks slow only because this process's requests queue there. Concurrent reads of
 // erasure-coded data queue at the slowest data disk, even if that disk is barely slower. If a busy CPU causes the
-// delay, avoiding the disk makes it worse, because decoding from parity needs more CPU time. A disk with a very long
-// response time always counts as slow, because a slow device that serves requests in parallel also has a short service
-// time.
+// delay, avoiding the disk makes the delay worse, because decoding from parity needs more CPU time. A disk with a very
+// long response time always counts as slow, because a slow device that serves requests in parallel also has a short
+// service time.
 func isOnlyQueued(w *window, peers time.Duration, bytes int) bool {
 	return w.serviceTime() <= slowFactor*peers && withContent(w.median(), bytes) < CautiousHedge
 }
@@ -190,9 +190,9 @@ func (m *Machine) delays(asked []ranked, work *Work, now time.Duration) Advice {
 	return Advice{Hedge: hedge, Escape: escape, Measured: measured && hedgeFactor*expected <= most && work.Purpose != ForLookup}
 }
 
-// probe picks a replica to measure in the background, and returns nil if no probe is due. The list holds the replicas
-// in their order before slow disks are moved back. The asked argument is the part of the list that the operation would
-// use in that order.
+// probe picks a replica to measure in the background, and returns nil if no probe is due. The list argument holds the
+// replicas in the order that they have before slow disks are moved back. The argument named "asked" is the part of the
+// list that the operation would use in that order.
 func (m *Machine) probe(list, asked []ranked, work *Work, now time.Duration) (*ranked, Kind) {
 	kind := KindOf(work.Bytes)
 	if m.readsUntilProbe[kind] > 0 {

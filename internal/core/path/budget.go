@@ -15,7 +15,8 @@ const (
 
 	// maxBudget allows enough hedged chunk reads to detect a slow disk.
 	maxBudget = evidence * (readCost + foci.MaxPayload)
-	// refillTime is the time without late reads after which the budget is full again, so that a past overload does not delay later reads.
+	// refillTime is the time after the last late read at which the budget is full again. A past overload then does not
+	// delay later reads.
 	refillTime = 30 * time.Second
 )
 
@@ -37,7 +38,8 @@ func (b *budget) refill(now time.Duration) {
 
 func (b *budget) earn(cost int) { b.spent = max(b.spent-cost/hedgeShare, 0) }
 
-// SpendHedge reports whether the budget allows a hedge that reads bytes of content, and charges for the hedge if so.
+// SpendHedge reports whether the budget allows a hedge that reads the given number of content bytes, and charges for
+// the hedge if so.
 func (m *Machine) SpendHedge(bytes int) bool {
 	m.budget.wantedAt = m.budget.now
 	cost := readCost + bytes

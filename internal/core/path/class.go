@@ -8,9 +8,8 @@ import (
 // leaves such a table only when it fails.
 type Classes [foci.NumClasses]foci.Tables
 
-// shares reports whether a class uses equally ranked tables together. Classes with large
-// messages do, because throughput limits them. Other classes are limited by latency and stay on
-// the first table.
+// shares reports whether a class uses equally ranked tables together. Classes with large messages use such tables
+// together, because throughput limits them. Other classes are limited by latency and stay on the first table.
 func shares(class foci.Class) bool { return class == foci.Bulk || class == foci.Recovery }
 
 // alike returns the route tables that a class uses together with the given table, or nil if there

@@ -14,9 +14,8 @@
 //     [Machine.Relayed].
 //  5. Call [Machine.SpendHedge] before each hedge, and send the probe that an [Advice] asks for.
 //
-// Each link has one [Addresses], which tracks the health of each route table from that table's
-// pings. A broken path therefore demotes the path, not the peer. Its caller does the following,
-// in order:
+// Each link has one [Addresses], which tracks the health of each route table from that table's pings. A broken path
+// therefore counts against its route table, not against the peer. Its caller does the following, in order:
 //
 //  1. Call [NewAddresses], and [Addresses.Set] whenever the peer's addresses change.
 //  2. Dial the address that [Addresses.Choose] returns, and report the result with
@@ -39,9 +38,10 @@
 //
 // # Slow disks
 //
-// The machine keeps the latest response times of each backend, separately for each [Kind] of request. A disk that is much
-// slower than the object's other replicas moves back in the order, so readers stop asking it. Probes measure that disk in
-// the background until it has recovered. Hedges cover the reads before a slow disk is found, and one budget limits them.
+// The machine keeps the latest response times of each backend, separately for each [Kind] of request. A disk that is
+// much slower than the object's other replicas moves back in the order, so readers stop asking it. Probes measure that
+// disk in the background until it has recovered. Until a slow disk is detected, hedges keep the reads fast. One budget
+// limits all hedges.
 //
 // # Relays
 //

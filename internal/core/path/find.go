@@ -30,7 +30,7 @@ func (p Path) First() foci.NodeID {
 //
 //   - Relays exist but none is usable: Find returns the direct path and Unreachable. RetryAfter
 //     is the time until a relay may be probed.
-//   - There is no relay, but a link to the node is kept: Find returns the direct path.
+//   - There is no relay, but this process maintains a link to the node: Find returns the direct path.
 //   - There is neither a relay nor a link: Find fails with NoRoute.
 func (m *Machine) Find(node foci.NodeID, now time.Duration) (Path, error) {
 	if m.IsUp(node) {
@@ -67,8 +67,8 @@ func (m *Machine) Relay(node foci.NodeID, now time.Duration) foci.NodeID {
 	return foci.NodeID{}
 }
 
-// noRoute returns the error for a node that has no address in this process's tables and that no
-// known node can relay to.
+// noRoute returns the error for a node without any route. Such a node has no address in this process's tables, and no
+// known node can relay to it.
 func (m *Machine) noRoute(node foci.NodeID) error {
 	return &foci.Error{
 		Kind: foci.NoRoute, Where: "node " + node.Short(),

@@ -41,8 +41,8 @@ type Sample struct {
 const (
 	// windowSize is the number of samples that a [window] keeps.
 	windowSize = 12
-	// evidence is the number of late samples that make a disk slow. The same number of consecutive timely
-	// samples ends that state.
+	// evidence is the number of late samples that make a disk slow. After the same number of consecutive timely
+	// samples, the disk no longer counts as slow.
 	evidence = 3
 	// sampleLife is how long a window stays valid after its latest sample.
 	sampleLife = 5 * time.Minute
@@ -90,8 +90,8 @@ func (p *pool) isFresh(w *window, now time.Duration) bool {
 	return w.isValid(now) && p.added-w.sequence <= staleAfter
 }
 
-// record adds a sample to the pool and to a disk's window. It first empties a window that is left over from a period in
-// which all disks were slow, because those old samples would make another disk look normal when it is slow.
+// record adds a sample to the pool and to a disk's window. It first empties the window if the window dates from a
+// period in which all disks were slow. Compared with those old samples, another slow disk would look normal.
 func (p *pool) record(w *window, d, service, now time.Duration) {
 	if w.isValid(now) && !p.isFresh(w, now) && slowFactor*d < w.usual() && w.usual() <= slowFactor*w.poolUsual {
 		w.count = 0
@@ -182,9 +182,9 @@ func (m *Machine) disk(r Replica) *disk {
 // Observe records the response time of a request.
 //
 // The requests that a slow disk serves are usually canceled, because a hedge has succeeded first. A canceled request is
-// recorded as twice the time that it waited, and never as less than the disk's median. It is ignored if the wait was so
-// short that the request may itself have been a hedge, or if the disk is already known to be much slower than the wait
-// shows.
+// recorded as twice the time that it waited, and never as less than the disk's median. The request is ignored if the
+// wait was so short that the request may itself have been a hedge. It is also ignored if the disk is already known to
+// be much slower than the wait shows.
 func (m *Machine) Observe(s Sample, now time.Duration) {
 	d := m.disk(s.Replica)
 	w, took := d.window(s.Kind), withoutContent(s.Took, s.Bytes)

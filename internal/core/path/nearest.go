@@ -119,7 +119,7 @@ func steps(d time.Duration) int { return bits.Len64(uint64(d / distanceStep)) }
 
 // affinity ranks the equally near replicas of an object. A replica in this process comes first. The other replicas are
 // ranked by rendezvous hashing (Thaler and Ravishankar, 1998), so all clients agree on their order. A disk of this
-// process that has a queue gets no preference, so that the other replicas share its load.
+// process gets no preference while requests queue there, so that the other replicas share its load.
 func (m *Machine) affinity(point uint64, r *ranked, kind Kind, now time.Duration) uint64 {
 	w := r.disk.window(kind)
 	if r.Node == m.cfg.Self && (!w.isValid(now) || w.median() < 2*distanceStep) {

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// RelayBackoff is how long a relay that refused a request for a node gets no requests for
-	// that node. It doubles with each further refusal, up to MaxRelayBackoff.
+	// RelayBackoff is how long a relay is avoided for a node after the relay has refused a request for that node. It
+	// doubles with each further refusal, up to MaxRelayBackoff.
 	RelayBackoff    = time.Second
 	MaxRelayBackoff = 8 * time.Second
 	// A relay choice is cached for at most choiceTime and choiceUses requests. Consecutive

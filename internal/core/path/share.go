@@ -16,7 +16,7 @@ const rateSpan = 10 * time.Second
 // rateSamples is the number of samples that a window needs before the rate is known.
 const rateSamples = 4
 
-// peaks holds the highest samples of a window in descending order. Missing samples are 0.
+// peaks holds the highest throughput samples of a window in descending order. Missing samples are 0.
 type peaks [rateSamples]float64
 
 // rate estimates a route table's throughput while busy, in bytes per second. A low sample may only mean that the requests
@@ -86,9 +86,9 @@ type Lane struct {
 	Rate  float64 // bytes per second; 0: unknown
 }
 
-// Lanes returns the route tables that should receive a class's requests, with their throughput. It
-// chooses among the tables in the openTables argument. It omits failed tables and tables that the class
-// does not use together with others. It returns nil if there is no choice to make.
+// Lanes returns the route tables that should receive a class's requests, with their throughput. It chooses among the
+// tables in the openTables argument. It omits failed tables, and any table that the class uses only on its own. It
+// returns nil if there is no choice to make.
 func (a *Addresses) Lanes(class foci.Class, openTables []foci.Table, now time.Duration) []Lane {
 	var lanes []Lane
 	for _, id := range openTables {

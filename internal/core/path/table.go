@@ -9,8 +9,7 @@ import (
 )
 
 const (
-	// DefaultReturn is how long a path that has failed must be healthy before classes
-	// that prefer it return to it.
+	// DefaultReturn is how long a failed path must be healthy before the classes that prefer the path use it again.
 	DefaultReturn = 10 * time.Second
 	// dialGrace is how long a route table counts as healthy after dialling starts, so that other
 	// channels need not wait for its ping channel.
@@ -29,7 +28,7 @@ type table struct {
 	present bool          // the peer has an address in this table
 	up      bool          // a ping channel is open
 	since   time.Duration // when the up field last changed, or when the loss rate was last too high
-	failed  bool          // the table failed and has not been healthy for long enough since
+	failed  bool          // the table has failed, and has not been healthy for long enough since then
 	why     string        // the reason for the failure
 	rtt     time.Duration // rtt is the smoothed round-trip time of pings, or 0 before the first response.
 	heard   time.Duration // time of the last response
@@ -128,9 +127,9 @@ func (a *Addresses) Pinging(id foci.Table, open bool, now time.Duration) {
 	}
 }
 
-// Pinged records the ping statistics of one of a route table's channels. The previous argument
-// holds the totals at the previous call, and p holds the current totals. The received argument
-// reports whether anything was received in between.
+// Pinged records the ping statistics of one of a route table's channels. The argument named "previous" holds the totals
+// at the previous call, and p holds the current totals. The argument named "received" reports whether anything was
+// received in between.
 func (a *Addresses) Pinged(id foci.Table, previous, p Pings, received bool, now time.Duration) {
 	t := a.table(id)
 	if t == nil {

@@ -19,9 +19,9 @@ type Condition struct {
 	// Revision requires that the object is versioned and that its base has this revision; see
 	// [record.RevisionOf]. Unlike the other conditions, Revision can identify a delete marker.
 	Revision foci.Version
-	// Base, if not zero, is the base from which the caller read Revision. The condition then fails if a different base,
-	// which erases a version, has replaced it. Comparing Revision cannot detect this case, because such a base keeps
-	// the revision; see [Edit.Erase].
+	// Base, if not zero, is the base from which the caller read Revision. The condition then also fails if that base
+	// has been replaced by a record that erases a version. Comparing Revision cannot detect this case, because such a
+	// record keeps the revision; see [Edit.Erase].
 	Base foci.Version
 	// NoVersion requires that the object has neither content nor a delete marker.
 	NoVersion bool

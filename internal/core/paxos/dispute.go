@@ -8,9 +8,9 @@ import (
 )
 
 // A read-only proposer normally stores nothing if its quorum agrees. But a replica outside that quorum may have content
-// that is in doubt, or a record that the quorum has promised to reject. Every read that includes such a replica fails
-// until a newer base supersedes the replica's state. A repair therefore passes the states that it has seen in
-// [Change.Disputed], and the proposer stores the content again under a ballot above those states.
+// that is in doubt, or may hold a record that the quorum has promised to reject. Every read that includes such a
+// replica fails until a newer base supersedes the replica's state. A repair therefore passes the states that it has
+// seen in [Change.Disputed], and the proposer stores the content again under a ballot above those states.
 
 // newestDisputed returns the version that a ballot must exceed to supersede the disputed states. It ignores
 // promises, because a replica accepts a record despite its promise once a quorum holds the record.
@@ -23,7 +23,8 @@ func (c *Change) newestDisputed() (newest foci.Version) {
 }
 
 // supersedes reports whether copying the union's records to a replica would resolve that replica's disputed state d.
-// After one confirmation, supersedes is true for all disputed states, so concurrent repairs store only one record.
+// After one confirmation, supersedes is true for all disputed states. Concurrent repairs therefore store only one
+// record between them.
 func (u *union) supersedes(d *wire.QueryReply) bool {
 	have := &u.replicaState
 	switch {

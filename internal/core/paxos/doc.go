@@ -9,13 +9,13 @@
 //     The union of the quorum's logs is then everything that can ever take effect below the
 //     ballot.
 //   - It evaluates the condition on that union.
-//   - It stores a record whose version is the ballot. The record holds the change or, if
-//     nothing changes and the replicas differ, the current content, to confirm it.
+//   - It stores a record whose version is the ballot. The record holds the change. If nothing changes but the replicas
+//     differ, the record holds the current content instead, which confirms that content.
 //   - If another ballot won, it reads the [record.Lineage] of the stored record to learn
 //     whether its own change took effect.
 //
-// An unconditional put or append needs a Proposer only if a replica refuses it because of a
-// promise. The same holds for a read whose write-back was refused.
+// An unconditional put or append needs a Proposer only if a replica refuses it because of a promise. Likewise, a read
+// needs a Proposer only if its write-back was refused.
 //
 // The caller does the following, in order:
 //

@@ -23,15 +23,17 @@ type Edit struct {
 	// keeps the object's revision, so that the conditions of other writers still hold. The metadata must therefore stay the
 	// same.
 	Erase foci.Version
-	// Erases reports, for Clear in a bucket with object lock, that the version ID has no erasure yet. The change then fails
-	// with PreconditionFailed unless that version is the object's last.
+	// Erases applies to Clear in a bucket with object lock. It reports that the version in the ID field has no erasure
+	// yet. The change then fails with PreconditionFailed unless that version is the object's last.
 	Erases bool
-	// Reserves makes a Write stop before it sends its record, and Reserved continues such a change; see reserve.go.
+	// Reserves makes a Write stop before it sends its record. The Reserved field continues such a change; see
+	// reserve.go.
 	Reserves bool
 	Reserved *Reservation
 	// Above is a version that the change's ballot must exceed.
 	Above foci.Version
-	// Anchor is the key of the object that has the version Above, if that is another object; see [wire.Prepare.Anchor].
+	// Anchor is the key of the object that has the version in the Above field, if that is another object; see
+	// [wire.Prepare.Anchor].
 	Anchor string
 }
 
@@ -54,9 +56,10 @@ const (
 	// and metadata, or a remove if the version is a delete marker.
 	Reinstate
 	// Clear records that all versions are erased. Change.Record is a remove. If the condition identifies unversioned
-	// content, Clear deletes that content for good, and needs no copy of it. Otherwise a quorum must already have the
-	// erasure of the current version, because the tombstone records that erasure even if the change fails. If
-	// [Edit.Erases] is set, the erasure need not exist beforehand, but the caller must store it after such a failure.
+	// content, Clear deletes that content for good, and needs no copy of it. For versioned content, a quorum must
+	// already have the erasure of the current version, because the tombstone records that erasure even if the change
+	// fails. If [Edit.Erases] is set, the erasure need not exist beforehand, but the caller must store it after such a
+	// failure.
 	Clear
 	// Convert turns unversioned content into a version, and changes nothing else. If Change.Record
 	// is a put, it must hold a copy of the content that the condition identifies; see
@@ -89,8 +92,8 @@ func (p *Proposer) successor() (record.Op, record.VersionHeader) {
 			h.NullID, h.Erased = foci.Version{}, record.Erasure{ID: h.Prev, AndOlder: true}
 		} else if !prev.ID.IsZero() {
 			// A repair may copy the tombstone to a replica that has already destroyed both the tombstone and the
-			// object's erasures. Unless the header repeats the erasure, it would imply a Keep fact on that replica, and
-			// the deleted version would be listed again.
+			// object's erasures. If the header did not repeat the erasure, the header would imply a Keep fact on that
+			// replica, and the deleted version would be listed again.
 			h.Erased = record.Erasure{ID: prev.ID}
 		}
 		op = record.OpEmpty
@@ -144,7 +147,7 @@ func (p *Proposer) newVersion(op record.Op, h record.VersionHeader) (record.Op, 
 		return op, h
 	}
 	if p.versioning == record.VersioningOff && !p.migrating {
-		h.Older = false // The flag is left over from a removed bucket of this name, where object lock set it in every header.
+		h.Older = false // The flag is left over from a removed bucket of the same name. That bucket had object lock, which sets the flag in every header.
 	}
 	h.Older = h.Older || !h.PrevID.IsZero() && h.PrevID != h.NullID
 	if !h.NullID.IsZero() {

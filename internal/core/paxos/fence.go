@@ -6,10 +6,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// fence adopts the fencing tokens in a promise if they come from a newer record than the tokens
-// seen so far. The current tokens are in the newest base that has any, because plain puts are
-// refused above such a base. If a replica received a newer base without tokens anyway, through a
-// range transfer or repair, its promise also includes the older record that has the tokens.
+// fence adopts the fencing tokens in a promise if they come from a newer record than the tokens seen so far. The
+// current tokens are in the newest base that has any, because plain puts are refused above such a base. A replica can
+// still receive a newer base without tokens, through a range transfer or a repair. Its promise then also includes the
+// older record that has the tokens.
 //
 // It does not matter whether that record took effect. The record's token was granted in either case, so the holder of a
 // smaller token has lost the lock.

@@ -24,11 +24,10 @@ type Last struct {
 	Ballot foci.Version
 }
 
-// Last returns the state for the caller's next change, once the machine is done. The caller may use
-// the version immediately after this change as its next ballot: no version can lie between the two,
-// and other clients will not pick the same version, because they choose theirs at random. If the
-// object accepts only compare-and-set ([record.Op.IsStrict]) and no other client changes it, the
-// next change therefore needs no prepare phase.
+// Last returns the state for the caller's next change, once the machine is done. The caller may use the version
+// immediately after this change as its next ballot. No version can lie between the two. Other clients will not pick the
+// same version, because they choose their versions at random. If the object accepts only compare-and-set
+// ([record.Op.IsStrict]) and no other client changes it, the next change therefore needs no prepare phase.
 func (p *Proposer) Last() Last { return p.last }
 
 // begin evaluates the change against the state that the caller's previous change left. There
@@ -36,9 +35,9 @@ func (p *Proposer) Last() Last { return p.last }
 //
 //   - If the condition holds, the change may be stored at once. Replicas that have something
 //     newer refuse it, and the proposer then starts over with a new ballot.
-//   - If the condition fails and the change was requested before the previous change began, it is refused at once: the
-//     condition was false when that change took effect. So if many queued callers try to change the same version, only
-//     one of them contacts the replicas.
+//   - If the condition fails and the change was requested before the previous change began, the change is refused at
+//     once. That is correct, because the condition was false when the previous change took effect. If many queued
+//     callers try to change the same version, only one of them contacts the replicas.
 func (p *Proposer) begin(now time.Duration) quorum.Out {
 	l, c := p.change.Last, &p.change
 	if l.Lost && l.Ballot.IsZero() && now-l.Began < maxAge {
@@ -76,10 +75,9 @@ func (p *Proposer) unchanged() Last {
 	return Last{Promises: l, Began: p.began, Ballot: p.change.Last.Ballot, Lost: true}
 }
 
-// lost returns the Last of a change that was refused after a quorum promised its ballot. Nothing
-// was stored under the ballot, so the caller's next change can use it at once. Promises with
-// appends are dropped, because they can be large and a change to an object with appends never skips
-// the prepare phase.
+// lost returns the Last of a change that was refused after a quorum promised its ballot. Nothing was stored under the
+// ballot, so the caller's next change can use it at once. Promises with appends are dropped, because they can be large
+// and because a change to an object with appends never skips the prepare phase anyway.
 func (p *Proposer) lost() Last {
 	if len(p.sent) > 0 || len(p.union.entries) > 1 {
 		return Last{Began: p.began, Lost: true}

@@ -36,7 +36,7 @@ func (p *Proposer) trial() wire.Trial {
 	}
 }
 
-// passedTrial reports whether every promise has confirmed the trial.
+// passedTrial reports whether every promise says that the record has passed the trial.
 func (p *Proposer) passedTrial() bool {
 	return !slices.ContainsFunc(p.promises, func(q quorum.Promise) bool { return !q.PassedTrial })
 }
@@ -78,8 +78,8 @@ func (p *Proposer) forObjectLock(h *record.VersionHeader) {
 	}
 }
 
-// endApplied ends a change whose result is decided. The current version has the given ID, and the at argument
-// identifies the record of that version that a quorum holds.
+// endApplied ends a change whose result is decided. The current version has the given ID, and the argument named "at"
+// identifies that version's record, which a quorum holds.
 func (p *Proposer) endApplied(now time.Duration, id, at foci.Version) quorum.Out {
 	c := &p.change.Record
 	switch v := p.version; {

@@ -6,7 +6,7 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// outcome is the outcome of a record that was sent and that some replica refused as outbid.
+// outcome says what became of a record that some replica refused as outbid.
 type outcome uint8
 
 const (
@@ -18,10 +18,9 @@ const (
 // outcomeOf returns the outcome of the record with version v. The unconditional argument is true if
 // the change has no condition. Only mutation tests set byBallot.
 //
-// If a newer unconditional put overwrote an unconditional put, the older put counts as having
-// taken effect just before it. This is linearizable, because the newer put cannot have finished
-// before the older one began. The comparison uses the newer put's original version, not the
-// ballots under which it was later confirmed.
+// If a newer unconditional put overwrote an unconditional put, the older put counts as having taken effect just before
+// it. This is linearizable, because the newer put cannot have finished before the older one began. The comparison uses
+// the version under which the newer put was first written, not the ballots under which it was later confirmed.
 func (u *union) outcomeOf(v foci.Version, unconditional, byBallot bool) outcome {
 	l := &u.lineage
 	if u.has(v) || slices.Contains(l.Done, v) {

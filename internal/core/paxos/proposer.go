@@ -36,10 +36,10 @@ type Change struct {
 	Disputed []wire.QueryReply
 	// PromisesOnly ends a read after its prepare phase. The result is then the ballot; see [Proposer.Promises].
 	PromisesOnly bool
-	// Settles makes a read fix the outcome of every change with a version up to Edit.Above. After the read, each such
-	// change has either taken effect or never will. A promise is not enough, because a later ballot can adopt a record
-	// that a replica outside the quorum holds. The read therefore stores the content again, unless the base is already
-	// newer.
+	// Settles makes a read decide the final outcome of every change with a version up to Edit.Above. After the read,
+	// each such change has either taken effect or never will. A promise is not enough, because a later ballot can adopt
+	// a record that a replica outside the quorum holds. The read therefore stores the content again, unless the base is
+	// already newer.
 	Settles bool
 }
 
@@ -206,9 +206,8 @@ func (p *Proposer) prepare(now time.Duration) quorum.Out {
 	})
 }
 
-// mayInclude reports whether a read should retry once with a ballot above the promise of a
-// group that refused. Otherwise the other groups could agree without that group, which would
-// never receive their content.
+// mayInclude reports whether a read should retry once with a ballot above the promise of a group that refused. Without
+// the retry, the other groups could agree on the content, and the refusing group would never receive that content.
 func (p *Proposer) mayInclude(refused foci.Version) bool {
 	return p.change.Record.Op == 0 && p.outbid == 0 && !refused.IsZero() && refused.Time < p.cfg.Clock()+int64(foci.MaxClockAhead)/2
 }
@@ -253,9 +252,9 @@ func (p *Proposer) backOff(now, maxDelay time.Duration) quorum.Out {
 }
 
 // peek reads the replica states without a ballot, so that no other proposer is preempted. It checks whether the
-// condition still holds. If many proposers race with the same condition, the losers fail here. If the caller's previous
-// change was refused too and the object accepts only compare-and-set, the proposer takes a ballot anyway, for use by
-// the next change: see [Last].
+// condition still holds. If many proposers race with the same condition, the losers fail here. The proposer takes a
+// ballot anyway if the caller's previous change was refused too and the object accepts only compare-and-set. The next
+// change can use that ballot; see [Last].
 //
 // A change whose record was refused also learns its outcome here. The change must learn the outcome soon, because the
 // lineage drops a change after [record.MaxDone] later changes.

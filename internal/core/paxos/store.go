@@ -10,9 +10,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// fold fetches the current content so that it can be stored as one record. The appended argument is
-// an optional append that must fit into the same record. fold passes the content's records and the
-// tagged metadata ([record.JoinedMeta]) to onFetched.
+// fold fetches the current content so that it can be stored as one record. The argument named "appended" is an optional
+// append that must fit into the same record. fold passes the content's records and the tagged metadata
+// ([record.JoinedMeta]) to onFetched.
 func (p *Proposer) fold(now time.Duration, appended record.Entry, onFetched func(time.Duration, []record.Record, []byte) quorum.Out) quorum.Out {
 	var parts []record.Entry
 	for _, e := range p.union.entries {
@@ -82,8 +82,8 @@ func (p *Proposer) apply(now time.Duration, recs []record.Record, meta []byte) q
 	return p.store(now, c.Op == record.OpRemove, &l, recs, meta, true)
 }
 
-// store sends a record with the ballot as its version to all groups. changes reports whether
-// the record makes the change or only confirms the current content.
+// store sends a record with the ballot as its version to all groups. The argument named "changes" is true if the record
+// makes the change, and false if it only confirms the current content.
 func (p *Proposer) store(now time.Duration, tombstone bool, l *record.Lineage, recs []record.Record, meta []byte, changes bool) quorum.Out {
 	c := &p.change.Record
 	rec := record.Record{Entry: record.Entry{Op: l.Op(tombstone, c.Name), Version: p.ballot}, ID: c.ID, Name: c.Name, Meta: l.Append(nil)}

@@ -118,8 +118,8 @@ func (u *union) base() *record.Entry {
 }
 
 // settled reports whether the union is safe from a race with garbage collection. In that race, one replica receives a
-// tombstone and destroys a record, while the other replicas receive the tombstone only after they have promised. The
-// watermarks argument holds the watermarks that were reported before these promises were requested.
+// tombstone and destroys a record before it promises. The other replicas receive the tombstone only after they have
+// promised. The watermarks argument holds the watermarks that were reported before these promises were requested.
 func (u *union) settled(promises []quorum.Promise, watermarks map[foci.Group]record.Watermark) bool {
 	for i := range promises {
 		p := &promises[i]

@@ -13,9 +13,9 @@ import (
 // A versioned object changes only by compare-and-set, so its records form one chain. These rules
 // come on top of the usual ones:
 //
-//  1. A change is stored only on top of a record that a quorum holds. If the replicas
-//     differ, the proposer first confirms the newest record and then starts again. Every record that
-//     has a successor is therefore durable, and the successor's header may state that it is a version.
+//  1. A change is stored only on top of a record that a quorum holds. If the replicas differ, the proposer first
+//     confirms the newest record and then starts again. Every record that has a successor is therefore durable, and the
+//     successor's header may state that the record is a version.
 //  2. Unversioned content is confirmed as a versioned record before it is replaced, unless [Clear]
 //     deletes it.
 //  3. An unversioned record never takes precedence over a versioned one; see [newestVersioned].
@@ -25,9 +25,9 @@ func (p *Proposer) isVersioned() bool {
 	return p.versioning != record.VersioningOff || p.union.replicaState.BaseOp.IsVersioned()
 }
 
-// NeedsCopy reports that the change failed because the object's unversioned content consists of
-// records that do not fit into one. The caller must upload a copy of the content, store it with
-// [Convert], and then repeat the change.
+// NeedsCopy reports that the change failed because the object's unversioned content consists of several records that do
+// not fit into a single record. The caller must upload a copy of the content, store it with [Convert], and then repeat
+// the change.
 func (p *Proposer) NeedsCopy() bool { return p.needsCopy }
 
 // Header returns the version header of the change after it has succeeded. The header is zero if the
@@ -116,8 +116,8 @@ func (p *Proposer) release(now time.Duration, stored *quorum.Write) quorum.Out {
 	return p.Begin(now, quorum.NewRepeat(p.cfg, fact), func(time.Duration) quorum.Out { return p.End() })
 }
 
-// canLookUp reports whether the version set can show the outcome of the record with version v. The
-// record must add a version, and the lineage must be full of later changes.
+// canLookUp reports whether the version set can show the outcome of the record with version v. The record must add a
+// version. In addition, the lineage must be full, and all of its entries must be later changes.
 func (p *Proposer) canLookUp(v foci.Version) bool {
 	u := p.union
 	return p.headers[v].ID == v && !p.migrating && u.replicaState.BaseOp.IsVersioned() && len(u.lineage.Done) == record.MaxDone && v.Less(u.lineage.Done[0])
@@ -142,8 +142,8 @@ func (p *Proposer) lookUp(now time.Duration, v foci.Version) quorum.Out {
 	})
 }
 
-// oldOutcome returns the outcome of a record that the lineage no longer lists. The stated argument is
-// the outcome according to the version set.
+// oldOutcome returns the outcome of a record that the lineage no longer lists. The argument named "stated" is the
+// outcome according to the version set.
 //
 // If the record took effect, one of three things is true: v is the base's version, v is the base's predecessor, or a
 // quorum has stored v's successor and thus the Keep fact for v. Only an erasure replaces that fact.
@@ -184,9 +184,9 @@ func outcomeIn(replies []*wire.VersionSetReply, v foci.Version) outcome {
 
 // newestVersioned returns the newest versioned record in the promises, or zero if there is none.
 //
-// That record is the content even if some replica has a newer unversioned record. The first
-// versioned change saw every unversioned record that a quorum held, and replicas accept no others
-// afterwards (see package versionset). So the newer record was never acknowledged or read.
+// That record is the content even if some replica has a newer unversioned record. The first versioned change saw every
+// unversioned record that a quorum held, and replicas accept no further unversioned records afterwards (see package
+// versionset). The newer unversioned record therefore was never acknowledged or read.
 func newestVersioned(promises []quorum.Promise) (newest foci.Version) {
 	for i := range promises {
 		for k := range promises[i].Entries {

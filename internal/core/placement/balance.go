@@ -13,7 +13,7 @@ type pass struct {
 	*round
 	*layer
 	signs      []float64 // signs selects the disks to correct.
-	isPolish   bool      // isPolish restricts the pass to choosing other disks for the slots that move anyway.
+	isPolish   bool      // isPolish restricts the pass to the slots that move anyway in this round. The pass may only choose other disks for them.
 	mayRelay   bool      // mayRelay lets a disk deviate from its share, to pass a surplus or deficit on to another disk.
 	isExchange bool      // isExchange moves slots of later layers out of the way, instead of the layer's own slots.
 	wasUneven  []bool    // wasUneven marks the disks whose load was outside the tolerated band. The pass brings them close to their shares.
@@ -21,7 +21,7 @@ type pass struct {
 
 const tooEmpty, tooFull = -1, 1
 
-// balance plans the cheapest kind of moves that evens out a layer, unless the round has moves already.
+// balance plans the cheapest kind of moves that evens out a layer. It does nothing if the round already has moves.
 func (p *round) balance(l *layer) {
 	for i, b := range []pass{{}, {isExchange: true}, {mayRelay: true}} {
 		// Running moves or a disk that is down can block direct moves temporarily, so the costlier kinds must wait.
@@ -59,8 +59,8 @@ func (b *pass) run(band float64) {
 	}
 }
 
-// sweep corrects the disks that are too full or too empty by more than band. A disk trades slots only with disks that
-// deviate in the opposite direction, unless isRelay is set.
+// sweep corrects the disks that are too full or too empty by more than the band argument. A disk trades slots only with
+// disks that deviate in the opposite direction, unless isRelay is set.
 func (b *pass) sweep(band, sign float64, isRelay bool) {
 	deviation := func(d int) float64 { return sign * (b.fill(d) - 1) }
 	disks := slices.DeleteFunc(slices.Clone(b.order), func(d int) bool { return !b.disks[d].canGain() || b.share[d] < epsilon })
@@ -106,7 +106,7 @@ type stretch struct {
 	group       int
 	first, last *span
 	width       float64
-	left, right int // left and right are the numbers of boundaries, from -1 to 1, that the move adds at each end.
+	left, right int // left and right say how the move changes the number of run boundaries at each end of the stretch, from -1 to 1.
 }
 
 // transfer moves up to the wanted width between two disks, and reports whether it moved anything.
@@ -159,7 +159,8 @@ func (b *pass) canMove(s *span, g, from, to int) bool {
 	return b.isOffered(s, g, from) && b.canTake(s, g, to) && b.isHarmless(s, g, to)
 }
 
-// stretches returns the stretches that can move between two disks. Those that leave the fewest runs come first.
+// stretches returns the stretches that can move between two disks. The stretches whose move results in the fewest runs
+// come first.
 func (b *pass) stretches(from, to int, want float64, novelty int) (all []stretch) {
 	for _, g := range b.own {
 		if b.disks[from].runs[g] == 0 || b.novelty(g, to) != novelty {

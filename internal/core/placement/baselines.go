@@ -11,8 +11,8 @@ const (
 	// KeptSpace is the fraction of a [Baseline]'s usable space that must remain when an automatic step trades space for
 	// a higher tolerance.
 	KeptSpace = 0.9
-	// diskKind is the kind of domain that holds a single disk. Baselines do not limit this kind, because two slots of a
-	// range must never stay on one disk to save space.
+	// diskKind is the kind of domain that holds a single disk. Baselines do not limit this kind, because saving space
+	// never justifies keeping two slots of a range on one disk.
 	diskKind = 5
 )
 
@@ -52,8 +52,8 @@ type setWithBaseline struct {
 	data  float64
 }
 
-// affordablePeak returns the highest density at which a layer may reach a rule's goal. The argument present is the
-// density at the layer's present tolerances. A layer's groups also store the buckets of the layers that contain it.
+// affordablePeak returns the highest density at which a layer may reach a rule's goal. The argument named "present" is
+// the density at the layer's present tolerances. A layer's groups also store the buckets of the layers that contain it.
 func (p *round) affordablePeak(l *layer, r *rule, goal int, present float64) float64 {
 	peak := unlimited
 	for _, s := range p.marked {
@@ -88,9 +88,9 @@ func (p *round) confine(l *layer, b *bounds) {
 }
 
 // guard handles a rule whose tolerance stays at 0 to save space. The layer may still survive the failure of some of the
-// rule's domains. guard limits the slots in each such domain, so that later moves preserve this property. It does
-// nothing if the limit would reduce the layer's present space. The limit never prevents a rebuild, because it is added
-// as a rule without a floor.
+// rule's domains. guard limits the slots in each such domain, so that the layer still survives those failures after
+// later moves. It does nothing if the limit would reduce the layer's present space. The limit never prevents a rebuild,
+// because it is added as a rule without a floor.
 func (p *round) guard(l *layer, b *bounds, r *rule, affordable float64) {
 	spare, isCritical := len(r.groups)-r.need, make([]bool, len(r.domains))
 	for s := p.first; s != nil; s = s.next {

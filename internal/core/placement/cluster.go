@@ -27,7 +27,7 @@ type Disk struct {
 	IsDown    bool // IsDown means that the disk gains nothing, and that its slots count as lost.
 	IsFixed   bool // IsFixed means that the disk neither gains nor loses slots.
 	IsLeaving bool // IsLeaving means that the disk gains nothing, and must give up all its slots.
-	MayLower  bool // MayLower means that an operator accepts a lower tolerance so that the disk can leave.
+	MayLower  bool // MayLower means that an operator accepts a lower tolerance so that the disk can give up all its slots.
 }
 
 // Group describes one replica or shard position.
@@ -35,7 +35,8 @@ type Group struct {
 	Bytes float64 // Bytes is the size of the group's data on the complete ring.
 }
 
-// Set describes the redundancy of some buckets. A disk holds at most one slot of a range in each set.
+// Set describes the redundancy of some buckets. For each range, a disk holds the slot of at most one of the set's
+// groups.
 type Set struct {
 	Groups   []int
 	Data     int // Data is the number of data shards, or 1 for replication.

@@ -60,8 +60,8 @@ func (c *Cluster) Evacuate() ([]Move, error) {
 }
 
 // Next returns the next round of moves, which empty the leaving disks, raise the tolerance and even out the disks. The
-// moves are safe in any order, and stay safe if some of them are canceled. If Next returns neither moves nor an error,
-// the placement is final, unless moves are running or disks are down. An error says why a leaving disk cannot be
+// moves are safe in any order, and stay safe if some of them are canceled. The placement is final if Next returns
+// neither moves nor an error while no move is running and no disk is down. An error says why a leaving disk cannot be
 // emptied, or that there is no room for a higher tolerance.
 func (c *Cluster) Next() ([]Move, error) {
 	p, err := c.next()

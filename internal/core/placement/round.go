@@ -45,7 +45,7 @@ func (s *span) continues(g int) bool {
 type disk struct {
 	Disk
 	spans     []*span // spans includes every span in which the disk has a slot.
-	runs      []int   // runs holds, for each group, the highest number of runs that the disk can have, whichever moves finish.
+	runs      []int   // runs holds an upper bound on the disk's number of runs in each group. The bound holds whichever moves finish.
 	onMachine []bool  // onMachine reports, for each group, whether the disk's machine has slots of that group.
 }
 
@@ -218,8 +218,8 @@ func (p *round) hasPoints(s *span, g, to int) bool {
 	return p.disks[to].runs[g] < maxRuns && (old == NoDisk || p.disks[old].runs[g] < maxRuns || startsRun && !s.isChanged)
 }
 
-// isFree reports whether disk d can take the slot of group g without holding two of the span's slots in one set,
-// whichever moves finish.
+// isFree reports whether disk d can take the slot of group g. The disk must never hold the span's slots for two groups
+// of the same set, whichever moves finish.
 func (p *round) isFree(s *span, g, d int) bool {
 	if mutant.On(mutant.PlacementSharesDisk) {
 		return s.owners[g] != d && s.before[g] != d

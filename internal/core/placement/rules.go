@@ -20,14 +20,15 @@ type view func(*disk) bool
 
 func isLeaving(d *disk) bool { return d.IsLeaving }
 
-// rule is one tolerance: how many domains of a level can fail and leave enough slots of a set.
+// rule is one tolerance. It says how many domains of a level can fail while enough of a set's slots survive.
 type rule struct {
 	*level
 	groups []int
 	need   int    // need is the number of slots that must survive.
 	floors [2]int // floors holds the tolerance of the weakest range in each view.
 	goal   int
-	// A range reaches the goal if each domain holds at most limit slots. The domains may exceed the limit by a total of extra slots.
+	// A range reaches the goal if no domain holds more slots than the limit field. Together, the domains may exceed
+	// that limit by the number of slots in the extra field.
 	limit, extra int
 }
 
@@ -78,7 +79,8 @@ func (p *round) addLevels() {
 	}
 }
 
-// sharesDisks reports whether a disk has two slots of a range in one set, as it can if a new set joins old groups.
+// sharesDisks reports whether a disk holds a range's slots for two groups of the same set. That can happen if a new set
+// combines existing groups.
 func (p *round) sharesDisks() bool {
 	for s := p.first; s != nil; s = s.next {
 		for g, d := range s.owners {
@@ -158,7 +160,8 @@ func (p *round) tolerance(r *rule, owners []int, isLost view) int {
 	return failures
 }
 
-// misplaced returns how many slots on staying disks must move before a range can reach a rule's goal.
+// misplaced returns how many slots must move before a range can reach a rule's goal, not counting the slots on leaving
+// disks.
 func (p *round) misplaced(r *rule, owners []int) int {
 	counts, _ := p.count(make([]int, 0, 16), r, owners, isLeaving)
 	left, excess := len(r.groups), 0
@@ -225,7 +228,8 @@ func (p *round) isHarmless(s *span, g, to int) bool {
 	return p.isSafe(after, s.before[g])
 }
 
-// joinsRival reports whether a move takes a slot into a domain that holds another slot of one of its sets.
+// joinsRival reports whether a move takes a slot into a domain that holds a rival slot. Two slots of a range are rivals
+// if their groups share a set.
 func (p *round) joinsRival(s *span, g, to int) bool {
 	for _, l := range p.levels {
 		if l.domainOf[to] == l.domainOf[s.owners[g]] {
@@ -240,8 +244,8 @@ func (p *round) joinsRival(s *span, g, to int) bool {
 	return false
 }
 
-// postponeLowering removes a move from the round if it would lower a tolerance that other moves of the round may have
-// raised by then. It reports whether it removed any move.
+// postponeLowering removes a move from the round if the move could lower a tolerance again that other moves of the
+// round have just raised. It reports whether it removed any move.
 func (p *round) postponeLowering() (found bool) {
 	if mutant.On(mutant.PlacementLowersTolerance) {
 		return false

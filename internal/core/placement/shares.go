@@ -16,12 +16,13 @@ const (
 // evenly.
 type layer struct {
 	groups      []int
-	own         []int // own lists the groups that no earlier layer has.
+	own         []int // own lists the groups that belong to no earlier layer.
 	needs       []int // needs lists the quorum and the numbers of data shards.
 	rules       []*rule
 	load, share []float64
-	// isTight means that the goals allow a range only as many slots as it has, so no domain can take one more. Once the
-	// goals are reached, two domains cannot exchange their slots of a range without lowering a tolerance.
+	// isTight means that the goals leave no spare place for a slot. Every domain is at its limit for each range, so no
+	// domain can take one more slot. Once the goals are reached, two domains cannot exchange their slots of a range
+	// without lowering a tolerance.
 	isTight bool
 	walls   []*level // walls lists the levels at which tight goals keep every slot in its domain. The planner does not search for moves between those domains.
 	// isAlmostTight means that the loss of one domain makes the layer tight, so [round.takePrecautions] may move slots.
@@ -71,8 +72,8 @@ func union(all []int, more ...int) []int {
 }
 
 // setGoals chooses the goals and the shares of a layer. It first keeps the present tolerances, and then raises each
-// tolerance as far as the hardware and the baselines allow, and the data fits. Disks that are down are included, so an
-// outage does not change the goals or the shares.
+// tolerance as far as the hardware and the baselines allow. The data must still fit. Disks that are down are included,
+// so an outage does not change the goals or the shares.
 func (p *round) setGoals(index int) {
 	l, b := p.layers[index], p.boundsOf(index)
 	var peak, bytes float64
@@ -238,7 +239,7 @@ func (b *bounds) limit(disks []int, total float64) {
 	}
 }
 
-// excess returns how many of a rule's extra slots the shares use at a density.
+// excess returns how much of a rule's allowance (its extra field) the shares use at a density.
 func (b *bounds) excess(r *rule, density float64) (excess float64) {
 	for _, disks := range r.domains {
 		excess += max(0, b.sum(density, disks...)-float64(r.limit))

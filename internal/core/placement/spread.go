@@ -44,7 +44,7 @@ func graver(a, b error) error {
 // vacate finds other disks for the slots of a group whose owners must go.
 func (p *round) vacate(g int, mustGo func(d int) bool) (reason error) {
 	var last *step
-	var want float64 // want is how much more the disk of the last step should get.
+	var want float64 // The variable want is how much more the target disk of the last step should get.
 	for s := p.first; s != nil; s = s.next {
 		old := s.owners[g]
 		if !mustGo(old) {
@@ -132,7 +132,7 @@ func (p *round) bestSpread(s *span, l *layer) (best *step, reason error) {
 		return best, nil
 	}
 	for _, g := range misplaced {
-		// An earlier layer plans first in the next round, and could undo the detour of one of its slots.
+		// An earlier layer plans first in the next round, and could undo a detour that moves one of that layer's slots.
 		if detour := p.betterDetour(s, g, stay, p.layers[slices.Index(p.layers, l):]); detour != stay {
 			return detour, nil
 		}
@@ -172,8 +172,9 @@ func (p *round) isMovable(s *span, g int) bool {
 }
 
 // betterDetour looks for a move that frees another disk of the range for a slot. It returns that move if both moves
-// together reach a lower cost than best, or avoid a surplus that a tight layer would make permanent. Otherwise it
-// returns best. Only slots of the given layers are moved aside.
+// together reach a lower cost than the step named "best". It also returns the move if both moves avoid a surplus that
+// would be permanent in a tight layer. Otherwise it returns the step named "best". Only slots of the given layers are
+// moved aside.
 func (p *round) betterDetour(s *span, g int, best *step, layers []*layer) *step {
 	if !p.isGeneral || p.isDegraded(s) {
 		return best
@@ -304,8 +305,8 @@ func (p *round) penalty(s *span, g, to int) float64 {
 func (p *round) appetite(s *span, move *step) float64 {
 	move = cmp.Or(move.prepares, move)
 	l, old := p.layerOf[move.group], s.owners[move.group]
-	// If even the best disk is above its share, move as much as its surplus. The steps then double in size, which keeps
-	// the number of fragments low.
+	// If even the best disk is above its share, move a width that equals that disk's surplus. The steps then double in
+	// size, which keeps the number of fragments low.
 	want := max(l.surplus(move.to), -l.surplus(move.to))
 	if p.isMovable(s, move.group) && l.fill(old) >= 1+sliver {
 		want = min(want, l.surplus(old))

@@ -35,10 +35,10 @@ const (
 	maxContentExtensions = 32
 )
 
-// expects reports whether the read should wait for the first group to send the content inline. That
-// is the case if the first group has not responded yet, and the other responses describe a single
-// record that is large enough to wait for and small enough to be sent inline. With a budget, any content
-// is large enough, because fetching it again is a hedge.
+// expects reports whether the read should wait for the first group to send the content inline. The first group must not
+// have responded yet, and the other responses must describe a single record. That record must be large enough to wait
+// for, and small enough to be sent inline. With a hedging budget, any content is large enough, because fetching it
+// again is a hedge.
 func (r *Read) expects() bool {
 	q, v := &r.query, &r.query.states[0].reply.ReplicaState
 	awaits := r.isWorthAwaiting() || r.cfg.Hedging.Budget != nil && v.Size > 0

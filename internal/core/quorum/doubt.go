@@ -14,8 +14,8 @@ import (
 //  1. It asks a replica that is in doubt to confirm the content. The confirmation resolves the doubt for all
 //     later readers.
 //  2. If the doubt remains, the read also queries the groups outside its quorum, because enough of them may be sure of
-//     the content. This step is needed because a confirmation can fail, and a confirmation in place ends the doubt of
-//     only one replica.
+//     the content. This step is needed because a confirmation can fail, and because a confirmation in place, which
+//     stores no new record, ends the doubt of only one replica.
 
 // doubt is the state of a read that has met content in doubt.
 type doubt struct {

@@ -20,7 +20,7 @@ import (
 type fanOut struct {
 	maker   requestMaker
 	order   []foci.Group
-	asked   int           // asked counts the groups at the front of order that have been asked.
+	asked   int           // asked counts the groups that have been asked. They are at the front of the order field.
 	open    int           // open counts the requests without a response.
 	hedgeAt time.Duration // hedgeAt is the time at which the next group is asked.
 	gate    HedgeGate
@@ -33,7 +33,8 @@ type requestMaker interface {
 	request(now time.Duration, to wire.Target) codec.Message
 }
 
-// start begins a phase and asks the first need groups of order. Without a hedging delay, it asks all groups.
+// start begins a phase and asks the first groups in the given order. The need argument says how many. Without a hedging
+// delay, it asks all groups.
 func (f *fanOut) start(o *op, now time.Duration, maker requestMaker, order []foci.Group, need int) {
 	o.begin()
 	*f = fanOut{maker: maker, order: order}

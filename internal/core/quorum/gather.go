@@ -74,9 +74,9 @@ func (g *Gather) fetch(now time.Duration) Out {
 	})
 }
 
-// take consumes the wanted records at the start of a response. A group may lack an old record and
-// respond with later ones instead. Gather then switches to fetching one record at a time, so that a
-// group without the record is skipped.
+// take consumes the wanted records at the start of a response. A group may lack an old record and respond with later
+// records instead. Gather then switches to fetching one record at a time, so that a group without the record is
+// skipped.
 func (g *Gather) take(m *wire.FetchReply, body []byte) error {
 	had := len(g.recs)
 	for i := range m.Entries {

@@ -7,10 +7,11 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Budget limits the hedges of all operations of a process. It covers only hedges that read content. A request is
-// free if the request that it replaces has failed or waits for an unreachable node.
+// Budget limits the hedges of all operations of a process. It covers only hedges that read content. A request costs no
+// budget if the request that it replaces has failed or waits for an unreachable node.
 type Budget interface {
-	// SpendHedge reports whether the budget allows a hedge that reads bytes of content, and charges for the hedge if so.
+	// SpendHedge reports whether the budget allows a hedge that reads the given number of content bytes, and charges
+	// for the hedge if so.
 	SpendHedge(bytes int) bool
 	// IsBusy reports whether the disk that owns a token in group g has completed other requests within the given time.
 	IsBusy(g foci.Group, token uint64, within time.Duration) bool
@@ -44,8 +45,9 @@ type HedgeGate struct {
 	doublings int
 }
 
-// Pass reports whether the operation may now send a hedge that reads bytes of content. If not, the operation must call Pass again
-// at [HedgeGate.EscapeAt], and may also call Pass earlier. The late argument lists the groups that the operation waits for.
+// Pass reports whether the operation may now send a hedge that reads the given number of content bytes. If not, the
+// operation must call Pass again at [HedgeGate.EscapeAt], and may also call Pass earlier. The argument named "late"
+// lists the groups that the operation waits for.
 func (g *HedgeGate) Pass(c *Config, now time.Duration, bytes int, late []foci.Group) bool {
 	h := &c.Hedging
 	maybeHung := func(group foci.Group) bool { return !h.Budget.IsBusy(group, h.Token, h.Escape) }

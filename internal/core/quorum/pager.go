@@ -32,9 +32,8 @@ func (p *Pager) Groups() (all []foci.Group) {
 	return all
 }
 
-// Add processes a page and returns its entries, unless they were already returned. more reports
-// whether another page must be read. Add fails with Gone if the object was destroyed while its log
-// was being read.
+// Add processes a page and returns its entries, unless they were already returned. The result named "more" reports
+// whether another page must be read. Add fails with Gone if the object was destroyed while its log was being read.
 func (p *Pager) Add(page *MergedPage) (entries []MergedEntry, more bool, err error) {
 	switch {
 	case p.reading:

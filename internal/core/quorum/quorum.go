@@ -84,7 +84,7 @@ type Plan struct {
 	Locked     bool              // Locked reports that the bucket has object lock.
 	Stepping   bool              // Stepping reports that a change of groups is past its first copying stage, so Groups may omit a replica.
 	Merging    bool              // Merging reports that replicas may be merging records after a group has joined or left.
-	Unsettled  foci.Group        // Unsettled is the group that has just joined or left. It is set only while a promise may be on just half of Groups.
+	Unsettled  foci.Group        // Unsettled is the group that has just joined or left. It is set only while a promise may exist on only half of the groups in the Groups field.
 	DefaultKey string            // DefaultKey names the key that encrypts the bucket's unlabeled records, if any.
 	// CompressesEncrypted reports that the bucket allows new records to be both compressed and encrypted.
 	CompressesEncrypted bool
@@ -177,9 +177,8 @@ func (c *Config) Holders() int {
 	return n - n/2
 }
 
-// heldBy returns how many owners must hold a record before a replica accepts it regardless of its
-// promises. A record with fencing tokens needs a full quorum, so that no newer put without tokens
-// can also reach a quorum.
+// heldBy returns how many owners must hold a record before a replica accepts it regardless of its promises. A record
+// with fencing tokens needs a full quorum, so that a newer put without tokens cannot also reach a quorum.
 func (c *Config) heldBy(op record.Op) int {
 	if op.IsFenced() {
 		return max(c.Owners, len(c.Plan.Groups))/2 + 1
@@ -213,9 +212,10 @@ func (c *Config) AddSalt(rec *record.Record) {
 	})
 }
 
-// CheckAccess fails if the replicas would refuse a change to an object because its bucket holds a file system, or lacks
-// the object lock that the change needs. Call it only after a quorum has accepted the plan's epoch, because the plan
-// may be outdated. Refusing before the record is sent gives the caller a definite outcome, even while a group is down.
+// CheckAccess fails if the replicas would refuse a change to an object. They refuse it if the bucket holds a file
+// system, or if the change needs object lock and the bucket lacks it. Call it only after a quorum has accepted the
+// plan's epoch, because the plan may be outdated. Refusing before the record is sent gives the caller a definite
+// outcome, even while a group is down.
 func (c *Config) CheckAccess(n foci.Name) error {
 	if c.Plan.FileSystem && c.Access == wire.AccessObject && !rights.IsReserved(n.Bucket) { // reference records use the plan of their upload's bucket
 		return wire.FileSystemError(n.Bucket)

@@ -12,10 +12,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Read resolves the current state of an object. It queries a quorum. If the replica states
-// differ, it sends each of those replicas the records of the current content that it lacks
-// (read repair) before it returns. A later read therefore never sees less than this one. Unless
-// the content is small, the caller fetches it afterwards from one of Found.Holders.
+// Read resolves the current state of an object. It queries a quorum. If the replica states differ, it sends each of
+// those replicas the records of the current content that it lacks (read repair) before it returns. A later read
+// therefore never sees an older state than this read. Unless the content is small, the caller fetches it afterwards
+// from one of Found.Holders.
 type Read struct {
 	op
 	query          versionQuery
@@ -87,10 +87,9 @@ func newRead(cfg Config, q versionQuery) *Read {
 	return r
 }
 
-// NewRepair returns a read that delivers missed records. Besides the current content, it copies
-// the void records ([record.Op.Voids]) from the history. Replica states do not cover history,
-// so the logs themselves are compared, starting at the given version. Only the error that
-// [Read.Result] returns is meaningful.
+// NewRepair returns a read that copies records to the replicas that have missed them. Besides the current content, it
+// copies the void records ([record.Op.Voids]) from the history. Replica states do not cover history, so the logs
+// themselves are compared, starting at the given version. Only the error that [Read.Result] returns is meaningful.
 func NewRepair(cfg Config, id foci.ID, from foci.Version) *Read {
 	r := NewRead(cfg, id, 0)
 	r.compareLogs, r.from = !mutant.On(mutant.VoidsUndelivered), from

@@ -6,13 +6,13 @@ import (
 )
 
 // If a replica's log has a record, read repair assumes that the replica has acknowledged the record. During a step of a
-// change of groups ([Plan.Merging]), that can be wrong: after the version query, a merge may force in a record that the
-// replica has promised to reject. The repair therefore queries the replica again after each page, before it uses the
-// page.
+// change of groups ([Plan.Merging]), that assumption can be wrong. After the version query, a merge may store a record
+// on the replica although the replica has promised to reject the record. The repair therefore queries the replica again
+// after each page, before it uses the page.
 
-// mayListForced reports whether a replica's log, from the given version up, may list a record that a merge has stored
-// although the replica had promised to reject it. Such a record is either part of content that is in doubt, or older
-// than the base. The replica's base and promises must be read after the log.
+// mayListForced reports whether a replica's log may list a forced record at or above the given version. A record is
+// forced if a merge has stored it although the replica had promised to reject it. Such a record is either part of
+// content that is in doubt, or older than the base. The replica's base and promises must be read after the log.
 func mayListForced(from, base foci.Version, p *wire.Promises) bool {
 	return p.IsUnconfirmed(from) || from.Less(base) && from.Less(p.Promised)
 }

@@ -31,7 +31,7 @@ type reconcile struct {
 	full       []foci.Group   // full is a copy of Read.full.
 	effort     *Effort        // effort accumulates over the entire read.
 	lagging    bool           // lagging reports whether a replica lacked the base.
-	kept       []foci.Version // records that a Keep fact has named and that the merge has not reached yet
+	kept       []foci.Version // records that a Keep fact has named and that the merge of the logs has not reached yet
 	minCount   uint32         // the highest transaction count reported for the base
 }
 
@@ -229,9 +229,9 @@ func (r *reconcile) isHeld(cfg *Config, op record.Op, holders []int) bool {
 	return r.holders(holders) >= need
 }
 
-// isDispensable reports whether a record is a void in the history that no quorum has acknowledged. If a replica has
-// promised to reject such a record, no confirmation can override that promise, because a confirmation stores only the
-// current content again. The repair must therefore finish without the record.
+// isDispensable reports whether a record is a void record that belongs to the history, and that no quorum has
+// acknowledged. If a replica has promised to reject such a record, no confirmation can override that promise, because a
+// confirmation stores only the current content again. The repair must therefore finish without the record.
 func (r *reconcile) isDispensable(cfg *Config, e *record.Entry, holders []int) bool {
 	comparesAll := cfg.Owners == 0 && len(r.responders) == len(cfg.Plan.Groups)
 	return comparesAll && e.Op.Voids() && e.Version.Less(r.base) && len(holders) < cfg.Holders()
@@ -241,13 +241,13 @@ func (r *reconcile) isDispensable(cfg *Config, e *record.Entry, holders []int) b
 // a replica's watermark: the watermark covers a whole range, and does not prove that the
 // replica ever had this tombstone.
 //
-// However, the replica may have destroyed the record because of a tombstone that reached the
-// holder only after the holder responded. A record is destroyed only once its tombstone is on
-// every replica. So if the version query was sent after the replica's watermark was known, the
-// responses include the tombstone. Otherwise copyTo fails, and the read repeats the version query.
+// However, the replica may lack the record because it has destroyed it. The tombstone that allowed this may have
+// reached the record's holder only after the holder responded. A record is destroyed only once its tombstone is on
+// every replica. So if the version query was sent after the replica's watermark was known, the responses include the
+// tombstone. Otherwise copyTo fails, and the read repeats the version query.
 //
-// History is copied only to a replica that has the base. Otherwise, if copying a tombstone
-// failed, a restore record below it would become content again.
+// History is copied only to a replica that has the base. Otherwise, if copying a tombstone failed, a restore record
+// below the tombstone would become the current content again.
 func (r *reconcile) copyTo(o *op, e *record.Entry, holders []int) error {
 	t := &transfer{entry: *e, held: r.isHeld(&o.cfg, e.Op, holders), dispensable: r.isDispensable(&o.cfg, e, holders)}
 	if e.Version.Less(r.base) && (e.Op.IsVersioned() || e.Op.IsFact()) {

@@ -14,8 +14,9 @@ import (
 //
 //  1. While a group may still store the record, wait for its response.
 //  2. Once any replica has stored the record, send it again to the groups whose quota has refused it, with
-//     [wire.Store.Admitted]. The write cannot be refused or undone at that point, because a read may have returned it.
-//  3. Report a refusal only if every group has refused the record, or was never sent it.
+//     [wire.Store.Admitted]. The write cannot be refused or undone at that point, because a read may have returned the
+//     record.
+//  3. Report a refusal only if every group has either refused the record or never been sent the record.
 //
 // A group whose refusal arrives after the write has succeeded gets a hint, like any group that has missed a record.
 

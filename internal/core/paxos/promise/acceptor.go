@@ -8,10 +8,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Prepare promises a ballot. The newest argument is the newest version of the object that the
-// replica holds or has destroyed. If the replica has promised or holds a version newer than the
-// ballot, Prepare returns that version in the outbid result. Nothing is promised in that case, or
-// if there is an error.
+// Prepare promises a ballot. The argument named "newest" is the newest version of the object that the replica holds or
+// has destroyed. If the replica has promised or holds a version newer than the ballot, Prepare returns that version in
+// the outbid result. Nothing is promised in that case, or if there is an error.
 //
 // The replica state sent with the promise must include all earlier writes. The caller must read
 // that state after those writes and the returned [Update] are durable.
@@ -34,10 +33,10 @@ func (t *Table) Prepare(m *wire.Prepare, requester share.Who, newest foci.Versio
 // Store checks a record that is not in the replica's log yet. It fails with Outbid if a newer
 // ballot was promised.
 //
-// A repair marked [wire.Store.Held] is exempt, because so many owners hold the record that every quorum for a newer
-// ballot includes one of them. Without this exemption a restarted replica could never receive what it missed, because
-// every version up to [Durable.Ceiling] counts as promised after a restart. A repair is also exempt if its
-// [wire.Store.Ballot] is the promised ballot, because the promise was made to the sender of that repair.
+// A repair marked [wire.Store.Held] is exempt, because that record is already on enough owners. Every quorum for a
+// newer ballot includes one of those owners. Without this exemption a restarted replica could never receive what it
+// missed, because every version up to [Durable.Ceiling] counts as promised after a restart. A repair is also exempt if
+// its [wire.Store.Ballot] is the promised ballot, because the promise was made to the sender of that repair.
 //
 // Storing a compare-and-set record also promises its ballot, so that a replica that missed the
 // prepare phase refuses older records too.

@@ -14,7 +14,8 @@ func (t *Table) Transfers() uint64 { return t.transfers }
 // place; see package repair. The transfers argument is the result of [Table.Transfers] from before that repair.
 // ClearDoubt fails with Busy if a transfer has run since, because the repair may have missed that transfer's records.
 //
-// Doubts are tracked per token, not per object, so the backend must hold no other object with the same ID prefix.
+// Doubts are tracked per token, not per object, so the caller must make sure that the backend holds no other object
+// with the same ID prefix.
 func (t *Table) ClearDoubt(id foci.ID, transfers uint64) (n Update, err error) {
 	if t.Inherited(id).IsZero() {
 		return n, nil

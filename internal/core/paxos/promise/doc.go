@@ -1,9 +1,8 @@
 // Package promise is the acceptor side of compare-and-set. It tracks the ballots that a backend
 // has promised, and decides which records the backend must refuse.
 //
-// A promise of ballot b for an object means that the replica accepts no record older than b.
-// The records that the replica holds when it responds are therefore all that it can ever
-// contribute below b.
+// A promise of ballot b for an object means that the replica accepts no record older than b. The records that the
+// replica holds when it responds are therefore the only records below b that it can ever contribute to a quorum.
 //
 // Promises are kept in a bounded in-memory [Table], so that they need no fsync. Normally only
 // one timestamp is durable: the ceiling, an upper bound on all promises. After a restart, every
@@ -17,9 +16,9 @@
 // The caller does the following, in order:
 //
 //  1. Call [New] with the [Durable] state when the backend starts.
-//  2. Call [Table.Prepare] for each prepare request. Call [Fenced] and [Table.Store] for each
-//     new record, and [Table.MustNotAcknowledge] before acknowledging a record that it already has.
-//  3. Make each returned [Update] durable before it responds, and no later than the record.
+//  2. Call [Table.Prepare] for each prepare request. Call [Fenced] and [Table.Store] for each new record, and
+//     [Table.MustNotAcknowledge] before acknowledging a record that the backend already has.
+//  3. Make each returned [Update] durable before responding, and no later than the record becomes durable.
 //     [Durable.Apply] adds the update to the durable state.
 //  4. In a range transfer, pass each old owner's [Table.HandoffState] to [Table.Inherit], track the
 //     transferred records with a [TransferTracker], and call [Table.TakeOver] before serving the range.

@@ -10,9 +10,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// HandoffState returns the promises that a backend must keep when it takes over ranges.
-// If the complete argument is true, the result also includes the per-object promises that are far ahead
-// of the clock, and the token ranges with unconfirmed records ([wire.UnconfirmedRange]).
+// HandoffState returns the promises that another backend must honor when it takes over ranges from this backend. If the
+// complete argument is true, the result also includes the per-object promises that are far ahead of the clock, and the
+// token ranges with unconfirmed records ([wire.UnconfirmedRange]).
 func (t *Table) HandoffState(ranges []wire.TokenRange, complete bool) (q wire.HandoffState) {
 	q.Promised = t.floor
 	for _, e := range t.byID {
@@ -85,9 +85,9 @@ func (t *Table) TakeOver(h *TransferTracker) (n Update) {
 	return Update{Inheritance: &next}
 }
 
-// Distrust prepares a backend that is in quorum to store version v of an object regardless of its promises. The backend
-// then never acknowledges v if it has promised a newer ballot. If v becomes part of the object's content, the caller
-// must set isContent, which marks the content as in doubt.
+// Distrust prepares a backend to store version v of an object even if that violates a promise. The backend is in quorum
+// at that time. The backend then never acknowledges v if it has promised a newer ballot. If v becomes part of the
+// object's content, the caller must set isContent, which marks the content as in doubt.
 func (t *Table) Distrust(id foci.ID, v foci.Version, isContent bool, now int64) (Update, error) {
 	t.transfers++
 	if isContent && t.isAhead(v.Time, now) { // Keep this doubt per object, because merging token ranges would apply the far-future version to other objects.
@@ -122,7 +122,7 @@ func (t *Table) Report(id foci.ID, state *record.ReplicaState) wire.Promises {
 }
 
 // MustNotAcknowledge reports whether the replica must not acknowledge a version that it holds. The replica may have
-// received the record in a range transfer, while an old owner had promised to refuse records of that age. The writer
+// received the record in a range transfer, although an old owner had promised to refuse such old records. The writer
 // then determines the outcome by compare-and-set.
 func (t *Table) MustNotAcknowledge(id foci.ID, op record.Op, v foci.Version) bool {
 	return op != record.OpChunk && !later(t.Taken, t.ahead[id].Taken).Less(v) && v.Less(t.Of(id))

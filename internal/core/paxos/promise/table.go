@@ -169,15 +169,15 @@ func (t *Table) remember(id foci.ID, b foci.Version, requester share.Who, now in
 	return t.raise(b.Time, now), nil
 }
 
-// isAhead reports whether a promise at this timestamp must not raise the ceiling. The ceiling itself can be in the
-// future if the clock once ran ahead. Every object then needs a ballot above that ceiling, so the ceiling may still
-// grow by one step.
+// isAhead reports whether a promise at this timestamp is so far ahead of the clock that it must not raise the ceiling.
+// The ceiling itself can be in the future if the clock once ran ahead. Every object then needs a ballot above that
+// ceiling, so the ceiling may still grow by one step.
 func (t *Table) isAhead(at, now int64) bool {
 	return at > t.ceiling && at > now+int64(foci.MaxClockAhead) && at > t.floor.Time+int64(t.cfg.Step)
 }
 
-// evictOldest evicts the oldest promise, and applies its ballot to all objects instead. It fails
-// with Busy if that promise is recent, because evicting it would reject plain puts in flight.
+// evictOldest evicts the oldest promise, and applies its ballot to all objects instead. It fails with Busy if that
+// promise is recent, because the backend would then reject plain puts that are in flight.
 func (t *Table) evictOldest(now int64) error {
 	e := t.byAge.Back()
 	p := e.Value.(*promised)

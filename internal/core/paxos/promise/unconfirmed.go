@@ -28,8 +28,8 @@ const holeGap = 2
 // ranges, keeping the later version. If more ranges remain than the given limit, it also merges the
 // closest neighbours. That bounds memory, at the cost of confirming some content unnecessarily.
 //
-// The parts of a split range are the closest neighbours of all, and merging them would bring a cleared doubt back.
-// Such parts stay separate unless they number more than half of maxRanges.
+// The two parts of a split range are closer than any other neighbors, but merging them would bring a cleared doubt
+// back. Such parts stay separate unless they number more than half of maxRanges.
 func join(all []wire.UnconfirmedRange, maxRanges int) []wire.UnconfirmedRange {
 	slices.SortFunc(all, func(a, b wire.UnconfirmedRange) int { return cmp.Compare(a.First, b.First) })
 	all = joinAcross(all, func(uint64) bool { return false })
@@ -66,7 +66,8 @@ func joinAcross(all []wire.UnconfirmedRange, closes func(gap uint64) bool) []wir
 
 // TransferTracker tracks the objects whose records differ during a range transfer: the new owner has a record that an
 // old owner lacks. If that old owner promised a newer ballot, a compare-and-set may have assumed that the record can
-// never take effect. That compare-and-set did not know about the new owner's copy, so the record is unconfirmed.
+// never take effect. That compare-and-set did not know about the new owner's copy. Such a record is called
+// "unconfirmed".
 //
 // Records that an old owner accepts after its transfer is complete do not matter here.
 type TransferTracker struct {
