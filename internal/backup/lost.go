@@ -116,7 +116,7 @@ func deletionOf(id foci.ID, n foci.Name, lost *outlineEntry) *record.Record {
 	if lost.Op.IsVersioned() {
 		// The marker gets an ID of its own, so that the lost version can still be restored from an earlier backup.
 		r.Op, r.Version.Nonce = record.OpMarker, r.Version.Nonce-1
-		was, _ := record.VersionHeaderOf(lost.meta) // If the header is damaged, it is unknown which version is the null version.
+		was, _ := record.VersionHeaderOf(lost.meta) // If the header is damaged, NullID is unknown.
 		h := record.VersionHeader{ID: r.Version, Written: r.Version, NullID: was.NullID, Older: true}
 		r.Meta = h.Append(new(record.Lineage).Append(nil))
 	}

@@ -152,7 +152,7 @@ func (p *partial) deniesForCopy(ctx context.Context, isNew bool) ([]byte, error)
 	if !isNew || p.ToKey != "" { // A later run may restore more keys into a new bucket.
 		c.Prefix, c.IsKey, c.NewPrefix = p.Key+p.Prefix, p.Key != "", p.ToKey
 	}
-	if isNew || p.ToBucket != p.Bucket { // For a copy within one bucket, the bucket's present policy applies, because the owner has chosen it.
+	if isNew || p.ToBucket != p.Bucket { // A copy within one bucket follows the owner's present policy.
 		saved, found, err := p.readSetting(ctx, reserved.Policy)
 		if err != nil {
 			return nil, err

@@ -9,9 +9,9 @@ import (
 	"github.com/foci-store/foci/internal/cli/mounting"
 )
 
-// helpers maps the names under which mount(8) and umount(8) run this program to their main functions. In
-// /etc/fstab the type is foci or fuse.foci, and in the kernel's mount table it is fuse.foci. A mount also runs
-// this program as its guard.
+// helpers maps the names under which mount(8) and umount(8) run this program to their main functions. In /etc/fstab the
+// type is foci or fuse.foci, and in the kernel's mount table it is fuse.foci. A mount process also runs this program,
+// as its guard process.
 var helpers = map[string]func(*command.App, []string) int{
 	"mount.foci":       mountHelper,
 	"mount.fuse.foci":  mountHelper,

@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/cli/command"
 )
 
-// connectionNote stands in the help of a command in place of the connection flags.
+// connectionNote replaces the list of connection flags in the help of a command.
 const connectionNote = "--context, --remote, --credential, --timeout and others; see foci help connection"
 
 // ownFlags returns the flags that the help of c lists, and reports whether c also has the connection

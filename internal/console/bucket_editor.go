@@ -115,7 +115,7 @@ func (e *bucketEditor) settingsForm(ctx context.Context, b *client.Bucket, f *bu
 	return out
 }
 
-// confirmChange adds the consequences of a change to c, and asks for confirmation if c then lists any.
+// confirmChange adds the consequences of a change to c, and asks for confirmation if c then has any consequences.
 func (e *bucketEditor) confirmChange(w http.ResponseWriter, r *http.Request, b *client.Bucket, change *client.BucketSettings, c confirmation) (bool, error) {
 	var usage *client.Usage
 	if change.Quota != nil {

@@ -129,9 +129,9 @@ func cancelLink(path string, sent url.Values) string {
 	return path + "?" + ownFields(sent).Encode()
 }
 
-// mergeBucketForm applies the user's edits to the current settings of a bucket. The field "was" of the sent
-// form holds the values that the user saw, so a setting that the user left alone keeps its current value. A
-// setting that both the user and someone else have changed gets an error.
+// mergeBucketForm applies the user's edits to the current settings of a bucket. The field "was" of the sent form holds
+// the values that the user saw, so a setting that the user left alone keeps its current value. If both the user and
+// someone else have changed a setting, the form shows an error for that setting.
 func mergeBucketForm(sent url.Values, b *client.Bucket) *bucketForm {
 	current, f := bucketFields(b), newBucketForm(bucketFields(b))
 	was, err := url.ParseQuery(sent.Get("was"))

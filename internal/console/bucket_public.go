@@ -19,7 +19,7 @@ type publicFolder struct {
 	Public bool // Public reports that everybody may read the objects, through the statement of the folder or of a parent folder.
 	// Action is the URL of the control that adds or removes the statement. It is empty if the viewer has no such control.
 	Action string
-	Listed bool   // Listed reports that the folder has its own statement.
+	Listed bool   // Listed reports that the policy has a statement for this folder itself.
 	Link   string // Link is the folder's address at the S3 gateway, or is empty.
 }
 
@@ -30,8 +30,8 @@ func (q folderQuery) ref() objectRef {
 	return objectRef{Name: foci.Name{Bucket: q.Bucket, Key: q.Prefix}}
 }
 
-// publicFolders describes the folder with the given prefix, and all folders of its bucket that have a statement. The
-// result is empty if the viewer may not read the policy.
+// publicFolders describes the folder with the given prefix, and all folders that a statement of the bucket's policy
+// makes public. The result is empty if the viewer may not read the policy.
 func (p *policy) publicFolders(r *http.Request, bucket, prefix string) (folder publicFolder, listed []publicFolder) {
 	ctx, cancel := context.WithTimeout(r.Context(), detailTimeout)
 	defer cancel()

@@ -12,8 +12,9 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
-// Buckets manages buckets and their settings. The nodes require the admin right for this work, whereas S3 lets other
-// users do some of the work. Each method fails with Denied unless the viewer may do what the arguments ask for.
+// Buckets manages buckets and their settings. The nodes require the admin right for this work, whereas S3 lets users
+// without that right do some of the work. Each method fails with Denied unless the viewer may do what the arguments ask
+// for.
 type Buckets interface {
 	// Authorize fails with Denied if the viewer may not call an S3 operation on a bucket. It lets a page refuse early.
 	Authorize(ctx context.Context, operation, name string) error

@@ -1,5 +1,5 @@
-// Package console is the web interface that foci console and foci up serve. It is an ordinary client
-// of the cluster, and has exactly the rights of its credential or of its person.
+// Package console is the web interface that foci console and foci up serve. It is an ordinary client of the cluster,
+// and has exactly the rights of its credential, or of the person who has logged in.
 //
 // # Parts
 //
@@ -67,8 +67,9 @@
 // # People
 //
 // Package portal lets people log in at a node. It gives each session a [View], which differs from the console of a
-// credential in three ways. It allows what S3 allows to the person, it shows the cluster only to administrators, and it
-// keeps nothing that another node would need for the next request.
+// credential in three ways. A view allows the person the same operations as S3 does. It shows the pages about the
+// cluster only to administrators. It keeps no state that the next request needs, because another node may serve that
+// request.
 //
 // The client of a view has no rights, unless the person is an administrator. Get a session for objects from policy.grant,
 // and manage buckets through [Buckets].

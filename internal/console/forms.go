@@ -85,8 +85,8 @@ type policyEditor struct {
 	Stored   string
 }
 
-// keep replaces the stored text with the text of a refused form. Only a form that shows a conflict gets the new
-// version, so that the user cannot overwrite a change without seeing it.
+// keep replaces the stored text with the text of a refused form. The form gets the record's new version only if the
+// page shows the conflict, so that the user cannot overwrite someone else's change without seeing it.
 func (e *policyEditor) keep(form url.Values, refused error) {
 	e.Stored, e.Text, e.Err = e.Text, sentText(form, "text"), refused
 	e.Conflict = foci.KindOf(refused) == foci.PreconditionFailed && !errors.Is(refused, account.ErrLastAdministrator)

@@ -13,10 +13,10 @@ import (
 	"time"
 )
 
-// guard admits only the browser that has opened the printed link. It holds the secrets of one run of the console.
+// guard lets in only the browser that has opened the printed link. It holds the secrets of one run of the console.
 //
-// The printed link contains token. Opening the link sets a cookie that contains session, and redirects
-// to prefix, so the token leaves the address bar at once.
+// The printed link contains the token field. Opening the link sets a cookie that contains the session field, and
+// redirects to the path in the prefix field, so the token leaves the address bar at once.
 //
 // Browsers do not isolate cookies by port. A cookie for the path / would be sent to every other server
 // on the same host, including a server of another user of the machine. The cookie is therefore limited
@@ -69,7 +69,7 @@ func Secure(w http.ResponseWriter) bool {
 	return errors.Join(control.SetReadDeadline(deadline), control.SetWriteDeadline(deadline)) == nil
 }
 
-// serve checks a request, and passes it to pages if the browser has a session.
+// serve checks a request, and passes it to the pages handler if the browser has a session.
 func (g *guard) serve(w http.ResponseWriter, r *http.Request, pages http.Handler) {
 	if !Secure(w) {
 		return
@@ -140,8 +140,8 @@ func HostName(hostPort string) string {
 	return host
 }
 
-// AllowsOrigin refuses a request that comes from any origin other than the argument own, unless the user is following a
-// link. A server on another port of the same host counts as another site.
+// AllowsOrigin refuses a request that does not come from the console's own origin, unless the user is following a link.
+// A server on another port of the same host counts as another site.
 func AllowsOrigin(r *http.Request, own string) bool {
 	if origin := r.Header.Get("Origin"); origin != "" && origin != own {
 		return false
@@ -169,8 +169,8 @@ func Certifies(cert *tls.Certificate, host string) bool {
 	return cert != nil && cert.Leaf != nil && cert.Leaf.VerifyHostname(host) == nil
 }
 
-// certifiedHost returns the host for the printed link: the host of the listen address if the
-// certificate is valid for it, or else a name in the certificate, or else the bound address.
+// certifiedHost returns the host for the printed link. It prefers the host of the listen address, if the certificate is
+// valid for that host. Its second choice is a name in the certificate, and its last choice is the bound address.
 func certifiedHost(cert *tls.Certificate, given, bound string) string {
 	if Certifies(cert, given) {
 		return given

@@ -191,7 +191,8 @@ func (h *destinationHandlers) execute(r *http.Request, action string, s settings
 	return request.Execute(r.Context(), h.client, "foci console", declare.Options{AcceptRisks: true, Notify: func(string) {}}, when)
 }
 
-// unchangedSince is the [declare.Supervisor] that applies a plan only if the destination still has this version.
+// unchangedSince is the [declare.Supervisor] that applies a plan only if the destination still has the version that the
+// supervisor holds.
 type unchangedSince string
 
 func (unchangedSince) IsConditional() bool                            { return true }

@@ -56,7 +56,8 @@ func (h *jobSetupHandlers) route(rt *router) {
 // settings holds the settings of a resource, as the HTTP API takes them.
 type settings = map[string]any
 
-// jobForm describes a form that adds a job, and the job's destination unless the user selects an existing destination.
+// jobForm describes a form that adds a job. The form also adds the job's destination, unless the user selects an
+// existing destination.
 type jobForm struct {
 	path, title, template string
 	defaults              url.Values
@@ -69,8 +70,8 @@ type jobForm struct {
 	describe func(field func(string) string, to string) (newDestination settings, name string, job settings)
 }
 
-// destinationFields is the argument of [inSettingField] for a destination. An error from validating a destination
-// names no setting. The form shows such an error at the address, which is the most common cause.
+// destinationFields is the argument of [inSettingField] for a destination. An error from validating a destination names
+// no setting. The form shows such an error at the address field, because a wrong address is the most common cause.
 var destinationFields = map[string]string{"": "address"}
 
 var backupForm = jobForm{

@@ -72,8 +72,8 @@ func newKeyTable(keys []account.Key, action func(verb string) string) keyTable {
 // keyForm holds the fields of the form that creates a key.
 type keyForm struct {
 	Name, Expires string
-	Policy        string // Policy names an identity policy that narrows the key, or is empty.
-	Narrow        bool   // Narrow reports whether the key gets only Rights.
+	Policy        string // Policy names an identity policy that restricts the key's access, or is empty.
+	Narrow        bool   // Narrow reports whether the key is restricted to the Rights field.
 	Rights        rightsForm
 	Err           error // Err is the reason why the submitted form was refused, or nil.
 }

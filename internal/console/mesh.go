@@ -23,7 +23,7 @@ type meshHandlers struct {
 	monitor *monitor
 
 	graphs *source[*meshview.Graph]
-	last   *meshview.Graph // last is the previous graph. Only the goroutine that polls graphs uses last.
+	last   *meshview.Graph // last is the previous graph. Only the goroutine that polls graphs uses this field.
 }
 
 func (h *meshHandlers) route(rt *router) {

@@ -54,8 +54,8 @@ func newMonitor(c *client.Client, v *viewer) *monitor {
 	return m
 }
 
-// partial adapts a call that asks every node. If a node does not respond in time, such a call returns
-// the reports of the other nodes together with the context's error. The reports are kept.
+// partial adapts a call that asks every node. If a node does not respond in time, such a call returns the reports of
+// the other nodes together with the context's error. partial keeps those reports.
 func partial[T any](fetch func(context.Context) ([]T, error)) func(context.Context) ([]T, error) {
 	return func(ctx context.Context) ([]T, error) {
 		all, err := fetch(ctx)

@@ -293,8 +293,8 @@ func (h *layoutHandlers) apply(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 	}
-	// The form has this field only if its preview has warned. If the change lowers the redundancy although the preview did
-	// not warn, the nodes refuse the change.
+	// The form has this field only if its preview warned of lower redundancy. If the change lowers the redundancy
+	// although the preview did not warn, the nodes refuse the change.
 	q.AcceptLower = l.Automatic && r.PostForm.Get("lower") == "yes"
 	_, err = manage.ChangeLayout(ctx, h.client, &q.LayoutChange)
 	switch {

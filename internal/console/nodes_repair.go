@@ -28,9 +28,9 @@ const maxMoveProgress = 0.99
 // Progress returns the estimated fraction of the transfer that is done. Total must not be 0.
 func (m moveRow) Progress() float64 { return min(float64(m.Objects)/float64(m.Total), maxMoveProgress) }
 
-// moveRows estimates the size of each transfer from the backends that receive nothing, preferring backends in the
-// target's group. If the group's disk is down or lost, only the other groups can supply an estimate. In an automatic
-// cluster, the transfers to one disk share a row, whose group is 0.
+// moveRows estimates the size of each transfer. The estimate is based on the backends that receive no data, preferably
+// those in the target's group. If the group's disk is down or lost, only the other groups can supply an estimate. In an
+// automatic cluster, the transfers to one disk share a row, whose group is 0.
 func moveRows(l *manage.LayoutStatus, nodes []inspect.NodeStatus) (rows []moveRow) {
 	const anyGroup = 0
 	objects, shares := map[foci.Group]float64{}, map[foci.Group]float64{}

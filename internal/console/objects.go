@@ -38,7 +38,7 @@ type bucketList struct {
 	Buckets     []listedBucket
 	After, Next string
 	UsageErr    error // UsageErr is the reason why the sizes are missing.
-	Unchecked   bool  // Unchecked reports that the page may fail to mark a public bucket.
+	Unchecked   bool  // Unchecked reports that not all buckets could be checked, so a public bucket may lack its mark.
 	Denied      error // Denied is set if the person may not list the buckets, and must open a bucket by name.
 	MayCreate   bool
 	HasQuotas   bool // HasQuotas reports whether the page links to the quotas of prefixes.

@@ -86,7 +86,7 @@ const suspendedConsequence = "Versioning is suspended, so a version with the ID 
 
 func (o *overwrite) loses() bool { return o.Lost.ID != "" }
 
-// consequence says which content is lost. It returns the text ifKept if none is lost.
+// consequence says which content is lost. If no content is lost, it returns the ifKept argument.
 func (o *overwrite) consequence(ifKept string) string {
 	switch {
 	case !o.loses():
@@ -129,7 +129,7 @@ func (h *objectChangeHandlers) deleteObject(w http.ResponseWriter, r *http.Reque
 		return err
 	}
 	obj, err := h.policy.open(r.Context(), ref, sealed)
-	if foci.KindOf(err) == foci.Denied && h.viewer.personal { // Delete it as a selection, whose confirmation reveals nothing about the object.
+	if foci.KindOf(err) == foci.Denied && h.viewer.personal { // Handle the object like a selection, because a selection's confirmation page reveals nothing about the object.
 		folder, _ := splitKey(ref.Key)
 		return h.confirmAndDelete(w, r, &selection{bucket: ref.Bucket, prefix: folder, entries: []selected{{key: ref.Key}}})
 	}
@@ -274,8 +274,8 @@ func (p *policy) grantRestore(ctx context.Context, ref objectRef, v *client.Obje
 }
 
 // ifUnchanged returns options that keep a put from destroying content that is written after this call. The options have
-// no condition if versioning is enabled, which makes a condition unnecessary, or if the object has appends, because no
-// condition matches such an object.
+// no condition in two cases. If versioning is enabled, a condition is unnecessary. If the object has appends, no
+// condition would match it.
 func ifUnchanged(ctx context.Context, s *client.Session, n foci.Name) (o client.PutOptions, err error) {
 	if s.Client().Bucket(n.Bucket).Versioning == client.VersioningEnabled {
 		return o, nil

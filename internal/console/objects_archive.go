@@ -47,8 +47,8 @@ func (h *contentHandlers) downloadSelection(w http.ResponseWriter, r *http.Reque
 // explain most failures. After a later failure, the router breaks the connection, and the ZIP file lacks its central
 // directory.
 //
-// The file is admitted as one transfer, so that a rate limit cannot break it later. The access log gets a line for each
-// object, or one line for the folder if the file is refused.
+// The ZIP file is charged to the rate limits as one transfer, so that a limit cannot abort it halfway. The access log
+// gets a line for each object, or one line for the folder if the file is refused.
 func (h *contentHandlers) sendArchive(w http.ResponseWriter, r *http.Request, sel *selection) error {
 	plan := &archivePlan{policy: h.policy, selection: sel}
 	t := h.policy.beginTransfer(r, "GetObject", sel.ref(sel.prefix))
@@ -142,7 +142,8 @@ type archivePlan struct {
 	keyBytes int
 }
 
-// admit collects the entries and admits the transfer. It returns a writer that paces the file.
+// admit collects the entries and charges the transfer to the rate limits. It returns a writer that throttles the ZIP
+// file.
 func (p *archivePlan) admit(ctx context.Context, t *transfer, w io.Writer) (io.Writer, error) {
 	if err := p.collect(ctx); err != nil {
 		return nil, err

@@ -46,7 +46,7 @@ const (
 
 var rasterTypes = []string{"image/png", "image/jpeg", "image/gif", "image/webp"}
 
-// rasterType returns the type of the raster image that starts with head, or "" for other content.
+// rasterType returns the type of the raster image that starts with the given bytes, or "" for other content.
 func rasterType(head []byte) string {
 	if t := http.DetectContentType(head); slices.Contains(rasterTypes, t) {
 		return t
@@ -61,7 +61,7 @@ func rasterType(head []byte) string {
 type objectPreview struct {
 	Image     bool
 	Text      string
-	Truncated bool   // Truncated reports that the object is longer than Text.
+	Truncated bool   // Truncated reports that Text holds only the beginning of the object.
 	Reason    string // Reason says why there is no preview.
 	Err       error
 }
@@ -95,7 +95,7 @@ func readHead(obj content, n int64) ([]byte, error) {
 	return head, err
 }
 
-// previewOf returns the preview of content that starts with head and has the given size.
+// previewOf returns the preview of content that starts with the given bytes and has the given size.
 func previewOf(head []byte, size int64) objectPreview {
 	switch image := rasterType(head) != ""; {
 	case size == 0:

@@ -209,7 +209,8 @@ func (h *objectHandlers) sessionWithWriters(b *client.Bucket) *client.Session {
 	return h.policy.own.With(client.SessionOptions{Writers: true})
 }
 
-// loadVersions loads one page of the versions that are older than after, or the newest versions if after is empty.
+// loadVersions loads one page of the versions that are older than the version in the after argument. If that argument
+// is empty, it loads the newest versions.
 func (p *objectPage) loadVersions(ctx context.Context, s *client.Session, after client.VersionID) error {
 	n := p.Ref.Name
 	versions := s.Versions(ctx, n)

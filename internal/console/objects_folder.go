@@ -189,8 +189,8 @@ func (h *folderHandlers) loadFolder(ctx context.Context, p *folderPage) (next st
 // isReadOnly reports whether a bucket's objects are read-only for all users of the console.
 func isReadOnly(b *client.Bucket) bool { return b.FileSystem || b.Export != nil }
 
-// shortcuts returns the places that a person may open instead of a denied folder: the object with the name that the
-// person has typed, and the folders that the policies mention, if the person may list or upload there.
+// shortcuts returns the places that a person may open instead of a denied folder. One is the object with the name that
+// the person has typed. The others are the folders that the policies mention, if the person may list or upload there.
 func (h *folderHandlers) shortcuts(ctx context.Context, q folderQuery, hints iam.Hints) (all []folderEntry) {
 	typed := objectRef{Name: foci.Name{Bucket: q.Bucket, Key: q.Prefix + q.Filter}}
 	if q.Filter != "" && typed.Validate() == nil {

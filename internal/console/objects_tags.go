@@ -54,8 +54,8 @@ func errPageOutdated(ref objectRef) error {
 	return &foci.Error{Kind: foci.PreconditionFailed, Msg: ref.label() + " has changed since the page was loaded, so nothing was saved", Fix: "reload the page and try again"}
 }
 
-// versionToEdit authorizes a change of a version's tags or hold, and returns that version. It adds the version's attributes
-// to q. It fails if the request's page has shown another version.
+// versionToEdit authorizes a change of a version's tags or hold, and returns that version. It adds the version's
+// attributes to q. It fails if the page from which the request came showed another version.
 func (h *objectChangeHandlers) versionToEdit(r *http.Request, ref objectRef, q *access.Query) (*client.Session, *client.ObjectVersion, error) {
 	ctx := r.Context()
 	s, err := h.policy.grant(ctx, *q)

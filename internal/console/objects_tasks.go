@@ -21,7 +21,7 @@ type taskForm struct {
 	folder folderQuery
 	bucket client.Bucket
 	lister *client.Session
-	asked  time.Time // asked is the time of the preview.
+	asked  time.Time // asked is the time at which the preview was shown.
 }
 
 // folderTask is a task on a folder, and the texts that describe it.

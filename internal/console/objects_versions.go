@@ -19,7 +19,7 @@ import (
 // form that starts the next step. That form holds the whole state, so any node can continue.
 const (
 	previewTime = 10 * time.Second // previewTime limits the time spent counting changes for a confirmation.
-	stepTime    = 20 * time.Second // stepTime is the time after which a step starts no further object.
+	stepTime    = 20 * time.Second // stepTime is the time after which a step starts work on no further object.
 	stepObjects = 1000
 )
 

@@ -27,7 +27,7 @@ import (
 type policy struct {
 	viewer  *viewer
 	own     *client.Session
-	exports Exports // exports reads with the rights of own.
+	exports Exports // exports reads the files of exports with the rights of the console's own session.
 	meter   *Meter  // meter is nil unless the console has the credential of an administrator. A [Visit] has its own meter.
 }
 

@@ -20,7 +20,8 @@ type Exports interface {
 }
 
 // The methods in this file first try to read a bucket as an ordinary bucket, with a granted session. If that read fails
-// with foci.ErrFileSystem, the bucket is currently an export, and a credential has the right to read the bucket.
+// with foci.ErrFileSystem, the error shows two things: the bucket is currently an export, and the console's credential,
+// if it uses one, has the right to read the bucket.
 
 // exportBehind returns the definition of an export, if err is a session's refusal to read that export.
 func exportBehind(s *client.Session, bucket string, err error) (client.Export, bool) {

@@ -33,8 +33,8 @@ func (h *quotaHandlers) route(rt *router) {
 	rt.action(quotasPath+"/remove", rt.adminOnly(activity, h.remove))
 }
 
-// visiblePrefixes returns up to limit prefixes with quotas, starting after the given prefix. A quota's use describes all buckets
-// of its prefix, so the viewer must be allowed to create each of those buckets.
+// visiblePrefixes returns up to limit prefixes with quotas, starting after the given prefix. A quota's usage figures
+// cover all buckets with its prefix, so the viewer must be allowed to create each of those buckets.
 func (p *policy) visiblePrefixes(ctx context.Context, after string, limit int) (prefixes []string) {
 	v := visitOf(ctx)
 	seesAll := p.viewer.isAdmin() || v == nil && p.viewer.rights.Allows(rights.Write, "")

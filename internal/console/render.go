@@ -82,8 +82,8 @@ func (ui *renderer) renderError(w http.ResponseWriter, r *http.Request, err erro
 	}
 }
 
-// redirect ends an action by sending the browser to a path of the console. Unless notice is empty, the next page
-// shows notice, and the audit log records it as the action's result.
+// redirect ends an action by sending the browser to a path of the console. Unless the notice argument is empty, the
+// next page shows that text, and the audit log records it as the action's result.
 func (ui *renderer) redirect(w http.ResponseWriter, r *http.Request, to, notice string) error {
 	if notice != "" {
 		recordChange(r, notice)
@@ -176,7 +176,7 @@ func (ui *renderer) confirmed(w http.ResponseWriter, r *http.Request, c confirma
 	}{c, r.URL.RequestURI(), ownFields(r.PostForm), asked}})
 }
 
-// confirmedFor is like [renderer.confirmed], but asks again if state has changed since the user was asked.
+// confirmedFor is like [renderer.confirmed], but asks again if the state argument has changed since the user was asked.
 // The state must cover the facts that the confirmation relies on.
 func (ui *renderer) confirmedFor(w http.ResponseWriter, r *http.Request, state string, c confirmation) (bool, error) {
 	if form := r.PostForm; form.Has("state") && form.Get("state") != state {

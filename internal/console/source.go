@@ -51,9 +51,9 @@ type source[T any] struct {
 
 	mu     sync.Mutex
 	last   reading[T] // guarded by mu
-	wanted time.Time  // wanted is when get was last called; guarded by mu.
-	polled time.Time  // polled is when the poll that produced last began; guarded by mu.
-	woken  time.Time  // woken is when get last ended an idle period; guarded by mu.
+	wanted time.Time  // wanted is when the get method was last called; guarded by mu.
+	polled time.Time  // polled is the start time of the poll whose result is in the last field; guarded by mu.
+	woken  time.Time  // woken is when the get method last ended an idle period; guarded by mu.
 }
 
 // newSource returns a source whose goroutine calls fetch at most once per interval, and only while the

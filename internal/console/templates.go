@@ -57,9 +57,9 @@ func newMounter(prefix string) *strings.Replacer {
 	return strings.NewReplacer(pairs...)
 }
 
-// revealControls escapes the control characters and text-direction overrides in the text of rendered
-// HTML. Templates mark names with the function name; this pass covers all other text, such as an error
-// that quotes a key. Attributes and text areas are unchanged, because forms send them back.
+// revealControls escapes the control characters and text-direction overrides in the text of rendered HTML. Templates
+// already pass names through the template function "name". This pass covers all other text, such as an error that
+// quotes a key. Attributes and text areas are unchanged, because forms send them back.
 func revealControls(html string) string {
 	hidden := func(r rune) bool {
 		return r != '\n' && r != '\t' && r != '\r' && unicode.IsControl(r) || r > unicode.MaxLatin1 && unicode.Is(unicode.Bidi_Control, r)

@@ -42,7 +42,7 @@ type transactionHandlers struct {
 	monitor *monitor
 
 	summaries *source[*txnview.Summary]
-	last      *txnview.Summary // last is the previous summary. Only the goroutine that polls summaries uses last.
+	last      *txnview.Summary // last is the previous summary. Only the goroutine that polls summaries uses this field.
 }
 
 func (h *transactionHandlers) route(rt *router) {

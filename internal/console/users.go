@@ -190,9 +190,8 @@ func (h *userHandlers) find(r *http.Request, users account.Users) (userRow, erro
 	return newUserRow(u)
 }
 
-// findUnchanged reads the user that a form names. It fails if the user has changed since the form was
-// shown. Changes through the returned Users have the same condition. A form that is sent twice therefore
-// takes effect once.
+// findUnchanged reads the user that a form names. It fails if the user has changed since the form was shown. A change
+// through the returned Users fails in the same case. A form that is sent twice therefore takes effect once.
 func (h *userHandlers) findUnchanged(r *http.Request) (account.Users, userRow, error) {
 	users := h.users
 	version, err := foci.ParseVersion(r.PostForm.Get("version"))

@@ -57,7 +57,7 @@ func applyProviderForm(form url.Values, p *openid.Provider) {
 	}
 }
 
-// sentSecrets returns the changes of a provider's secrets. An empty field keeps its secret.
+// sentSecrets returns the changes of a provider's secrets. An empty field leaves the stored secret unchanged.
 func sentSecrets(form url.Values) (secrets openid.Secrets, err error) {
 	read := func(field string) *string {
 		text, remove := strings.TrimSpace(form.Get(field)), form.Has("remove-"+field)

@@ -19,9 +19,9 @@ type viewer struct {
 
 func (v *viewer) isAdmin() bool { return v.rights.Allows(rights.Admin, "") }
 
-// restricted reports whether the console serves a person who is not an administrator. Such a person sees no
-// page about the cluster. The layout, the nodes' status, events and pending requests all name buckets and keys,
-// and the nodes send some of them to every client.
+// restricted reports whether the console serves a person who is not an administrator. Such a person sees no page about
+// the cluster. The layout, the nodes' status, events and pending requests all name buckets and keys, and the nodes send
+// some of this information to every client.
 func (v *viewer) restricted() bool { return v.personal && !v.isAdmin() }
 
 // mayObserve returns an error if the nodes would refuse to report other clients' activity.

@@ -32,7 +32,8 @@ type Visit interface {
 	Authorize(ctx context.Context, q access.Query) (*client.Session, error)
 	// Hints returns the prefixes and names that the person's policies and a bucket's policy mention.
 	Hints(ctx context.Context, bucket string) (iam.Hints, error)
-	// LiftHold lifts the legal hold of the version id, if S3 would allow that for the version that q describes.
+	// LiftHold lifts the legal hold of the version with the given ID, if S3 would allow that for the version that q
+	// describes.
 	LiftHold(ctx context.Context, q access.Query, id client.VersionID) error
 	// Buckets returns the person's access to the settings of buckets.
 	Buckets() Buckets

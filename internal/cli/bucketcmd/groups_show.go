@@ -48,7 +48,8 @@ func printGroupPlan(a *command.App, p *report.GroupPlan, dryRun bool) error {
 	return a.Line("%s %s change from %s to %s; %s", label, verb, layout.GroupList(p.From), target, copied)
 }
 
-// printPlanTables prints the copies, the space and the tolerance of a plan. The kept argument, such as "a replica", labels the rows about data loss.
+// printPlanTables prints the data that a plan copies, the space that it needs, and its fault tolerance. The kept
+// argument, such as "a replica", labels the rows about data loss.
 func printPlanTables(a *command.App, p *report.GroupPlan, kept string) error {
 	var tables []command.Section
 	if len(p.Copies) > 0 && p.Automatic {
@@ -215,8 +216,8 @@ func PrintGroupChange(a *command.App, c *manage.GroupChange) error {
 // progressInterval is the shortest time between two progress messages for the same stage.
 const progressInterval = 5 * time.Second
 
-// FollowGroups waits for a change, and prints what delays it. It passes the finished part of each stage to advance. If
-// advance is nil, it prints the stages instead.
+// FollowGroups waits for a change, and prints what delays it. It reports the progress of each stage to the advance
+// function. If that function is nil, FollowGroups prints the stages instead.
 func FollowGroups(ctx context.Context, a *command.App, cl *client.Client, p *report.GroupPlan, advance func(float64)) error {
 	var stage string
 	var due time.Time

@@ -130,7 +130,8 @@ func addMasterKey(path, name string, next bool) (keyring.ID, error) {
 // so that a node can still read a file that root has changed.
 func ReplaceSecret(path string, text []byte) error { return WriteSecretLike(path, path, text) }
 
-// WriteSecretLike is like [ReplaceSecret], but takes the owner and the permissions from the file model.
+// WriteSecretLike is like [ReplaceSecret], but takes the owner and the permissions from the file that the model
+// argument names.
 func WriteSecretLike(path, model string, text []byte) error {
 	if real, err := filepath.EvalSymlinks(path); err == nil {
 		path = real

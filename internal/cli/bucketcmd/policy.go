@@ -93,7 +93,7 @@ seconds, also to existing keys, temporary credentials and logins.
 	return c
 }
 
-// warnAboutClaims warns about each claim in a stored policy that no provider names.
+// warnAboutClaims warns if a stored policy uses a claim that no provider names.
 func warnAboutClaims(ctx context.Context, a *command.App, s *client.Session, text []byte) {
 	policy := iam.LoadIdentityPolicy(text, nil)
 	if len(policy.Claims()) == 0 {

@@ -121,7 +121,7 @@ func (f *singleName) Set(name string) error {
 	return nil
 }
 
-// setAttached attaches or detaches a policy. Only one of user, group and role is not empty.
+// setAttached attaches or detaches a policy. Only one of the user, group and role arguments is set.
 func setAttached(ctx context.Context, a *command.App, s *client.Session, user, group, role, policy string, attach bool) (err error) {
 	var had bool
 	edit := func(names []string) []string {

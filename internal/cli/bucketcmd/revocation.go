@@ -211,7 +211,7 @@ func liftRevocations(ctx context.Context, a *command.App, p *peer.Peer, key auth
 	if err := p.ChangeRevocations(ctx, &q, command.Invocation()); err != nil {
 		return err
 	}
-	if !p.Layout().HasOneNode() { // Only the node that has served the request has checked its file.
+	if !p.Layout().HasOneNode() { // Only the node that served the request has checked its deny file.
 		a.Message("a revocation returns if the deny file of any node still names the client")
 	}
 	return printRevocations(a, "lifted", entries)

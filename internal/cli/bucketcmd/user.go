@@ -141,8 +141,8 @@ to that name. With --take-over, the new user gets the name and that access.
 	return c
 }
 
-// suggestTakeOver adds --take-over to the remedy if the name of a new user or role is refused because it was removed
-// earlier.
+// suggestTakeOver adds --take-over to the remedy if a new user or role is refused because its name belonged to a
+// removed one.
 func suggestTakeOver(err error) error {
 	if e, ok := errors.AsType[*foci.Error](err); ok && errors.Is(err, account.ErrRemovedName) {
 		e.Fix += " with --take-over"

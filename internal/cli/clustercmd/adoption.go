@@ -16,7 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/account"
 )
 
-// secretsWait limits how long a start waits for the list of the secrets that need a lost key.
+// secretsWait limits how long a starting node waits for the list of the secrets that were encrypted with a lost key.
 const secretsWait = 10 * time.Second
 
 func askAdoption(ctx context.Context, a *command.App) error {

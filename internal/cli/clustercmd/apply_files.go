@@ -30,8 +30,8 @@ func (l *pathList) Replace(paths []string) error {
 // readDeclaration reads the files and directories that -f names. A file that is named twice is read once.
 //
 // Subdirectories are not read, because they may hold other clusters' files. If a subdirectory has a declaration file, a
-// prune would remove that file's resources. readDeclaration therefore fails in that case if prunes is true, and
-// otherwise warns.
+// prune would remove that file's resources. In that case readDeclaration fails if the prunes argument is true, and
+// otherwise prints a warning.
 func readDeclaration(a *command.App, paths []string, prunes bool) (*declare.Declaration, error) {
 	if len(paths) == 0 || slices.Contains(paths, "") {
 		return nil, command.Usagef("give the declaration with -f FILE; see foci apply --help")

@@ -157,8 +157,8 @@ func (f *backupFlags) options(c *cobra.Command) (backup.Options, error) {
 	return o, nil
 }
 
-// runBackup runs a backup, verification or restore with a progress display, and prints a summary. The
-// summary starts with verb, such as "saved".
+// runBackup runs a backup, verification or restore with a progress display, and prints a summary. The summary starts
+// with the verb argument, such as "saved".
 func runBackup(a *command.App, c *cobra.Command, f *backupFlags, verb string, do func(context.Context, backup.Options) (backup.Report, error)) error {
 	o, err := f.options(c)
 	if err != nil {

@@ -94,7 +94,7 @@ func (f *browseFlags) setPath(text string) error {
 	return command.Usage(foci.ValidateBucket(f.listing.Bucket))
 }
 
-// browsing is an open location of a command that looks into its backups.
+// browsing holds the open location of a command that lists or reads the content of backups.
 type browsing struct {
 	location
 	client  *client.Client
@@ -108,7 +108,7 @@ func (b *browsing) browse(ctx context.Context, from backup.Source) (_ *backup.Br
 	return backup.Browse(from, b.client, o), err
 }
 
-// masters adds the master keys that a recovery key unseals to the given keys, which may be nil.
+// masters returns the given keys, which may be nil, together with the master keys that a recovery key unseals.
 func (l location) masters(ctx context.Context, from backup.Source, given *keyring.Masters) (*keyring.Masters, error) {
 	keys, err := l.keys(ctx, backup.Summarize(from).Backup)
 	switch {

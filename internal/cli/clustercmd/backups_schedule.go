@@ -216,7 +216,7 @@ func scheduleAdd(a *command.App) *cobra.Command {
 	return c
 }
 
-// restoreNeeds lists the secrets that the restore of a schedule's backups needs.
+// restoreNeeds lists the secrets that are needed to restore a schedule's backups.
 func restoreNeeds(j *job.Job, isPlain bool) string {
 	needs := "the recovery key"
 	if isPlain {

@@ -57,12 +57,14 @@ type keyFile struct {
 }
 
 // pendingPath names the file that holds the fingerprint of a new key. The key file alone does not say whether its
-// second key is new or old, so a repeated step could otherwise keep a stolen key, and remove the key that replaces it.
+// second key is new or old. Without the fingerprint, a repeated step could keep a stolen key, and remove the key that
+// replaces it.
 func (f *keyFile) pendingPath() string { return f.Path + ".pending" }
 
 func (f *keyFile) secondFingerprint() string { return identity.FingerprintKeys(f.keys)[1] + "\n" }
 
-// checkSecondKey fails unless the file has two keys, and the second key is new if and only if wantNew is true.
+// checkSecondKey checks that the file has two keys. The second key must be the new key if wantNew is true, and the old
+// key otherwise.
 func (f *keyFile) checkSecondKey(wantNew bool) error {
 	e := &foci.Error{Kind: foci.PreconditionFailed, Where: f.Path}
 	pending, err := files.ReadTextFile(files.OS(), f.pendingPath(), 1<<10)

@@ -74,8 +74,8 @@ func addCompaction(sum, r *report.CompactionReport) {
 	sum.Left += r.Left
 }
 
-// freeDeleted frees the chunks of deleted and replaced objects, so that compaction finds them as garbage.
-// A node that does not respond is reported by the compaction.
+// freeDeleted frees the chunks of deleted and replaced objects, so that compaction finds them as garbage. It does not
+// report a node that fails to respond, because the compaction reports that node.
 func freeDeleted(ctx context.Context, a *command.App, c *client.Client) error {
 	all, err := manage.Collect(ctx, c, manage.CollectOptions{DeletedOnly: true})
 	for _, p := range all {

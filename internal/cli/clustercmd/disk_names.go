@@ -34,7 +34,7 @@ func readDiskNames(ctx context.Context, a *command.App, c *client.Client) diskNa
 	}
 	ctx, cancel := context.WithTimeout(ctx, pathWait)
 	defer cancel()
-	nodes, _ := inspect.Nodes(ctx, c) // The disks of a silent node are named by their IDs.
+	nodes, _ := inspect.Nodes(ctx, c) // If a node does not respond, its disks are named by their IDs.
 	return diskNames{peer.Of(c).Layout(), topology.ReportsByID(nodes)}
 }
 
@@ -58,7 +58,7 @@ func (d diskNames) noun() string {
 	return "backend"
 }
 
-// header adapts the header of a table whose columns GROUP hold the results of [diskNames.cell].
+// header adapts the header of a table whose GROUP columns hold the results of [diskNames.cell].
 func (d diskNames) header(columns string) string {
 	if d.byDisk() {
 		return strings.ReplaceAll(columns, "GROUP", "DISK")
@@ -83,8 +83,8 @@ func (d diskNames) place(node string, backend foci.BackendID, g foci.Group) stri
 	return "node " + node + ", " + strings.ToLower(d.header("GROUP")) + " " + d.cell(backend, g)
 }
 
-// mergeReports returns one report for each key, in the order of their first appearance. The function add adds a report to
-// the sum of the earlier reports that have the same key.
+// mergeReports returns one report for each key, in the order of their first appearance. The add argument merges a
+// report into the sum of the earlier reports that have the same key.
 func mergeReports[R any, K comparable](reports []R, key func(*R) K, add func(sum, r *R)) (merged []R) {
 	index := map[K]int{}
 	for i := range reports {

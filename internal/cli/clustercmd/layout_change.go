@@ -75,7 +75,8 @@ func changeLayout(ctx context.Context, a *command.App, cl *client.Client, s *cha
 		return do(ctx, cl, &q.LayoutChange)
 	}
 	plan, err := one(manage.PlanLayout)
-	// A removal always needs confirmation. A harmful impact needs it only on a terminal, so that scripts keep running.
+	// A removal always needs confirmation. Any other harmful change needs confirmation only on a terminal, so that
+	// scripts keep running.
 	mayAsk := !s.yes && (q.Warning != "" || a.Interactive())
 	isShown := false
 	switch {
@@ -125,7 +126,8 @@ func changeLayout(ctx context.Context, a *command.App, cl *client.Client, s *cha
 	return awaitMoves(ctx, a, cl, s, done, q)
 }
 
-// warnIfUnused says how to use a group if no bucket uses it in the layout of the given epoch.
+// warnIfUnused checks whether any bucket uses a group in the layout of the given epoch. If none does, it prints how to
+// use the group.
 func warnIfUnused(ctx context.Context, a *command.App, cl *client.Client, timeout time.Duration, epoch foci.Epoch, g foci.Group) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

@@ -125,7 +125,8 @@ func defaultCodeGroups(cl *client.Client, p layout.Placement) ([]foci.Group, err
 	}
 }
 
-// confirmMoreReplicas shows the effect of the default replicas that a default code needs, and asks for confirmation.
+// confirmMoreReplicas is for a default erasure code that needs a higher default number of replicas. It shows the effect
+// of that increase, and asks for confirmation.
 func confirmMoreReplicas(ctx context.Context, a *command.App, r *command.Remote, cl *client.Client, replicas int, isConfirmed bool) error {
 	planning, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()

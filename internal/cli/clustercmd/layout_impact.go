@@ -54,7 +54,8 @@ func withAssignedIDs(plan, done *manage.LayoutPlan) *report.LayoutImpact {
 	return plan.Impact
 }
 
-// impactTable returns a table with the tolerance and the room of each placement. The impact may be nil.
+// impactTable returns a table with the fault tolerance and the available space of each placement. The impact may be
+// nil.
 func impactTable(impact *report.LayoutImpact) command.Section {
 	table := command.Section{Header: "BUCKETS EFFECT BEFORE AFTER"}
 	if impact == nil {

@@ -126,8 +126,8 @@ func (p *placementState) progressText() string {
 	return fmt.Sprintf("about %v left to move, %s running", display.Size(p.Progress.BytesLeft), display.Plural(len(p.layout.Moves)+len(p.layout.Changes()), "move"))
 }
 
-// obstacle returns the first reason for waiting that only an operator can resolve, or nil. It returns nil while moves
-// are running, because a move may resolve the problem, for example by freeing space.
+// obstacle returns the first problem that blocks the placement and that only an operator can resolve, or nil. It
+// returns nil while moves are running, because a move may resolve the problem, for example by freeing space.
 func (p *placementState) obstacle() *manage.HealingWait {
 	isMoving := slices.ContainsFunc(p.layout.Moves, func(m report.MoveReport) bool { return !m.Stuck && m.Why == "" })
 	if isMoving {
@@ -191,7 +191,8 @@ func showPlacement(ctx context.Context, a *command.App, cl *client.Client, s *ch
 }
 
 const (
-	// placementPatience is how long an obstacle must last before a command stops waiting. A restart of a node causes shorter obstacles.
+	// placementPatience is how long an obstacle must last before a command stops waiting. The obstacles that a node's
+	// restart causes end sooner.
 	placementPatience = 30 * time.Second
 	// placementReport is the time between two messages about the progress.
 	placementReport = 15 * time.Second

@@ -184,15 +184,15 @@ func (s *spreader) begin(ctx context.Context, l *manage.LayoutStatus, q *topolog
 	if err != nil {
 		return err
 	}
-	s.epoch, s.yes = done.Epoch, true // The confirmation covers the moves that have to wait.
+	s.epoch, s.yes = done.Epoch, true // The user's confirmation also applies to the moves that begin later.
 	if !s.wait && slices.ContainsFunc(moves, func(m topology.NodeMove) bool { return m.Later }) {
 		s.a.Message("some moves have to wait for the others: repeat the command with --wait")
 	}
 	return nil
 }
 
-// preview plans the change on each node that moves, because only that node knows whether its settings allow the move. The
-// node of the first new backend serves the request.
+// preview plans the change on each node whose data moves, because only that node knows whether its settings allow the
+// move. The node of the first new backend serves the request.
 func (s *spreader) preview(ctx context.Context, q *topology.Request) (plan *manage.LayoutPlan, err error) {
 	for i := range max(1, len(q.AddBackends)) {
 		if i > 0 && q.AddBackends[i].Node == q.AddBackends[i-1].Node {

@@ -149,8 +149,9 @@ func (f *locationFlags) with(ctx context.Context, name string, connect bool, pat
 // knownTimeout limits the wait for the cluster's list of repositories.
 const knownTimeout = 15 * time.Second
 
-// refuseDowngrade fails if the cluster knows only an encrypted repository at a location that holds plain backups. Nothing
-// authenticates a plain backup, so anybody who can write to the store could otherwise choose the data that a restore stores.
+// refuseDowngrade fails if a location holds plain backups, although the cluster knows only an encrypted repository
+// there. Nothing authenticates a plain backup, so anybody who can write to the store could otherwise choose the data
+// that a restore stores.
 func refuseDowngrade(ctx context.Context, cl *client.Client, at place.Location) (err error) {
 	name := at.String()
 	if at.Dir != "" {
@@ -158,8 +159,8 @@ func refuseDowngrade(ctx context.Context, cl *client.Client, at place.Location) 
 			return err
 		}
 	}
-	// Ignore the error: a cluster that has lost the list must still be able to restore, and the store's operator,
-	// against whom this check protects, cannot make the cluster lose the list.
+	// Ignore the error, because a cluster that has lost the list must still be able to restore. That is safe: this
+	// check protects against the store's operator, who cannot make the cluster lose the list.
 	known, _ := backupplan.ReadKnown(ctx, cl.Session(client.SessionOptions{Timeout: knownTimeout}))
 	has := func(kind cryptrepo.Kind) bool {
 		return slices.ContainsFunc(known, func(r backupplan.Repository) bool {

@@ -60,8 +60,8 @@ type taskRun struct {
 	errorText   *string        // ErrorText points to the report's error text, which markIncomplete may overwrite.
 }
 
-// poll requests a report from every node, and also starts the task if start is set. A node that
-// does not respond within --timeout has no report in the result.
+// poll requests a report from every node, and also starts the task if the start argument is true. A node that does not
+// respond within --timeout has no report in the result.
 func (t *task[R]) poll(ctx context.Context, s *taskFlags, start bool) ([]inspect.ProcessStatus[[]R], error) {
 	one, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
@@ -107,9 +107,9 @@ func (t *task[R]) isRunning(all []inspect.ProcessStatus[[]R]) bool {
 	return false
 }
 
-// markIncomplete compares the final reports with the first ones, and sets the error text of each
-// final report whose backend did not complete the task. The backend's node may have been down when
-// the task started, or may have restarted since.
+// markIncomplete compares the final reports with the first reports. If a backend did not complete the task,
+// markIncomplete sets the error text of that backend's final report. The backend's node may have been down when the
+// task started, or may have restarted since.
 func (t *task[R]) markIncomplete(first, last []inspect.ProcessStatus[[]R]) {
 	before, silent := t.backends(first), map[foci.NodeID]string{}
 	for i := range first {

@@ -158,8 +158,8 @@ func (s *canStopFlags) selected(l *manage.LayoutStatus, nodes []inspect.NodeStat
 // bootSuffix matches the part of a default machine name that follows the host name, and that changes with each reboot.
 var bootSuffix = regexp.MustCompile(`-[0-9a-f]{8}$`)
 
-// chooseByPlace adds the nodes that report one of the given machines or zones. It fails if a running node reports no
-// place of that kind, because such a node may be anywhere.
+// chooseByPlace adds the nodes that report one of the given machines or zones. It fails if a running node does not
+// report its machine or zone, whichever is asked for, because such a node may be anywhere.
 func chooseByPlace(chosen map[foci.NodeID]bool, nodes []inspect.NodeStatus, kind string, places []string, placeOf func(*report.NodeReport) string) error {
 	for _, place := range places {
 		found := false

@@ -81,8 +81,8 @@ func (f *nodeFiles) write(path string, text []byte) error {
 	return nil
 }
 
-// masterKeyFile returns the file from which the node reads further master keys. The result is empty if the node has no such
-// file, because its directory may also hold its data.
+// masterKeyFile returns the file from which the node reads further master keys. The result is empty if the node has no
+// such file. A node has none if its directory may also hold its data.
 func (f *nodeFiles) masterKeyFile() string {
 	if id, _, err := identity.LoadNewest(vfs.OS(), f.dir); err == nil && id.CopiesLayout {
 		return filepath.Join(f.dir, credential.RestoredMasterKeyFile)

@@ -54,11 +54,12 @@ type oldKeys struct {
 	client *client.Client
 	node   *nodeFiles // node is nil unless the command runs on a node.
 
-	// signers holds the keys that have signed the clients' credentials. The other keys in unsealed only open secrets.
+	// signers holds the keys that have signed the clients' credentials. The other keys in the unsealed field are used
+	// only to decrypt secrets.
 	signers []auth.Key
-	// isFromFile reports that signers comes from a file, which may belong to another cluster.
+	// isFromFile reports that the signers field was read from a file, which may belong to another cluster.
 	isFromFile bool
-	unsealed   *cryptrepo.Keys // unsealed is empty unless a recovery key has opened the repository.
+	unsealed   *cryptrepo.Keys // unsealed is empty unless the repository was opened with a recovery key.
 
 	notes []string // notes says what was done, and what is left to the operator.
 }
@@ -67,8 +68,8 @@ type oldKeys struct {
 func (f *oldKeyFlags) forRestore(ctx context.Context, l *locationFlags, cl *client.Client, at location, from backup.Source) (*oldKeys, error) {
 	var unsealed *cryptrepo.Keys
 	if at.repository != nil && at.repository.Kind == cryptrepo.Encrypted {
-		// Use the keys of the newest backup. The clients have followed every rotation, and the key of an older backup
-		// may have been retired after a theft.
+		// Use the keys of the newest backup. The clients got new credentials at every key rotation, and the key of an
+		// older backup may have been retired after a theft.
 		id, err := backup.NewestOfCluster(ctx, at.store, backup.Summarize(from).Backup)
 		if err == nil {
 			unsealed, err = at.keys(ctx, id)
@@ -169,7 +170,8 @@ func (k *oldKeys) appendMasters(path string) error {
 	return k.node.write(path, slices.Concat(text, []byte("\n"), k.unsealed.Masters.Text()))
 }
 
-// recoverSecrets reports whether the old keys open any stored secret, and returns the keys of the secrets that stay locked.
+// recoverSecrets reports whether the old keys decrypt any stored secret. It also returns the object keys of the secrets
+// that remain unreadable.
 func (k *oldKeys) recoverSecrets(ctx context.Context, s *client.Session, nodes []inspect.NodeStatus) (isFound bool, lost sealing.Lost, err error) {
 	if opening := slices.Concat(k.signers, k.unsealed.Cluster, k.unsealed.Older); len(opening) > 0 {
 		isFound, err = sealing.Recover(ctx, s, opening)

@@ -76,9 +76,9 @@ func (k *oldKeyStep) addFlags(c *cobra.Command) {
 	c.Flags().StringVar(&k.dir, "dir", "", nodeDirUsage)
 }
 
-// exposedKinds lists the items that stay off after a theft of the old key. The thief can decrypt the secrets of users
-// and providers. A job would send new data and keys to a store and a repository, and the thief can decrypt the keys of
-// both.
+// exposedKinds lists the kinds of restored items that stay switched off after a theft of the old key. The thief can
+// decrypt the secrets of users and providers. A job would send new data and keys to a store or a repository, and the
+// thief can decrypt the keys that give access to both.
 var exposedKinds = []held.Kind{held.User, held.Provider, held.Logging, held.Job}
 
 // choose adds the decision about the old key to c. Without an answer, the old credentials stay held, so --yes never
@@ -102,7 +102,7 @@ func (k *oldKeyStep) choose(ctx context.Context, s *client.Session, c *held.Choi
 	if k.isSafe || k.isStolen {
 		c.OldKey = func(ctx context.Context, content []byte, isTrusted bool) error {
 			if !isTrusted {
-				return k.replaceRecoveryKey(ctx, s.Client(), content) // finish does the rest, even if no item is held.
+				return k.replaceRecoveryKey(ctx, s.Client(), content) // The finish method does the rest, even if no item is held.
 			}
 			return k.trust(ctx, s.Client(), content)
 		}
@@ -171,7 +171,7 @@ func (k *oldKeyStep) trust(ctx context.Context, cl *client.Client, content []byt
 	return nil
 }
 
-// restoreS3Authority gives the node the old authority for S3, and waits until the node has taken the file.
+// restoreS3Authority gives the node the old authority for S3, and waits until the node has picked up the file.
 func (k *oldKeyStep) restoreS3Authority(ctx context.Context, node *nodeFiles, text []byte) error {
 	path := s3ca.RestoredFile(node.Path)
 	if err := node.write(path, text); err != nil {

@@ -76,7 +76,8 @@ func recoveryKeyCommand(a *command.App) *cobra.Command {
 	return c
 }
 
-// describeRecoveryKey returns the rows in which a start asks the owner to save an unconfirmed recovery key from dir.
+// describeRecoveryKey returns the rows of the startup message that ask the owner to save an unconfirmed recovery key
+// from dir.
 func describeRecoveryKey(l *layout.Snapshot, dir string) [][2]string {
 	path := filepath.Join(dir, recoverykey.File)
 	if l == nil || l.Recovery == nil || l.Recovery.Confirmed || !exists(path) {

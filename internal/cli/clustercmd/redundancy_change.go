@@ -101,7 +101,8 @@ func (c *redundancyChange) confirm(ctx context.Context, effect string) error {
 	return c.a.Confirm(ctx, effect)
 }
 
-// convert changes the defaults and the buckets. It raises the number of replicas after the conversions, which need the room.
+// convert changes the defaults and the buckets. It raises the number of replicas only after the conversions, because
+// the conversions need the free space.
 //
 // The buckets that follow the default convert together, and their conversion changes the default code as it begins. An
 // in-place change of the code is started for all buckets first, so that the nodes finish even if this command ends.
@@ -152,9 +153,9 @@ func (c *redundancyChange) convert(ctx context.Context) error {
 	return c.setReplicas(ctx, c.to.Replicas, true)
 }
 
-// expandDefault converts the buckets that follow the default to replicas, if the command asks for replicas. The buckets
-// go directly to the groups that will remain after the default number of replicas is lowered. That number can be
-// lowered only after the default code is off.
+// expandDefault converts the buckets that follow the default to replicas, if the command asks for replicas. The default
+// number of replicas can be lowered only after the default code is off. The buckets go directly to the groups that will
+// remain once that number is lowered.
 func (c *redundancyChange) expandDefault(ctx context.Context) error {
 	l := c.layout()
 	if c.to.IsCoded() || l.SchemeOf(layout.DefaultBucket) == nil {
@@ -251,7 +252,7 @@ func (c *redundancyChange) stepsOf(b *client.Bucket) (codes []string) {
 // convertBuckets returns when all buckets have the wanted code.
 func (c *redundancyChange) convertBuckets(ctx context.Context) error {
 	running, err := c.startBuckets(ctx)
-	if len(running) > 0 { // The short stage in which groups join would fill the progress bar, which cannot go back.
+	if len(running) > 0 { // Showing the short stage in which groups join would fill the progress bar, and the bar cannot move back.
 		err = c.awaitRegroup(ctx)
 	}
 	for i := 0; i < len(running) && err == nil; i++ {
@@ -260,9 +261,9 @@ func (c *redundancyChange) convertBuckets(ctx context.Context) error {
 	return err
 }
 
-// startBuckets converts one bucket after the other, because each conversion frees the space for the next. It only
-// starts the in-place changes of the code, and returns their plans. They need little space, and compaction copies less
-// if they run together.
+// startBuckets converts one bucket after the other, because each conversion frees the space for the next. If a bucket's
+// code changes in place, startBuckets starts the change without waiting for it, and returns its plan. Such changes need
+// little space, and compaction copies less if they run together.
 func (c *redundancyChange) startBuckets(ctx context.Context) (running []*report.GroupPlan, err error) {
 	buckets, err := c.unconverted(ctx)
 	if err != nil {
@@ -308,8 +309,8 @@ func (c *redundancyChange) start(ctx context.Context, b *client.Bucket, groups [
 	return nil, nil
 }
 
-// request starts one change. It first waits for a running change or rebuild, which would refuse the request. The earlier
-// steps leave garbage, so request compacts the disks before it gives up for lack of space.
+// request starts one change. It first waits for a running change or rebuild, during which the nodes would refuse the
+// request. The earlier steps leave garbage, so request compacts the disks before it gives up for lack of space.
 func (c *redundancyChange) request(ctx context.Context, send func(context.Context, manage.GroupOptions) (*report.GroupPlan, error)) (*report.GroupPlan, error) {
 	for hasCompacted, hasWaited := false, false; ; {
 		one, cancel := context.WithTimeout(ctx, c.remote.Timeout)

@@ -159,7 +159,8 @@ func restoreAll(a *command.App, c *cobra.Command, f *restoreFlags, name string) 
 	})
 }
 
-// inheritRepositories makes a restored cluster know its repositories. It returns a failure as a warning, because the data is back.
+// inheritRepositories adds the original cluster's repositories to the restored cluster's list of known repositories. It
+// returns a failure as a warning, because the data is already restored.
 func (f *restoreFlags) inheritRepositories(ctx context.Context, cl *client.Client, name string, l location) []string {
 	var origin *backups.Origin
 	if at, err := parseLocation(name); err == nil && l.repository != nil {
@@ -251,7 +252,7 @@ func lockoutWarnings(ctx context.Context, a *command.App, cl *client.Client) (wa
 		warnings = append(warnings, "the secrets of "+command.Plural(len(names), "S3 user")+needKey+"issue new secrets with foci user rotate-secret NAME --only; foci doctor lists the users")
 	}
 	destinations := destination.NewStore(cl.Session(client.SessionOptions{}))
-	_ = destinations.SealURLs(ctx)                 // An old backup has unsealed URLs. After an error, a node seals them at its next start.
+	_ = destinations.SealURLs(ctx)                 // An old backup has unencrypted URLs. If encrypting them fails here, a node encrypts them at its next start.
 	names, _ := destinations.LockedOut(ctx, nodes) // The restore is complete, and foci doctor repeats the check.
 	if len(names) > 0 {
 		warnings = append(warnings, "the secrets of "+command.Plural(len(names), "destination")+needKey+"store them again with foci destination set NAME --secret FILE")

@@ -49,7 +49,7 @@ and the disks, foci serve restores the cluster on a new machine.
   # Run an S3 gateway that stores no data
   foci serve --role client --dir gate --key cluster.key --addr 10.0.0.30:1025:2-0 --seed 10.0.0.17 --s3 :9000`
 
-// figuresWait limits how long the start waits for the usable space.
+// figuresWait limits how long the startup message waits for the figure of the usable space.
 const figuresWait = 3 * time.Second
 
 func exists(path string) bool {

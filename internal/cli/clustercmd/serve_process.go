@@ -36,7 +36,7 @@ func (p *serverProcess) config() server.Config {
 	}
 }
 
-// adopt prepares the process for a node.
+// adopt prepares the process to run a node.
 func (p *serverProcess) adopt(ctx context.Context, log *slog.Logger) error {
 	p.app.SetGrace(command.ServeGrace)
 	if !p.app.OwnsProcess {

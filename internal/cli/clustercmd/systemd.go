@@ -10,9 +10,9 @@ import (
 	"github.com/foci-store/foci/internal/cli/command"
 )
 
-// reportToSystemd notifies systemd that the node is ready, and then sends watchdog keep-alives until ctx
-// is done. It calls alive before each keep-alive, and alive must block if the node is stuck.
-// Without systemd, no notifications are sent.
+// reportToSystemd notifies systemd that the node is ready, and then sends watchdog keep-alives until ctx is done. It
+// calls the alive function before each keep-alive, and that function must block if the node is stuck. Without systemd,
+// no notifications are sent.
 func reportToSystemd(ctx context.Context, alive func(), log *slog.Logger) {
 	command.NotifySystemd(log, daemon.SdNotifyReady)
 	defer command.NotifySystemd(log, daemon.SdNotifyStopping)

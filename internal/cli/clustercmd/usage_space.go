@@ -24,8 +24,8 @@ type spacePart struct {
 // bucketShares holds the disk space of the records that are stored like content, but that no current object uses.
 type bucketShares struct{ versions, history, trash, uploads int64 }
 
-// add converts a bucket's sizes to disk space. The counters do not say which records are shards or compressed, so each kind
-// of content gets the bucket's average.
+// add converts a bucket's sizes to disk space. The counters do not say which records are shards or are compressed, so
+// each kind of content is converted with the bucket's average ratio.
 func (s *bucketShares) add(u client.Usage, diskBytes, trash int64) {
 	history := max(0, u.ChunkBytes-u.TotalBytes()) // Chunks that only replaced objects list.
 	total := u.TotalBytes() + history

@@ -30,8 +30,8 @@ type App struct {
 	Env map[string]string
 
 	// OwnsProcess reports whether the command has the process to itself. Only then does a server subscribe to SIGHUP,
-	// manage the process's memory and report to systemd. Otherwise the server treats each value from Hangups as a SIGHUP.
-	// Hangups may be nil.
+	// manage the process's memory and report to systemd. If OwnsProcess is false, the server treats each value from the
+	// Hangups channel as a SIGHUP. Hangups may be nil.
 	OwnsProcess bool
 	Hangups     chan os.Signal
 	// Network opens the command's connections and listeners. Nil means the operating system's network.

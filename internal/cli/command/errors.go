@@ -116,9 +116,9 @@ func UsageArgs(check cobra.PositionalArgs) cobra.PositionalArgs {
 	}
 }
 
-// otherNames maps each command to the names that other tools use for it. They are offered as
-// suggestions and are not aliases. A key of one word applies at every level, and a longer key is the
-// path of one command.
+// otherNames maps each command to the names that other tools use for it. They are offered as suggestions and are not
+// aliases. A map key of one word applies to every command or subcommand of that name, and a longer key is the path of
+// one command.
 var otherNames = map[string][]string{
 	"access-key":        {"keys"},
 	"backend":           {"disks", "drive", "drives"},
@@ -157,7 +157,7 @@ var otherNames = map[string][]string{
 // commands, such as add, does not tell which command the user wants.
 const maxNested = 3
 
-// nestedCommands returns the commands below c that word may stand for, as paths that start below c.
+// nestedCommands returns the commands below c that the given word may stand for, as paths that start below c.
 func nestedCommands(c *cobra.Command, word string) (paths []string) {
 	for _, sub := range c.Commands() {
 		if sub.Hidden {

@@ -44,8 +44,8 @@ func DirectoryArg(c *cobra.Command, args []string) error {
 	return CheckLocalPath("DIR", args[0])
 }
 
-// CheckLocalPath rejects a URL, which the operating system would treat as a relative path. The
-// error refers to the path by label.
+// CheckLocalPath rejects a URL, which the operating system would treat as a relative path. The error uses the label
+// argument to refer to the path.
 func CheckLocalPath(label, path string) error {
 	if scheme := transfer.SchemeOf(path); scheme != "" {
 		return Usagef("%s must be a local path, but %.40s starts a URL; for a local folder with that name, start the path with ./", label, scheme)

@@ -20,8 +20,8 @@ func (a *App) learnNodeNames(c *client.Client) {
 	a.peer.Store(peer.Of(c))
 }
 
-// HidesInternals reports whether the output must speak of disks and node names, and not of backends, groups, keepers, epochs
-// and node IDs. The users of an automatic cluster need those only for a diagnosis.
+// HidesInternals reports whether the output must speak of disks and node names, and not of backends, groups, keepers,
+// epochs and node IDs. The users of an automatic cluster need those internals only for a diagnosis.
 func (a *App) HidesInternals() bool {
 	p := a.peer.Load()
 	return !a.Verbose && !a.JSON && p != nil && p.Layout() != nil && p.Layout().IsAutomatic()

@@ -35,7 +35,7 @@ type Remote struct {
 	ask        string
 	Encrypt    EncryptFlag
 	traced     bool
-	trace      foci.TraceID // trace is set when the command starts, if traced or span is set.
+	trace      foci.TraceID // trace is set when the command starts, if the traced field or the span field is set.
 	span       *otlp.Call   // span is this command's span in its caller's trace, or nil.
 
 	BypassGovernance     bool            // BypassGovernance lets the session override governance retention.

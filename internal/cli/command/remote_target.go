@@ -14,9 +14,9 @@ import (
 // defaultRemote is the address of the first node that foci up starts.
 const defaultRemote = "127.0.0.1:1025"
 
-// target returns the connection settings for a command. Flags take precedence over the environment,
-// and the environment over the saved context. If nodes are named explicitly, only those nodes are
-// contacted, and a context that knows them supplies the other settings.
+// target returns the connection settings for a command. Flags take precedence over the environment, and the environment
+// over the saved context. If nodes are named explicitly, only those nodes are contacted, and a saved context that lists
+// those nodes supplies the other settings.
 func (r *Remote) target() (contexts.Context, error) {
 	remotes, name := r.remotes, r.context
 	if len(remotes) == 0 && name == "" {
@@ -48,9 +48,9 @@ func (r *Remote) target() (contexts.Context, error) {
 	return t, nil
 }
 
-// contextOf picks a saved context. It returns the context with the given name if there is a name,
-// the context that knows remotes if there are remotes, and otherwise the selected context. If no
-// context matches and no name was given, it returns a context for defaultRemote.
+// contextOf picks a saved context. If a name is given, it returns the context with that name. If remotes are given
+// instead, it returns the context that lists them. Otherwise it returns the selected context. If no context matches and
+// no name was given, it returns a context for defaultRemote.
 func (r *Remote) contextOf(remotes []string, name string) (contexts.Context, error) {
 	all, err := contexts.Load(r.app.Host())
 	if err != nil {

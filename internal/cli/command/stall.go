@@ -29,8 +29,8 @@ func (a *App) NewProgressLine() *mpb.Progress {
 }
 
 // ExplainStalls prints a message when a long command makes no progress while nodes are down, even if standard error is
-// not a terminal. The result of progress must change whenever the command advances. needs says which steps cannot do
-// without those nodes. ExplainStalls watches until stop is called.
+// not a terminal. The result of the progress function must change whenever the command advances. The needs argument
+// says which steps require the nodes that are down. ExplainStalls watches until stop is called.
 func (a *App) ExplainStalls(ctx context.Context, c *client.Client, progress func() int64, needs string) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
@@ -49,7 +49,8 @@ func (a *App) ExplainStalls(ctx context.Context, c *client.Client, progress func
 	}
 }
 
-// watchStalls calls report when progress stalls while nodes are down. It reports the same nodes only once in a row.
+// watchStalls calls report when progress stalls while nodes are down. It does not repeat a report while the same nodes
+// are down.
 func watchStalls(ctx context.Context, progress func() int64, down func() []string, report func([]string)) {
 	var reported []string
 	for last := progress(); wait.For(ctx, stallAfter); last = progress() {

@@ -29,9 +29,9 @@ func (a *App) Width() int {
 	return 0
 }
 
-// fit shrinks a table to at most width characters. It first drops empty columns, then drops
-// optional columns from the right, and finally wraps the widest columns. The optional argument has
-// one entry per column. The result omitted names the dropped columns that contained information.
+// fit shrinks a table to at most width characters. It first drops empty columns, then drops optional columns from the
+// right, and finally wraps the widest columns. The argument named optional has one entry per column. The second result
+// names the dropped columns that contained information.
 func fit(rows [][]string, optional []bool, width int) (fitted [][]string, omitted []string) {
 	if width == 0 || len(rows) == 0 {
 		return rows, nil

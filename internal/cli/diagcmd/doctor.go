@@ -49,8 +49,8 @@ func doctorCommand(a *command.App) *cobra.Command {
 // readTimeout keeps a bucket without a quorum from delaying the findings.
 const readTimeout = 5 * time.Second
 
-// spaceNotes returns a note for each coded bucket that may take less space with a lower minimum size. The default
-// size is a valid choice, so the notes are not findings.
+// spaceNotes returns a note for each erasure-coded bucket that might take less space with a lower --erasure-min-size.
+// The default size is a valid choice, so the notes are not findings.
 func spaceNotes(ctx context.Context, cl *client.Client, l *layout.Layout) (notes []string) {
 	if !l.HasErasure() {
 		return nil

@@ -66,8 +66,8 @@ credential.
 	return c
 }
 
-// setAccepted accepts or revokes the present findings with the given IDs. It changes nothing if an ID is unknown.
-// Without IDs, it applies to all accepted risks.
+// setAccepted accepts the present findings with the given IDs, or revokes their acceptance. It changes nothing if an ID
+// is unknown. Without IDs, it applies to all accepted risks.
 func setAccepted(ctx context.Context, a *command.App, cl *client.Client, ids []string, accept bool) error {
 	if len(ids) == 0 {
 		return changeRisks(ctx, cl, peer.Of(cl).Layout().AcceptedRisks, accept)

@@ -79,7 +79,8 @@ const (
 	rowLines = 3
 )
 
-// statusScreen returns the lines of a summary. The findings, and then the notes, get the lines that the other rows leave.
+// statusScreen returns the lines of a summary. The lines that the other rows do not use go to the findings first, and
+// then to the notes.
 func statusScreen(s *checkup.Summary) []string {
 	rows := append([]checkup.Row{
 		{Label: "cluster", Text: s.Title()},

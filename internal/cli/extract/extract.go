@@ -6,7 +6,8 @@
 //     path is left out.
 //  2. A file gets its name only when its content is complete and on the disk.
 //  3. An existing file stays as it is unless [Request.Overwrite] is set.
-//  4. An object's file and each folder that the backup does not describe are private. The files of a file system keep their modes.
+//  4. The file that is written for an object is accessible only to its owner. The same holds for each folder whose mode
+//     the backup does not record. The files of a file system keep their modes.
 //
 // Objects are written concurrently, in the goroutines of [backup.Browser.Read]. The package takes no locks.
 package extract
@@ -45,8 +46,8 @@ type Request struct {
 	// CustomerKey decrypts the SSE-C objects. It may be nil.
 	CustomerKey *ssec.CustomerKey
 
-	// Target is the directory that receives the content of a folder. One object or file gets the path Target itself, unless
-	// Target is a directory or ends with a slash.
+	// Target is the directory that receives the content of a folder. A single object or file is written to the path
+	// Target itself, unless Target is a directory or ends with a slash.
 	Target string
 	// Output, if not nil, receives the content of one object or file in place of Target.
 	Output io.Writer
@@ -109,7 +110,8 @@ func (x *extraction) objects(ctx context.Context) error {
 	return below
 }
 
-// single extracts one object or file, whose name in the backup is key. write stores it under a name in a directory.
+// single extracts one object or file. The key argument is its name in the backup. The write function stores it under a
+// name in a directory.
 func (x *extraction) single(key string, open func() (io.Reader, error), write func(*os.Root, string) error) error {
 	if x.Output != nil {
 		r, err := open()

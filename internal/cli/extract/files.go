@@ -68,8 +68,8 @@ func (t *tree) Visit(f *backup.File) (err error) {
 	return t.tolerate(f.Path, err)
 }
 
-// Leave gives a directory its attributes. The target directory keeps its own attributes, because they may be the only
-// protection of files whose original parents were private.
+// Leave gives a directory its attributes. The target directory keeps its own attributes. If the original parent
+// directories were private, those attributes may be the only protection of the extracted files.
 func (t *tree) Leave(f *backup.File) error {
 	if f.Below == "." || !t.created[f.Below] && !t.Overwrite {
 		return nil
@@ -176,7 +176,8 @@ func (t *tree) writeSymlink(root *os.Root, name string, f *backup.File) error {
 	return nil
 }
 
-// describe gives a file or a directory its extended attributes and its mode. Only root also restores the owner.
+// describe gives a file or a directory its extended attributes and its mode. It also restores the owner if the process
+// runs as root.
 func (t *tree) describe(out *os.File, f *backup.File) error {
 	mode := f.Info.Mode()
 	stat, _ := f.Info.Sys().(*focifs.Stat)

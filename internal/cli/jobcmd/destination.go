@@ -36,7 +36,8 @@ These commands need an administrator credential.
 	return c
 }
 
-// destinationArgs accepts between least and most arguments, of which the first is the name of a destination.
+// destinationArgs accepts a number of arguments within the given bounds. The first argument is the name of a
+// destination.
 func destinationArgs(least, most int) cobra.PositionalArgs {
 	count := cobra.RangeArgs(least, most)
 	if least == most {

@@ -58,7 +58,8 @@ func mirrorVerify(a *command.App) *cobra.Command {
 	return c
 }
 
-// repairMirror asks for a comparison, and waits until it has ended. Failing keys do not delay the end.
+// repairMirror asks for a comparison, and waits until it has ended. It does not wait for the keys whose copies keep
+// failing.
 func repairMirror(ctx context.Context, a *command.App, jobs job.Store, name string) error {
 	j, err := jobs.Get(ctx, name)
 	if err == nil {

@@ -27,8 +27,8 @@ type child struct {
 	err      error // exit status; valid once ended is closed
 }
 
-// spawn starts a node with the process that command returns. It passes each line of the process's
-// standard error to onLine.
+// spawn starts a node with the process that the command function returns. It passes each line of the process's standard
+// error to onLine.
 func spawn(n Node, command func(Node) *exec.Cmd, onLine func(Node, string)) (*child, error) {
 	cmd := command(n)
 	// Only foci up receives Ctrl-C. It then stops its children in order.

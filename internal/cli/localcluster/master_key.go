@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/server/credential"
 )
 
-// makeMasterKey creates the master key file if it is missing. It creates no file if the cluster has already
-// encrypted data, because a new key could not open that data. The nodes then report the missing key.
+// makeMasterKey creates the master key file if it is missing. It creates no file if the cluster has already encrypted
+// data, because a new key could not decrypt that data. The nodes then report the missing key.
 func (l *Spec) makeMasterKey(nodes []Node) error {
 	path := filepath.Join(l.Dir, credential.MasterKeyFile)
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {

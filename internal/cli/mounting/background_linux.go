@@ -30,7 +30,7 @@ func Spawn(ctx context.Context, args []string, stderr io.Writer) (ready Ready, e
 	}
 	defer readyIn.Close()
 	cmd := exec.Command(self, args...)
-	cmd.Args[0], cmd.ExtraFiles = "foci", []*os.File{readyOut} // With the name of a mount helper, the child would act as that helper.
+	cmd.Args[0], cmd.ExtraFiles = "foci", []*os.File{readyOut} // If the child inherited the program name of a mount helper, it would act as that helper.
 	messages, err := cmd.StderrPipe()
 	if err == nil {
 		err = cmd.Start()
@@ -52,8 +52,8 @@ func Spawn(ctx context.Context, args []string, stderr io.Writer) (ready Ready, e
 	return ready, errors.New("the background process was stopped")
 }
 
-// Detach separates a process that [Spawn] started from its parent and its terminal. From then on,
-// standard error goes to log, which also receives the trace of a crash.
+// Detach separates a process that [Spawn] started from its parent and its terminal. From then on, standard error goes
+// to the log file, which also receives the trace of a crash.
 //
 // The process leaves its process group only after it has mounted, because until then an automount point
 // blocks all processes outside that group.

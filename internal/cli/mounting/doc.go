@@ -12,9 +12,9 @@
 // process's status socket first, where it learns the result of step 3. The socket accepts no commands,
 // so the kernel alone decides who may unmount or send a signal.
 //
-// The process never accesses its own mount once it serves. A thread that waits for a FUSE request
-// cannot be killed, and would keep a dying process and its mount alive. Cache invalidations cannot
-// avoid such a wait, so a guard process aborts the connection when the mount process dies.
+// The process never accesses its own mount once it serves. A thread that waits for a FUSE request cannot be killed, and
+// would keep a dying process and its mount alive. A thread that invalidates the kernel's cache cannot avoid such a
+// wait, so a guard process aborts the connection when the mount process dies.
 //
 // Goroutines: one waits for the FUSE server to end, one waits for the guard, one accepts status
 // connections, and one watches each of those connections. The trace socket has one goroutine that accepts

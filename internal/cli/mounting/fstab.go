@@ -40,7 +40,8 @@ type Request struct {
 // ParseMountHelper parses the arguments of mount.foci: NAME DIR [-sfnv] [-o OPTIONS] [-t TYPE].
 //
 // A mount has nosuid and nodev by default, because any client of the file system can write setuid programs and device
-// nodes. mount(8) does not pass on suid and dev, which are its own defaults, so allow_suid and allow_dev stand for them.
+// nodes. mount(8) does not pass on the options suid and dev, because they are its own defaults. The options allow_suid
+// and allow_dev take their place.
 func ParseMountHelper(args []string) (r Request, err error) {
 	f := helperFlags("mount.foci")
 	f.BoolVarP(&r.Fake, "fake", "f", false, "")

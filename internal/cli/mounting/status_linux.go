@@ -59,7 +59,7 @@ func serveStatus(device string, log *slog.Logger) *statusServer {
 	return s
 }
 
-// listen runs serve on a new goroutine for each connection of root or of this process's user.
+// listen runs serve on a new goroutine for each connection that comes from root or from this process's user.
 func listen(address *net.UnixAddr, serve func(*net.UnixConn)) (*net.UnixListener, error) {
 	// The kernel reuses a device number at once, so the process of the previous mount may still hold the address.
 	for start := time.Now(); ; time.Sleep(20 * time.Millisecond) {
@@ -138,8 +138,8 @@ func (s *statusServer) finish(err error) {
 	}
 }
 
-// peerOf returns the process at the other end of c, and whether it belongs to root or to owner. Any
-// user can connect to an abstract address or listen on it.
+// peerOf returns the process at the other end of c, and whether it belongs to root or to the given owner. Any user can
+// connect to an abstract address or listen on it.
 func peerOf(c *net.UnixConn, owner int) (pid int, trusted bool) {
 	raw, err := c.SyscallConn()
 	if err != nil {

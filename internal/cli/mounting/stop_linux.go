@@ -152,7 +152,7 @@ func (m *Mount) flush(ctx context.Context) error {
 // errBusy means that programs still use a mount.
 var errBusy = errors.New("the mount is in use")
 
-// removeMount unmounts dir. With lazy, it succeeds even if the mount is in use.
+// removeMount unmounts dir. If the lazy argument is true, it succeeds even if the mount is in use.
 func removeMount(dir string, lazy bool) error {
 	flags, option := unix.UMOUNT_NOFOLLOW, "-u"
 	if lazy {

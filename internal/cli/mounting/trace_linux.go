@@ -59,8 +59,9 @@ func (m *Mount) sendTrace(c *net.UnixConn) {
 	_ = m.calls.Trace(ctx, minimum, func(batch []calltrace.Record) error { return out.Encode(batch) }) // The reader has left.
 }
 
-// Trace follows the mount at dir until ctx or the mount ends, and gives show the calls whose latency is at least
-// minimum. It calls began once the mount has accepted the trace. Trace never accesses the mount itself.
+// Trace follows the mount at dir until ctx or the mount ends, and passes each call with at least the given minimum
+// latency to the show function. It calls the began function once the mount has accepted the trace. Trace never accesses
+// the mount itself.
 func Trace(ctx context.Context, dir string, minimum time.Duration, began func(), show func(*calltrace.Record) error) error {
 	c, err := dialTrace(dir)
 	if err != nil {

@@ -16,8 +16,8 @@ import (
 // stopDelay is how long a mount process may take to notice that it was unmounted.
 const stopDelay = 5 * time.Second
 
-// Unmount stores the changes of the mount at dir, unmounts it, and waits until its process has ended
-// the session. The note is not empty if the mount was removed but its process did not confirm that.
+// Unmount stores the changes of the mount at dir, unmounts it, and waits until its process has ended the session. If
+// the mount was removed but its process did not confirm the end, Unmount returns a note that says so.
 func Unmount(ctx context.Context, dir string, o UnmountOptions) (note string, err error) {
 	table, e, err := findMount("unmount", dir)
 	if err != nil {

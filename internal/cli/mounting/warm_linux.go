@@ -57,7 +57,7 @@ type warming struct {
 }
 
 // Warm makes mounts copy files and directory trees into their disk caches. Below a path, it follows no symbolic link
-// and enters no other mount. Warm passes each file that it cannot read to report, and continues.
+// and enters no other mount. If Warm cannot read a file, it calls the report function and continues.
 func Warm(ctx context.Context, paths []string, report func(error)) (Warmed, error) {
 	w := &warming{ranges: make(chan struct{}, warmWorkers), report: report, space: map[uint64]int64{}, shared: map[int64]bool{}}
 	var err error

@@ -14,8 +14,8 @@ type conditionFlags struct {
 	fence   string
 }
 
-// add defines the flags on c. Their help texts start with verb, such as "remove". The flag
-// --if-absent is defined only if offerIfAbsent is set.
+// add defines the flags on c. Their help texts start with the verb argument, such as "remove". The flag --if-absent is
+// defined only if offerIfAbsent is set.
 func (f *conditionFlags) add(c *cobra.Command, verb string, offerIfAbsent bool) {
 	if offerIfAbsent {
 		c.Flags().BoolVar(&f.absent, "if-absent", false, verb+" only if the object does not exist")

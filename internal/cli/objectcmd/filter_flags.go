@@ -15,7 +15,7 @@ import (
 // filterFlags holds --include and --exclude.
 type filterFlags struct{ include, exclude []string }
 
-// add defines the flags. Their help texts use verb, such as "copy".
+// add defines the flags. Their help texts use the verb argument, such as "copy".
 func (f *filterFlags) add(c *cobra.Command, verb string) {
 	c.Flags().StringArrayVar(&f.include, "include", nil, verb+" only the paths that match this `PATTERN`; repeatable; see foci help patterns")
 	c.Flags().StringArrayVar(&f.exclude, "exclude", nil, "do not "+verb+" the paths that match this `PATTERN`, even if they are included; repeatable")

@@ -30,9 +30,9 @@ func bucketIsMissing(ctx context.Context, s *client.Session, bucket string, time
 	return err == nil && !exists
 }
 
-// prepareBucket reports whether a write creates its bucket. It creates the bucket itself if the write would not give
-// the bucket the default redundancy. That happens if a removed bucket of that name has left another placement, or if
-// the default is outdated.
+// prepareBucket reports whether a write creates its bucket. If the write would not give the new bucket the default
+// redundancy, prepareBucket creates the bucket itself. That happens if a removed bucket of that name has left another
+// placement behind, or if the default that the write would use is outdated.
 func prepareBucket(ctx context.Context, s *client.Session, bucket string) (isNew bool, err error) {
 	l := peer.Of(s.Client()).Layout()
 	if !l.InheritsPlacement(bucket) && !l.IsDefaultOutdated() {

@@ -114,8 +114,8 @@ func rmCommand(a *command.App) *cobra.Command {
 	return c
 }
 
-// parsePlaces validates all arguments of a command before it changes anything. The arguments are
-// keys or, if recursive is set, prefixes. verb names the command's action in an error.
+// parsePlaces validates all arguments of a command before it changes anything. The arguments are keys, or prefixes if
+// recursive is true. The verb argument names the command's action in an error.
 func parsePlaces(args []string, recursive bool, verb string) ([]transfer.Place, error) {
 	places := make([]transfer.Place, len(args))
 	for i, arg := range args {

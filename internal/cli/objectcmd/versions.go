@@ -12,8 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/cli/command"
 )
 
-// addSelection defines --version and --at, which select an earlier version of an object. Their help
-// texts start with verb, such as "read".
+// addSelection defines --version and --at, which select an earlier version of an object. Their help texts start with
+// the verb argument, such as "read".
 func addSelection(c *cobra.Command, verb string) {
 	c.Flags().String("version", "", verb+" the version with this `ID` instead of the current one")
 	addAt(c, verb+" the version that was current at this `TIME`")

@@ -58,8 +58,8 @@ func (w *prefixWatch) run(ctx context.Context, s *client.Session) error {
 			return err
 		}
 		lines := w.linesOf(&batch)
-		// Never cut a batch if the cursor is saved. The cursor points past the batch, so the next run would skip the
-		// cut lines.
+		// If the cursor is saved, always print the whole batch. The cursor points past the batch, so the next run would
+		// skip any lines that were left out.
 		if w.limit > 0 && w.cursorFile == "" {
 			lines = lines[:min(len(lines), w.limit-shown)]
 		}

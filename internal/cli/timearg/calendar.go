@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// layouts lists the calendar formats. Each can end with a zone, unless the word ZONE marks another place. Package time
-// also accepts a fraction after the seconds.
+// layouts lists the calendar formats. Each format can end with a time zone, unless the word ZONE marks another position
+// for the zone. Package time also accepts a fraction after the seconds.
 var layouts = []string{
 	time.DateOnly, "2006-01-02 15:04", time.DateTime, "2006-01-02T15:04", "2006-01-02T15:04:05",
 	"Mon, 2 Jan 2006 15:04:05", // HTTP, and date -R
@@ -20,7 +20,7 @@ var layouts = []string{
 // namedZone is the layout of an abbreviation such as CET.
 const namedZone = " MST"
 
-// zones lists the formats of a zone. The offsets precede namedZone, which would take +03 for a name.
+// zones lists the formats of a zone. The offsets come before namedZone, because namedZone would parse +03 as a name.
 var zones = []string{"", "Z07:00", " Z07:00", "Z0700", " Z0700", "Z07", " Z07", namedZone}
 
 // calendar parses a date, a time of day, or both.
@@ -76,9 +76,9 @@ func inZone(t time.Time, zone string, loc *time.Location) (time.Time, error) {
 	}
 }
 
-// local returns the time at which the clocks of loc show wall. If abbreviation is not empty, it must
-// be the name of loc's zone at that time. Other abbreviations are refused, because several zones
-// share names such as CST and IST.
+// local returns the time at which the clocks of loc show the given wall-clock time. If abbreviation is not empty, it
+// must be the name of loc's zone at that time. Other abbreviations are refused, because several zones share names such
+// as CST and IST.
 func local(wall time.Time, abbreviation string, loc *time.Location) (time.Time, error) {
 	var found time.Time
 	// The offsets of the neighboring days include both sides of a change to or from summer time.

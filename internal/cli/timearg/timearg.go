@@ -27,9 +27,9 @@ var (
 	errRange    = errors.New("the time is out of range; want a time between 1970 and " + strconv.Itoa(time.Unix(0, foci.MaxTime).UTC().Year()))
 )
 
-// Parse returns the time that text names. Relative times count from now, and a time without a zone
-// is in the zone of now. A date alone means the start of that day. The result may be in the future.
-// Errors have the kind Invalid.
+// Parse returns the time that text names. Relative times count from the now argument, and a time without a zone is in
+// the zone of that argument. A date alone means the start of that day. The result may be in the future. Errors have the
+// kind Invalid.
 func Parse(text string, now time.Time) (time.Time, error) {
 	t, err := time.Time{}, errSpelling
 	if len(text) <= maxLen {

@@ -21,7 +21,7 @@ import (
 //
 //  1. A small file has the hash that the listing reports for the object.
 //  2. A large file has the object's modification time.
-//  3. Two objects have the same hash, or one is large and is marked as a copy of the other.
+//  3. Two objects have the same hash. For large objects, one is marked as a copy of the other.
 //
 // Missing evidence proves nothing, because encrypted, multipart, appended and versioned objects have no
 // comparable hash. The sync then compares the bytes. If large content turns out to be equal, the sync
@@ -103,8 +103,8 @@ func comparableMeta(meta []byte) []byte {
 	return meta
 }
 
-// hasContent reports whether an object exists and holds the bytes of want. It sets *item to the version
-// that it has read.
+// hasContent reports whether an object exists and holds the same bytes as the want argument. It sets *item to the
+// version that it has read.
 func hasContent(ctx context.Context, o Objects, name foci.Name, item *Listed, want io.Reader) (bool, error) {
 	content, err := o.Open(ctx, name)
 	if foci.KindOf(err) == foci.NotFound {

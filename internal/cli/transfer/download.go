@@ -60,9 +60,10 @@ func (o *Options) attributesFor(content Content) (a attributes, invalid error) {
 
 // replacing adapts the attributes to the file at path. The argument old describes the existing file, or is nil.
 //
-// Any writer of the bucket can choose the mode, so the file gains no permission that the umask forbids, or that a private
-// folder blocked at the source. If the new permissions are unknown, the file keeps its own. A file that only its owner can
-// access stays private; the error then reports that the mode was not restored.
+// Any writer of the bucket can choose the recorded mode. The file therefore gains no permission that the umask forbids,
+// and none that a private folder blocked at the source. If the new permissions are unknown, the file keeps its present
+// permissions. A file that only its owner can access stays private; the error then reports that the mode was not
+// restored.
 func (a attributes) replacing(path string, old fs.FileInfo) (_ attributes, withheld error) {
 	recorded, forbidden := a.mode, umask|a.folders.exposedAt(path)
 	switch {

@@ -75,10 +75,9 @@ func Create(path string) (f *os.File, commit func(error) error, err error) {
 	return create(path, old, a, new(error))
 }
 
-// create is like [Create], but replaces a symbolic link instead of following it.
-// The argument old describes the existing file at path, or is nil. Commit sets
-// the attributes a on a regular file. If the file system refuses them, commit keeps the file and stores
-// the error in *refused.
+// create is like [Create], but replaces a symbolic link instead of following it. The argument old describes the
+// existing file at path, or is nil. The returned commit function sets the given attributes on a regular file. If the
+// file system refuses them, commit keeps the file and stores the error in *refused.
 func create(path string, old os.FileInfo, a attributes, refused *error) (f *os.File, commit func(error) error, err error) {
 	switch {
 	case old == nil:

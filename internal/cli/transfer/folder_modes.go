@@ -10,10 +10,10 @@ import (
 	"strings"
 )
 
-// A readable file is often private only because of its folder, but no object stores a folder's mode. An upload
-// therefore records the modes of the folders in each object below a private folder. A download gives those modes to the
-// folders that it creates. If the folders around a file still do not protect it, the download restricts the file's own
-// mode instead.
+// A readable file is often private only because of its folder, but no object stores a folder's mode. If a file is below
+// a private folder, its upload therefore records the modes of the enclosing folders in the object's metadata. A
+// download gives those modes to the folders that it creates. If the folders around a file still do not protect it, the
+// download restricts the file's own mode instead.
 
 // folderModes holds the permission bits of the folders around a file, starting with the innermost folder. The last element
 // belongs to a private folder, so the list is empty for most files.
@@ -65,7 +65,8 @@ func (m folderModes) blocked() (bits fs.FileMode) {
 	return bits
 }
 
-// exposedAt returns the permission bits that the recorded folders blocked, and that the folders around path do not block.
+// exposedAt returns the permission bits that the recorded folders blocked, but that the local folders around path let
+// through.
 func (m folderModes) exposedAt(path string) fs.FileMode {
 	if len(m) == 0 {
 		return 0

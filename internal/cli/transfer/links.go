@@ -66,8 +66,7 @@ func IsStandardOutput(name string) bool {
 	return err == nil && descriptorOf(name) == 1
 }
 
-// openInPlace opens a pipe, a device or an open descriptor. Writes to a descriptor keep the content that
-// its file already has.
+// openInPlace opens a pipe, a device or an open descriptor. The file behind a descriptor is not truncated.
 func openInPlace(name string) (f *os.File, commit func(error) error, err error) {
 	flags := os.O_WRONLY
 	switch descriptor := descriptorOf(name); {

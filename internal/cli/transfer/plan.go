@@ -21,7 +21,7 @@ type Options struct {
 	Sync      bool  // copy only the files below From that differ
 	Delete    bool  // with Sync, remove the files that exist only in To
 	DryRun    bool  // with Sync, change nothing and only report the planned changes as events
-	Past      bool  // Objects reads earlier versions, which may be copied onto their own keys
+	Past      bool  // the source is earlier versions, which may be copied onto their own keys
 	Parallel  int   // number of files copied concurrently
 	// Encryption, unless it is zero, makes Sync replace the objects in To that are encrypted differently.
 	Encryption client.Encryption

@@ -108,10 +108,10 @@ func (o *Options) targetFiles() iter.Seq[job] {
 	}
 }
 
-// merge joins two sorted sequences by relative name and yields every source job. If
-// includeTargetOnly is set, it also yields the entries that exist only in the target. It stops
-// yielding those after a listing error, because an entry that seems to be missing from the source
-// may exist. A folder counts as present in the source if the source has any entry below it.
+// merge joins two sorted sequences by relative name and yields every source job. If includeTargetOnly is set, it also
+// yields the entries that exist only in the target. After a listing error it yields no more target-only entries,
+// because such an entry may exist in the source after all. A folder counts as present in the source if the source has
+// any entry below it.
 func merge(source, target iter.Seq[job], includeTargetOnly bool) iter.Seq[job] {
 	return func(yield func(job) bool) {
 		next, stop := iter.Pull(target)

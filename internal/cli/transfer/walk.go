@@ -19,10 +19,10 @@ type walkResult struct {
 	folders folderModes
 }
 
-// walk calls yield for folder and for each entry below it until yield returns false. Entries come in key
-// order (a.txt, a/, a/b), so that they can be merged with a listing. Only folder itself may be a symbolic
-// link; other links are not followed. Directories that the filter excludes are not read. The argument folders
-// describes the directories around folder.
+// walk calls yield for folder and for each entry below it until yield returns false. Entries come in key order (a.txt,
+// a/, a/b), so that they can be merged with a listing. If the starting folder is a symbolic link, walk follows it. It
+// follows no other link. Directories that the filter excludes are not read. The folders argument describes the
+// directories that enclose the starting folder.
 func walk(folder, rel string, folders folderModes, filter Filter, yield func(walkResult) bool) (more bool) {
 	if info, err := os.Stat(folder); err == nil { // ReadDir reports the error.
 		folders = folders.inner(info.Mode())

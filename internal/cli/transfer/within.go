@@ -67,7 +67,7 @@ func (c *Copy) planSyncWithin(ctx context.Context, o *Options) error {
 // inPlace reports whether the copy restores a prefix onto itself.
 func (o *Options) inPlace() bool { return o.Past && o.From.contains(o.To) && o.To.contains(o.From) }
 
-// contains reports whether every key below the prefix other is also below the prefix p.
+// contains reports whether every key below the other prefix is also below p.
 func (p Place) contains(other Place) bool {
 	return p.Bucket == other.Bucket && strings.HasPrefix(other.Prefix(), p.Prefix())
 }

@@ -79,7 +79,7 @@ type call struct {
 	options
 	// name and key are the wildcards of the path. A POST takes the new name from the body.
 	name, key string
-	// fields holds the members of the body that no step has consumed yet.
+	// fields holds the members of the JSON body that have not been consumed yet.
 	fields map[string]any
 	// conditions has a list of acceptable versions for each condition of the request.
 	conditions [][]string

@@ -79,7 +79,7 @@ func statusOf(err error) int {
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return http.StatusServiceUnavailable
 	case isAboutInput && (kind == foci.NotFound || kind == foci.Denied || kind == foci.Internal):
-		return http.StatusBadRequest // A setting refers to a missing resource, or to a system that denies access.
+		return http.StatusBadRequest // A setting refers to a missing resource, or to an outside system that denies access.
 	case kind == foci.NotFound:
 		return http.StatusNotFound
 	case kind == foci.Denied:

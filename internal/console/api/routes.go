@@ -61,7 +61,8 @@ func Routes() []Route {
 func previewPath(path string) string { return Prefix + "preview/" + strings.TrimPrefix(path, Prefix) }
 
 // previewRoutes returns a dry-run route for each of the given routes that makes a change. The parameter dry_run has the
-// same effect, but an OpenAPI operation cannot make the type of its result depend on a parameter.
+// same effect. The separate routes exist because an OpenAPI operation cannot make the type of its result depend on a
+// parameter.
 func previewRoutes(routes []Route) (previews []Route) {
 	for _, route := range routes {
 		if route.Method == http.MethodGet {

@@ -16,7 +16,7 @@ const (
 	maxSubjects = 6  // maximum number of nodes or links that a change names
 )
 
-// conditionKind is a fact about a node or link whose start and end are listed as changes.
+// conditionKind is a kind of fact about a node or link. The start and the end of such a fact are listed as changes.
 type conditionKind int
 
 const (
@@ -115,7 +115,7 @@ func (g *Graph) findConditions(previous *Graph) {
 	g.Changes = g.Changes[:min(len(g.Changes), maxChanges)]
 }
 
-// unprobed reports whether one of two nodes does not know yet if a table reaches the other node.
+// unprobed reports whether one of two nodes does not know yet whether it can reach the other node over a route table.
 func (g *Graph) unprobed(a, b *Node, t foci.Table) bool {
 	strands := strandsOf(Filter{Table: &t}, g.Link(a, b), g.Link(b, a))
 	return len(strands) > 0 && strands[0].State == Opening

@@ -58,7 +58,7 @@ var revealingOperations = []string{
 	"HeadBucket", "GetBucketVersioning", "GetBucketEncryption", "GetObjectLockConfiguration", "GetBucketLifecycleConfiguration", "DeleteBucket",
 }
 
-// checkKnown fails unless the person may know whether a bucket exists.
+// checkKnown fails unless the person is allowed to know whether a bucket exists.
 func (b *personBuckets) checkKnown(ctx context.Context, name string) error {
 	if b.admin || access.Visible(b.visit.Client(), name) {
 		return nil

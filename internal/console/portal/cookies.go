@@ -83,8 +83,8 @@ func (c cookies) open(kind cookieKind, text string, now time.Time, value any) bo
 // the cookie. The port keeps the cookies of two consoles on one host apart. The S3 gateway drops the cookies by their
 // prefix "foci-".
 //
-// The session cookie is limited to the session's path, which __Host- does not allow. The session cookie is therefore
-// accepted only together with its sibling cookie.
+// The session cookie is limited to the session's path, which __Host- does not allow. Without that prefix, another host
+// could set the session cookie, so it is accepted only together with its sibling cookie.
 func (v *visit) cookie(kind cookieKind, part int) *http.Cookie {
 	name := "foci-" + string(kind) + strconv.Itoa(part)
 	if _, port, err := net.SplitHostPort(v.r.Host); err == nil {

@@ -19,7 +19,8 @@
 //
 // A view connects to the cluster twice, with certificates that the node signs in memory with the person's name:
 //
-//   - The view's own client has no rights, unless the person is an administrator. A page that omits a check gets nothing.
+//   - The view's own client has no rights, unless the person is an administrator. A page that forgets an authorization
+//     check therefore gets no data.
 //   - The data session can read and write all ordinary buckets. A page gets that session only from Visit.Authorize,
 //     which decides an S3 request with [access.Authorizer]. The session lacks the admin right, so it cannot access the
 //     reserved bucket, change the layout, or bypass a retention.

@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 )
 
-// A source gets a burst of failureBurst failed logins, and one more after each failureInterval. The other constants limit a
-// person's successful logins and new keys, each of which can add a record and audit lines.
+// A client address may have a burst of failureBurst failed logins, and one more after each failureInterval. The other
+// constants limit a person's successful logins and new keys, each of which can add a record and audit lines.
 const (
 	failureBurst    = 10
 	failureInterval = 10 * time.Second

@@ -22,7 +22,8 @@ const (
 	maxDelayed        = 10_000 // maxDelayed limits the logouts that wait in memory.
 	retryInterval     = 2 * time.Second
 	tidyInterval      = time.Hour
-	// logoutMargin is how long a record outlasts its session. It covers the difference between the nodes' clocks.
+	// logoutMargin is how long a logout record is kept after its session has expired. It covers the difference between
+	// the nodes' clocks.
 	logoutMargin = 24 * time.Hour
 )
 
@@ -40,7 +41,8 @@ func newLogouts(p *peer.Peer, store *client.Session) *logouts {
 	return &logouts{peer: p, store: store, cache: ttlcache.New[bool](maxCachedSessions, reserved.CacheTime), delayed: map[string]bool{}}
 }
 
-// logoutPrefix returns the start of the keys of sessions that expire at the given time. Keys sort by that time.
+// logoutPrefix returns the key prefix of the logout records whose sessions expire at the given time. Keys sort by that
+// time.
 func logoutPrefix(expires time.Time) string {
 	return reserved.Logouts + expires.UTC().Format("20060102T150405Z")
 }

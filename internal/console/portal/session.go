@@ -21,7 +21,7 @@ type session struct {
 	Prefix   string           `json:"prefix"` // Prefix is the random path of the session's pages and cookie.
 	Expires  time.Time        `json:"expires"`
 	Identity account.Identity `json:"identity"`
-	// NamedKey is the access key of the login if that is a named key, and otherwise empty.
+	// NamedKey is the access key if the person logged in with a named key, and is otherwise empty.
 	NamedKey string `json:"named_key,omitempty"`
 	// Began is the Unix time of a login with a named key, and otherwise zero.
 	Began int64 `json:"began,omitempty"`
@@ -140,7 +140,8 @@ const (
 		"A stolen copy of your session could then be used until %s. If that is a risk, ask an administrator to revoke your access."
 )
 
-// logOut ends the browser's sessions on all nodes. It does not check the person's rights, so it also works while they are unknown.
+// logOut ends the browser's sessions on all nodes. It does not check the person's rights, so it also works while those
+// rights cannot be read.
 func (v *visit) logOut(w http.ResponseWriter) {
 	if !v.readSession() {
 		v.clearCookie(w, sessionCookie)
@@ -164,9 +165,9 @@ func (v *visit) logOut(w http.ResponseWriter) {
 	http.Redirect(w, v.r, "/login", http.StatusSeeOther)
 }
 
-// endSessions stores the logouts of the visit's session and of the browser's other sessions, even if the browser
-// does not wait for the response. It gives up early, because only the response removes the browser's cookie, and a person
-// or a proxy will not wait for long.
+// endSessions stores the logouts of the visit's session and of the browser's other sessions, even if the browser does
+// not wait for the response. It has a short timeout. Only the response removes the browser's cookie, and a person or a
+// proxy will not wait long for that response.
 func (v *visit) endSessions(others []*session) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(v.r.Context()), requestTimeout/4)
 	defer cancel()

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// maxAPIRequests limits the running requests of all tokens, and also the number of connections. The pool
-	// therefore always has a free slot, or an idle connection to replace, for an admitted request.
+	// maxAPIRequests limits the running requests of all tokens, and also the number of connections. A request that is
+	// within the limit therefore always finds a free slot in the pool, or an idle connection to replace.
 	maxAPIRequests      = 64
 	maxRequestsPerToken = 16
 	tokenIdleTime       = time.Minute

@@ -106,7 +106,7 @@ func (s *Server) checkToken(ctx context.Context, secret string) (*apitoken.Token
 func (s *Server) whileValid(ctx context.Context, secret string) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	uncheckedTime := checkInterval + requestTimeout/2
-	unchecked := time.AfterFunc(uncheckedTime, cancel) // Use a timer, because other requests share a check, so it cannot be canceled.
+	unchecked := time.AfterFunc(uncheckedTime, cancel) // Use a timer. The check itself cannot be canceled, because other requests share it.
 	go func() {
 		defer unchecked.Stop()
 		for {

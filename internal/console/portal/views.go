@@ -66,8 +66,9 @@ type checkedClient struct {
 	began  time.Time
 }
 
-// ownRights returns the rights of the client that a view can use without a check. A policy can deny any access to objects, so
-// no right on a bucket is unconditional. An administrator keeps all rights, because an administrator could remove that policy.
+// ownRights returns the rights of a view's own client, which pages can use without an authorization check. A policy can
+// deny any access to objects, so no right on a bucket is unconditional. An administrator keeps all rights, because an
+// administrator could remove that policy.
 func ownRights(c *account.Client) rights.Rights {
 	if c.Rights.Allows(rights.Admin, "") {
 		return c.Rights

@@ -121,7 +121,7 @@ func (v *visit) SetNotice(w http.ResponseWriter, text string) {
 	_ = v.setCookie(w, noticeCookie, notice{v.session.ID, text}, noticeLifetime) // A text of this length fits.
 }
 
-// TakeNotice implements [console.Visit]. It discards the notice of another session.
+// TakeNotice implements [console.Visit]. It discards a notice that belongs to another session.
 func (v *visit) TakeNotice(w http.ResponseWriter) string {
 	var n notice
 	found := v.readCookie(noticeCookie, &n)

@@ -73,7 +73,8 @@ func (a Admin) Add(ctx context.Context, name string, interval time.Duration, spe
 	return a.Create(ctx, j, nil)
 }
 
-// addLocal creates a schedule, and removes it again unless its machine can open the repository. Only that machine can tell.
+// addLocal creates a schedule, and removes it again unless its machine can open the repository. No other machine can
+// check that directory.
 func (a Admin) addLocal(ctx context.Context, j job.Job) (job.Job, error) {
 	j, err := a.Create(ctx, j, nil)
 	if err != nil {

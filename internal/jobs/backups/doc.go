@@ -11,9 +11,10 @@
 //  4. Compare the backups with the inventory in the memo, remove the expired backups that no reader has leased, and delete the files that no
 //     backup needs.
 //
-// Only a failure of step 1 fails the round. A failure of a later step is saved in the memo, because repeating the round
-// would fill the retention with backups that are seconds apart. Step 4 also runs after a failure, so that a shorter retention
-// can free a full destination. It removes no finished backup until steps 2 and 3 have succeeded for the newest backup.
+// Only a failure of step 1 fails the round. A failure of a later step is only saved in the job's memo. A failed round
+// is repeated, and each repetition adds a backup, which would fill the retention with backups that are seconds apart.
+// Step 4 also runs after a failure, so that a shorter retention can free a full destination. It removes no finished
+// backup until steps 2 and 3 have succeeded for the newest backup.
 //
 // The job's lock only avoids duplicate work. The repository has no lock, and stays valid if a node is killed at any step or
 // continues after it has lost the job; see [repo.Expired] and the comment of package repo.

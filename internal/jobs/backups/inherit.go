@@ -15,7 +15,8 @@ import (
 // Origin is the repository from which a cluster was restored.
 type Origin struct {
 	Location place.Location
-	// Host is the machine that has the directory, or the address of a store that no destination names.
+	// Host is the machine that has the directory, or the address of an S3 store that is not a destination of the
+	// cluster.
 	Host string
 	Kind cryptrepo.Kind
 }

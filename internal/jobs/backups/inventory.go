@@ -55,8 +55,8 @@ func (r *round) takeInventory(ctx context.Context, all []repo.Backup) error {
 	return nil
 }
 
-// untrack notes that the retention is about to remove a backup. A loss stays in the inventory, because a short retention
-// would otherwise end the report before anybody has seen it.
+// untrack notes that the retention is about to remove a backup. A lost backup stays in the inventory. Otherwise a short
+// retention could end the report of the loss before anybody has seen it.
 func (r *round) untrack(id string) {
 	if c := r.memo.Inventory[id]; c == backupplan.Broken || c == backupplan.Expired {
 		r.track(id, backupplan.Expired)

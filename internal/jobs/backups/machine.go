@@ -61,8 +61,9 @@ func (m Machine) checkDirectory(dir string) error {
 	return nil
 }
 
-// storageProblem says why a file system cannot hold a schedule's backups, or returns "". As for a data disk, a tmpfs counts as
-// the operator's choice if it is mounted for the purpose, or if it also holds the node's own directory.
+// storageProblem says why a file system cannot hold a schedule's backups, or returns "". The rule for tmpfs is the same
+// as for a data disk: a tmpfs is accepted if it was mounted for this purpose, or if it also holds the node's own
+// directory.
 func storageProblem(mount mounts.Entry, p diskhealth.Place) string {
 	isShared := slices.ContainsFunc([]string{"/dev", "/run"}, func(dir string) bool { return mounts.Contains(dir, mount.Point) }) ||
 		mount.Point == "/tmp" || mount.Point == "/var/tmp"

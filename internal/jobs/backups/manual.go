@@ -37,7 +37,8 @@ type Manual struct {
 	Options backup.Options
 	// VerifyRuns is the number of runs that together verify the repository. Zero selects [backupplan.Manual.VerifyRuns].
 	VerifyRuns int
-	// Unattended reports that the error may go unread. The cluster then also reports a run that fails before it has a repository.
+	// Unattended reports that nobody may be watching the command, so its error could go unnoticed. The cluster then
+	// also reports a run that fails before it has a repository.
 	Unattended bool
 }
 

@@ -36,7 +36,8 @@ type round struct {
 	save func(context.Context, *backupplan.Memo) error
 
 	memo backupplan.Memo
-	// saved describes the newest backup of the round. If that backup lacks items, incomplete is [backup.ErrIncomplete].
+	// saved describes the newest backup of the round. If that backup lacks items, the incomplete field is
+	// [backup.ErrIncomplete].
 	saved      backup.Report
 	incomplete error
 }
@@ -173,8 +174,8 @@ func (r *round) pruneAfterFailure(ctx context.Context) {
 	_ = r.prune(ctx, err == nil && !r.memo.Unverified)
 }
 
-// prune takes the inventory, removes the expired backups and frees their space. If verified is false, only drafts
-// expire.
+// prune takes the inventory, removes the expired backups and frees their space. If the verified argument is false, only
+// drafts expire.
 func (r *round) prune(ctx context.Context, verified bool) error {
 	r.store.begin("removing expired backups", nil)
 	all, err := repo.List(ctx, r.store)

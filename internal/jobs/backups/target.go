@@ -45,8 +45,8 @@ func realPath(path string) string {
 }
 
 // expect makes the target refuse a repository whose kind differs from that of the known repository. The argument may be
-// nil. Otherwise anybody who can write to the store could replace an encrypted repository with a plain one, and read
-// the next backup.
+// nil. Without this check, anybody who can write to the store could replace an encrypted repository with a plain one,
+// and read the next backup.
 func (t *target) expect(known *backupplan.Repository) {
 	if known != nil && known.Exists() && t.access.Want == "" {
 		t.access.Want = cryptrepo.Kind(known.Kind)
