@@ -52,8 +52,8 @@ func New(cfg Config) *Log {
 	return &Log{changes: start(changesName), denied: start(deniedName), shares: start(sharesName), sessions: start(sessionsName)}
 }
 
-// Change records an administrative change. If err is not nil, the change has failed, and the
-// error's text becomes the reason unless the entry has one.
+// Change records an administrative change. If err is not nil, the change has failed. The error's text then becomes the
+// entry's reason, unless the entry already has a reason.
 func (l *Log) Change(e Entry, err error) {
 	if l == nil {
 		return
@@ -186,7 +186,8 @@ func (q *queue) dropIfFull(line []byte) bool {
 	return false
 }
 
-// take empties the queue. If lines were dropped, the batch ends with a line that counts them.
+// take empties the queue and returns its lines as a batch. If lines were dropped, the batch ends with a line that gives
+// their number.
 func (q *queue) take() batch {
 	q.mu.Lock()
 	b := q.next

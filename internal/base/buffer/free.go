@@ -33,8 +33,8 @@ type freeList struct {
 	free []*Buffer
 	idle int // number of buffers that no caller has taken since the last trim
 
-	// surplus holds the buffers that exceeded MaxFree. They are garbage, but reusing them until the next
-	// collection saves the page faults and the clearing of new memory.
+	// surplus holds the buffers that exceeded MaxFree. The next garbage collection frees them. Until then they can be
+	// reused, which saves the page faults and the clearing of new memory.
 	surplus []weak.Pointer[Buffer]
 }
 

@@ -19,7 +19,8 @@ func (m *Masters) BackupKey(d *DataKey, wrapped []byte) (BackupKey, error) {
 	if err != nil {
 		return BackupKey{}, err
 	}
-	// The wrapping key serves no other purpose, so this function cannot unwrap a data key or open a record.
+	// The wrapping key serves no other purpose, so a caller cannot misuse this function to unwrap a data key or to
+	// decrypt a record.
 	aead := keyOf(data.derive("foci backup", KeySize)).wrapper()
 	if len(wrapped) == 0 {
 		key := newKey().Bytes()

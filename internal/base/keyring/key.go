@@ -47,7 +47,8 @@ func validName(name string) bool {
 // that contains a Key, does not reveal them.
 type Key struct{ secret *secret }
 
-// secret adds a second pointer, because package fmt follows the first pointer for some verbs.
+// secret puts the key's bytes behind a second pointer. For some verbs, package fmt follows the first pointer and prints
+// its target.
 type secret struct{ bytes *[KeySize]byte }
 
 func keyOf(b []byte) Key { return Key{&secret{(*[KeySize]byte)(b)}} }

@@ -66,7 +66,9 @@ func KeepHeadroom(ctx context.Context) {
 // nextCollection returns a channel that is closed after the next garbage collection.
 func nextCollection() <-chan struct{} {
 	done := make(chan struct{})
-	garbage := new(*byte) // An object with a pointer never shares its allocation with a live object.
+	// The object contains a pointer, so the runtime never packs it into one allocation with other small objects, which
+	// could keep it alive.
+	garbage := new(*byte)
 	runtime.AddCleanup(garbage, func(done chan struct{}) { close(done) }, done)
 	return done
 }

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 )
 
-// The memory limits at which [Size] changes its slope.
+// [Size] is a piecewise linear function of the memory limit. These are the limits at which its slope changes.
 const (
 	leastLimit = 256 << 20
 	smallLimit = 512 << 20
@@ -21,7 +21,8 @@ var limit atomic.Int64
 // SetLimit declares how many bytes the process may use. Zero means no limit. Call SetLimit before the users of [Size] start.
 func SetLimit(bytes int64) { limit.Store(bytes) }
 
-// IsScarce reports whether [Size] returns less than its argument ample.
+// IsScarce reports whether the memory limit is so low that [Size] returns less than its second argument, the size for
+// ample memory.
 func IsScarce() bool {
 	bytes := limit.Load()
 	return bytes > 0 && bytes < ampleLimit

@@ -2,9 +2,9 @@ package wait
 
 import "sync"
 
-// Mutex is a lock for a section that waits for a timer, a channel or the network. A goroutine that waits for a
-// [sync.Mutex] stops the clock of testing/synctest, so such a section would never end in simulated time. A goroutine
-// that waits for this Mutex lets the clock run. The zero value is unlocked.
+// Mutex is a lock for a critical section that waits for a timer, a channel or the network. The simulated clock of
+// testing/synctest stops while any goroutine waits for a [sync.Mutex]. With that lock, such a section would never end
+// in a test. A goroutine that waits for this Mutex lets the clock run. The zero value is unlocked.
 type Mutex struct {
 	once sync.Once
 	held chan struct{} // held contains a value while the mutex is locked.

@@ -11,7 +11,8 @@ import (
 const MinSize = 4 << 10
 
 const (
-	// sampleStride is the distance, in blocks, between the samples that decide whether long content is compressed.
+	// sampleStride is the distance between two samples of long content, in blocks. The samples decide whether the
+	// content is worth compressing.
 	sampleStride = 8
 	// maxWorkers limits the goroutines that compress one record, and blocksPerWorker is the minimum number of blocks for each goroutine.
 	maxWorkers      = 4

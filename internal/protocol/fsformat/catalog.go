@@ -13,8 +13,8 @@ const MaxCatalogEntries = 2 * MaxSnapshots
 
 // Catalog lists the snapshots of a file system. The zero value stands for a file system of format 1.
 //
-// A new snapshot always gets the current generation, and the catalog's generation then increases. An outdated catalog
-// therefore still has all snapshots below its own generation.
+// A new snapshot always gets the current generation, and the catalog's generation then increases. An outdated copy of
+// the catalog therefore still lists every snapshot whose generation is below the copy's generation.
 type Catalog struct {
 	Generation Generation // Generation is the current generation.
 	Edits      uint64     // Edits grows with every change of the catalog.
@@ -35,8 +35,8 @@ type Snapshot struct {
 	Seq   uint32
 	// LastSession is the newest session that may have written before the snapshot.
 	LastSession SessionID
-	// NextBlocks holds, for each session that continued after the snapshot, the number of the first block that the
-	// session wrote afterwards.
+	// NextBlocks has an entry for each session that continued after the snapshot. The entry is the number of the first
+	// block that the session wrote after the snapshot.
 	NextBlocks []BlockID
 }
 
@@ -67,7 +67,8 @@ func (c *Catalog) In(s Span) []Snapshot {
 	return c.Before(s.To)[len(c.Before(min(s.From, s.To))):]
 }
 
-// Needs reports whether a span contains a snapshot, or may contain one that is newer than the catalog.
+// Needs reports whether a span contains a snapshot. It also reports true if the span might contain a snapshot that was
+// taken after this catalog was read.
 func (c *Catalog) Needs(s Span) bool {
 	return s.From < s.To && (s.To > max(c.Generation, 1) || len(c.In(s)) > 0)
 }

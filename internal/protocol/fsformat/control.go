@@ -83,7 +83,7 @@ func DecodeSuperblock(b []byte) (s Superblock, err error) {
 // Counter hands out session IDs.
 type Counter struct {
 	Last  SessionID // Last is the highest ID that has been handed out.
-	Nonce uint64    // Nonce lets the mount that allocated the ID Last recognize its own write.
+	Nonce uint64    // Nonce is chosen by the mount that allocated the last ID, so that this mount can recognize its own write.
 }
 
 // Encode returns the content of the counter's object.
@@ -115,13 +115,15 @@ const (
 type Session struct {
 	State SessionState
 	Beat  uint64 // Beat grows with every write by the session's mount.
-	// First is the first slot that may hold changes which are not in the stored pages. Earlier slots are deleted.
+	// First is the first journal slot that may hold changes which are not in the stored pages. Earlier slots are
+	// deleted.
 	First uint64
 	// NextBlock is the [Slot.NextBlock] of the slot before First. In the states Recovered and Swept, it is the
 	// NextBlock of the last slot.
 	NextBlock uint64
-	Seal      uint64 // Seal is the slot that holds the seal. It is set in the states Recovered and Swept.
-	// Frozen is the [Freeze.ID] of the freeze for which the mount has checkpointed and stopped its changes.
+	Seal      uint64 // Seal is the slot that marks the end of the dead session's journal. It is set in the states Recovered and Swept.
+	// Frozen is the [Freeze.ID] of the freeze that the mount has obeyed: the mount has written a checkpoint and has
+	// stopped changing the file system.
 	Frozen uint64
 	Inodes int64 // Inodes is the [Slot.Inodes] of the last slot that was committed when the object was written.
 
@@ -137,9 +139,10 @@ type Session struct {
 // CannotFreeze is the value of [Session.Frozen] while the mount has no space for its changes. No freeze has this ID.
 const CannotFreeze = 1 << 63
 
-// Disowns reports whether a page that the session holds is a leftover that must be treated as missing. Recovery clears
-// [Page.Born] in every page that was created by a slot from First on. If Born still names such a slot after the
-// recovery, a delayed write has stored the page after the real page was deleted.
+// Disowns reports whether a page that is leased to the session is a leftover, which must be treated as missing.
+// Recovery replays the journal from the slot s.First on, and clears [Page.Born] in every page that those slots created.
+// If a page's Born field still names such a slot after the recovery, then the real page was deleted, and a delayed
+// write has stored this copy afterwards.
 func (s *Session) Disowns(p *Page) bool { return s.State >= Recovered && p.Born >= s.First }
 
 // Encode returns the content of the session's object.

@@ -19,8 +19,8 @@ func (s Span) Contains(g Generation) bool { return s.From <= g && g < s.To }
 
 // History says where the snapshots find the rows of a page.
 type History struct {
-	// Generation is the generation of the last change of the rows. Snapshots from this generation on read the
-	// page itself.
+	// Generation is the generation of the last change of the rows. Snapshots of this generation or a later one read the
+	// live page, not a saved copy.
 	Generation Generation
 	// Saved has one span for each saved copy of the page, oldest first. The snapshots in a span read that copy.
 	Saved []Span
@@ -56,8 +56,9 @@ func ParseSpanKey(prefix, key string) (Span, bool) {
 // SavedKey returns the key of a saved copy of the page.
 func (p PageID) SavedKey(s Span) string { return s.KeyPrefix(SavedPrefix) + p.Key() }
 
-// HeldKey returns the key of a held list, which is an encoded [Trash] whose content cannot be deleted until a snapshot
-// is removed. The key depends on the content, so mounts that process the same trash store only one list.
+// HeldKey returns the key of a held list. A held list is an encoded [Trash] that names garbage which a snapshot still
+// needs. That garbage cannot be deleted until the snapshot is removed. The key depends on the content, so mounts that
+// process the same trash store only one list.
 func HeldKey(snapshot Generation, content []byte) string {
 	return fmt.Sprintf("%s%016x", Span{snapshot, snapshot + 1}.KeyPrefix(HeldPrefix), xxhash.Sum64(content))
 }

@@ -72,8 +72,8 @@ const (
 type PageID struct {
 	Kind  PageKind
 	Depth uint8 // Depth counts the splits between a directory's first page and this page.
-	// Num is unique in the file system, except that all pages of a directory share one number, and that an
-	// [Ino.OwnPage] has the number of the file's first page.
+	// Num is unique in the file system, with two exceptions. All pages of a directory share one number. An
+	// [Ino.OwnPage] has the same number as the page that first stored the file.
 	Num    uint64
 	Prefix uint64 // Prefix holds the leading 3*Depth bits of the name hashes in a directory page.
 }

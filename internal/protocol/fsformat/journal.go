@@ -8,7 +8,7 @@ type Slot struct {
 	// NextBlock is higher than the number of every block that the session wrote for this slot or an earlier one.
 	NextBlock uint64
 	Changes   []PageChange
-	// Delayed is deleted after the grace period, and Due is deleted as soon as possible.
+	// Delayed lists the garbage to delete after the grace period. Due lists the garbage to delete as soon as possible.
 	Delayed, Due Garbage
 	// Generation is the generation in which the slot was written.
 	Generation Generation

@@ -14,8 +14,8 @@ type Page struct {
 	Tenure uint64
 	// Applied is the last slot of Holder's journal whose changes the rows include.
 	Applied uint64
-	// Born is the slot of Holder's journal that created the page. It is 0 once the creator has released the
-	// lease or recovery has confirmed it. See [Session.Disowns].
+	// Born is the slot of Holder's journal that created the page. It is 0 once the creator has released the lease, or
+	// once recovery has confirmed the page's creation. See [Session.Disowns].
 	Born uint64
 	Rows []Row // Rows are sorted by key.
 	History

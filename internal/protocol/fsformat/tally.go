@@ -3,13 +3,14 @@ package fsformat
 // TallyKey is the key of the [Tally].
 const TallyKey = "inodes"
 
-// Tally is the part of the inode count that is not in the session objects. It exists only in format 2. The number of
-// inodes with names is Initial plus Ended plus the [Session.Inodes] of each stored session that is not in Included.
+// Tally is the part of the inode count that is not in the session objects. It exists only in format 2. To count the
+// inodes that have names, add the fields Initial and Ended. Then add the [Session.Inodes] of each stored session that
+// the Included field does not list.
 type Tally struct {
 	Counted bool  // Counted reports that Initial is known.
 	Initial int64 // Initial counts the inodes that no session accounts for, such as those of a restored backup.
 	Ended   int64 // Ended is the sum of the Session.Inodes of the sessions that have ended cleanly.
-	// Included lists the sessions that are part of Ended and whose objects may still exist.
+	// Included lists the sessions that the Ended field already counts, but whose session objects may still exist.
 	Included []SessionID
 }
 

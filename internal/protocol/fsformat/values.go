@@ -53,8 +53,8 @@ type Inode struct {
 	// Changes grows with every change of the content.
 	Writer         SessionID
 	Epoch, Changes uint64
-	// Keeper is the session that had the file open when it removed the last name, or 0. The inode stays
-	// until that session closes the file or ends.
+	// Keeper is the session that removed the file's last name while it had the file open, or 0. The inode stays until
+	// that session closes the file or ends.
 	Keeper SessionID
 }
 

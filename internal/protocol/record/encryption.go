@@ -15,8 +15,9 @@ import (
 //   - [CustomerEncrypted]: the payload, or the content that it refers to, is ciphertext under a key
 //     that only the customer has (SSE-C). Replicas store the record as it is.
 //
-// A label that names a key may also hold the [Salt] of the record's hash. The hash does not cover the key's
-// name, because a replica applies a bucket's default key. Code that stores a record again must copy the label.
+// A label that names a key may also hold the [Salt] of the record's hash. The hash does not cover the key's name,
+// because a replica may fill in the bucket's default key after the writer has computed the hash. Code that stores a
+// record again must copy the label.
 //
 // The value is the label's binary encoding. It is a string so that entries stay comparable.
 type Encryption string
@@ -79,8 +80,8 @@ func (m *Encryption) Decode(r *codec.Reader) {
 	}
 }
 
-// Same reports whether two entries describe the same record. It ignores the forms. It also ignores the
-// encryption labels, because an entry that comes from an index has none.
+// Same reports whether two entries describe the same record. It ignores whether each entry describes a full copy, a
+// shard or a stub. It also ignores the encryption labels, because an entry that comes from an index has none.
 func (e *Entry) Same(o *Entry) bool {
 	a, b := e.Full(), o.Full()
 	a.Encryption, b.Encryption = "", ""

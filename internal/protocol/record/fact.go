@@ -13,8 +13,8 @@ import (
 // A fact's record is derived entirely from the statement, so every process builds the same record. The fact's version
 // lies just below the version of the record that it describes, and so below the object's base.
 
-// Keep states that a quorum has stored a version in a certain record. Among the Keep facts of one
-// version, the one with the highest At applies.
+// Keep names the record that holds a version of an object, and states that a quorum has stored that record. If a
+// version has several Keep facts, the fact with the highest At field applies.
 type Keep struct {
 	ID foci.Version // the version ID
 	At foci.Version // the record that holds the version

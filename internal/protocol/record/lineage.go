@@ -7,17 +7,17 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// Lineage is the history that a compare-and-set (CAS) record carries at the
-// start of its metadata; see [Op.IsBallot]. It identifies the record's content
-// and the transactions that took effect before it. A writer that lost to a
-// higher ballot uses it to learn whether its transaction took effect.
+// Lineage is the history that a compare-and-set (CAS) record carries at the start of its metadata; see [Op.IsBallot].
+// It identifies the record's content and the transactions that took effect before it. A writer that lost to a higher
+// ballot uses the lineage to learn whether its transaction took effect.
 type Lineage struct {
-	// Of is the existing content that the record confirms under a new ballot. It is
-	// zero if the record is a new change.
+	// Of identifies the existing content if the record is a confirmation, which stores that content again under a new
+	// ballot. The field is zero if the record is a new change.
 	Of State
-	// Since says how far back Done reaches: Done lists every transaction that took effect and is newer than Since.
+	// Since says how far back the list in the Done field reaches. That list has every transaction that took effect and
+	// is newer than this version.
 	Since foci.Version
-	// Blind is the newest put or remove without a condition that took effect. A record that is stored directly as a
+	// Blind is the newest unconditional put or remove that took effect. A record that is stored directly as a
 	// noncurrent version has no history, and uses the field differently. If such a record only changes a version's
 	// metadata, Blind is that version's previous record. If it stores content, Blind is zero.
 	Blind foci.Version

@@ -14,9 +14,9 @@ func (c Record) LossMarker() Record { return c.lossMarker(FormLost) }
 
 // HeaderlessLossMarker returns the record in the form [FormHeaderless]. If the record holds a version, versionID must be that version's ID.
 //
-// The loss marker of a versioned record has an empty lineage and a version header with only that ID, because the index
-// is rebuilt from the log. The other fields of that metadata are placeholders, so nothing may rely on them; see
-// [Entry.IsHeaderless].
+// The loss marker of a versioned record has an empty lineage, and a version header that holds only that ID. The ID must
+// be there because the index is rebuilt from the log. The other fields of that metadata are placeholders, so nothing
+// may rely on them; see [Entry.IsHeaderless].
 func (c Record) HeaderlessLossMarker(versionID foci.Version) Record {
 	c.Meta, c.Encryption = nil, ""
 	if c.Op.IsVersioned() {

@@ -13,10 +13,9 @@ type Op uint8
 //     version and take its place.
 //   - Swap and Clear, a put and a remove by compare-and-set. Their version is a
 //     ballot; see [Lineage].
-//   - FencedSwap and FencedClear, the same for an object that has seen a
-//     [Fence].
-//   - StrictSwap and StrictClear, the same when the fence's lock has the
-//     object's own name; see [Op.IsStrict].
+//   - FencedSwap and FencedClear, which are Swap and Clear for an object that has seen a [Fence].
+//   - StrictSwap and StrictClear, which are FencedSwap and FencedClear for an object that has the same name as the
+//     fence's lock; see [Op.IsStrict].
 //   - Version, Marker, Empty and FencedEmpty, the compare-and-set records of a
 //     versioned object; see [VersionHeader].
 //   - Keep and Erase, which state facts about versions; see [Keep] and [Erasure].

@@ -10,8 +10,8 @@ import "crypto/sha256"
 //  2. The record's hash becomes the start of the SHA-256 of the salt and the content hash.
 //  3. Replicas store the salt encrypted, and return it in the label to requesters that get the content.
 //
-// The hashes of different content are unrelated even if their salts are equal. Code that derives a new
-// record from a fetched one may thus keep the label, and only needs to call [Record.Seal].
+// The hashes of different content are unrelated even if their salts are equal. Code that derives a new record from a
+// fetched record may thus keep the encryption label with its salt, and only needs to call [Record.Seal].
 
 // Salt is the secret that hides a record's content hash.
 type Salt [16]byte

@@ -44,7 +44,8 @@ func (c Code) Check() error {
 // Shards returns the number of data and parity shards.
 func (c Code) Shards() int { return int(c.Data) + int(c.Parity) }
 
-// IsWide reports whether a quorum of the code's groups has too few shards to decode. It is false for the zero code.
+// IsWide reports whether decoding needs more shards than a quorum of the bucket's groups holds. It is false for the
+// zero code.
 func (c Code) IsWide() bool { return int(c.Data) > int(c.Parity)+2 }
 
 // Needed returns how many of a bucket's groups must be available for every read and write to succeed. The zero code
@@ -80,7 +81,8 @@ const (
 	FormShard
 	// FormMissing stands for a shard or copy that the replica's group may have acknowledged and then lost.
 	FormMissing
-	// FormUnwritten stands for a shard or copy on which no acknowledged write depends.
+	// FormUnwritten stands for an absent shard or copy. Unlike with FormMissing, no acknowledged write depends on that
+	// shard or copy.
 	FormUnwritten
 	// FormLost is a loss marker for a record whose payload was damaged on every replica; see [Record.LossMarker].
 	FormLost
@@ -151,7 +153,8 @@ func (s Shard) Span(size uint64) (from, to uint32) {
 // AnyForm is an argument of [Shard.Satisfies] that every form satisfies.
 var AnyForm = Shard{Form: FormMissing}
 
-// Satisfies reports whether a replica that holds form s may acknowledge a write of the sent form without storing anything.
+// Satisfies reports whether form s is as good as the form that a writer has sent. If so, a replica that holds the
+// record in form s may acknowledge the write without storing anything.
 func (s Shard) Satisfies(sent Shard) bool { return s.IsFull() || s == sent || sent.Form.IsStub() }
 
 // Append appends the binary encoding to b.

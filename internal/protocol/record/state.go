@@ -32,10 +32,9 @@ func (f Watermark) Raise(v foci.Version) Watermark {
 	return f
 }
 
-// MaxCount is the maximum number of transactions that a replica holds from the
-// base onward. Writers stop at foci.MaxAppends, but concurrent appends can
-// exceed that. They must fit too, or replicas that accepted different appends
-// could never converge.
+// MaxCount is the maximum number of transactions that a replica holds from the base onward. Writers stop at
+// foci.MaxAppends, but concurrent appends can exceed that limit. A replica must have room for the extra appends too.
+// Otherwise replicas that accepted different appends could never converge.
 const MaxCount = 2*foci.MaxAppends + 1
 
 // ReplicaState summarizes a replica's records of one object, as returned by a version query. Its

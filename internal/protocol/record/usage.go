@@ -122,16 +122,16 @@ type Effect uint8
 
 // The results of [Record.Effect].
 const (
-	// Deletes is a tombstone, a delete marker, a fact, a void or an emptied chunk.
+	// Deletes is the effect of a tombstone, a delete marker, a fact, a void or an emptied chunk.
 	Deletes Effect = iota
-	// Restates is content that the object already has. The record confirms the content, gives it new
-	// metadata, or makes it current again.
+	// Restates is the effect of a record whose content the object already has. The record confirms the content, gives
+	// it new metadata, or makes it current again.
 	Restates
-	// Imports is a noncurrent version that was stored elsewhere in the cluster.
+	// Imports is the effect of a noncurrent version that was stored elsewhere in the cluster.
 	Imports
-	// Replaces is new content that takes the place of the current content.
+	// Replaces is the effect of new content that takes the place of the current content.
 	Replaces
-	// Adds is new content that replaces nothing: an append, a chunk or a new version.
+	// Adds is the effect of new content that replaces nothing: an append, a chunk or a new version.
 	Adds
 )
 

@@ -36,14 +36,13 @@ type VersionHeader struct {
 	// Imported reports that the record was stored directly as a noncurrent version.
 	Imported bool
 
-	// Prev is the record that was current when this change was proposed, and PrevID is the version
-	// that Prev holds. A quorum had stored Prev, so these fields are true even if this record
-	// never takes effect.
+	// Prev is the record that was current when this change was proposed, and PrevID is the version that Prev holds. A
+	// quorum had already stored that record, so both fields are reliable even if this record never takes effect.
 	Prev, PrevID foci.Version
 	// Erased is an erasure that had taken effect when this change was proposed.
 	Erased Erasure
-	// Replaces is the null version that this change replaces, or a noncurrent version that expires.
-	// It is erased only if the change takes effect.
+	// Replaces names a version to erase: either the null version that this change replaces, or a noncurrent version
+	// that expires. That version is erased only if the change takes effect.
 	Replaces Erasure
 }
 

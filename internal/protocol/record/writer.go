@@ -16,8 +16,8 @@ import (
 // [ContentMeta] omits the tag, so no reader of an object's metadata sees or copies it. The content hash also omits the
 // tag, so that equal content from different writers has equal hashes.
 //
-// A tag consists of the fields Via, Name, Key and Session, each after a byte with its length. One byte with the total
-// length of those fields and writerMagic follow.
+// A tag starts with the fields Via, Name, Key and Session, each preceded by a length byte. The tag ends with one byte
+// that holds the total length of those fields, followed by writerMagic.
 type WriterTag []byte
 
 // writerMagic cannot end a JSON text, so the metadata that the S3 gateway writes never looks like a tag.
@@ -133,8 +133,9 @@ func WriterOf(op Op, meta []byte) WriterTag {
 	return t
 }
 
-// JoinedMeta returns the tagged metadata for one record that has the content of recs, which are a base or an append and
-// the later appends. The result has the metadata of the base and the writer of the last change.
+// JoinedMeta returns the tagged metadata for a single record that combines the content of recs. The first element of
+// recs is a base or an append, and the other elements are the later appends. The result has the metadata of the base
+// and the writer of the last change.
 func JoinedMeta(recs []Record) []byte {
 	var meta []byte
 	first, last := &recs[0], &recs[len(recs)-1]

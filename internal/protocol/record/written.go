@@ -27,7 +27,7 @@ func (v *ReplicaState) HasAppends() bool { return v.Count > 1 || v.Count == 1 &&
 //
 // The newest version alone does not identify content with appends, because a delayed append or put can arrive with an
 // older version. Written therefore mixes the sum of all transactions into the nonce. It does so only if the newest
-// version's nonce contains noncePattern, so that content from releases that did not write this pattern keeps its ETag.
+// version's nonce contains noncePattern. Older releases did not write this pattern, so their content keeps its ETag.
 func (v *ReplicaState) Written() foci.Version {
 	switch {
 	case v.Count == 1 && !v.Base.IsZero():
@@ -48,7 +48,8 @@ const (
 // MayBeDerived reports whether [ReplicaState.Written] can have derived v from another version.
 func MayBeDerived(v foci.Version) bool { return v.Nonce&derivedBits == derivedBits }
 
-// DerivedFrom reports whether written identifies appended content whose newest transaction is origin.
+// DerivedFrom reports whether the written argument identifies appended content whose newest transaction has the version
+// in the origin argument.
 func DerivedFrom(written, origin foci.Version) bool {
 	return MayBeDerived(written) && written.Time == origin.Time && origin.Nonce&(noncePatternMask|originMask) == noncePattern|written.Nonce&originMask
 }

@@ -31,7 +31,8 @@ type GroupPlan struct {
 	// Before and After include the default groups, which store the users and the settings that S3 needs.
 	Before Tolerance `json:"tolerance_before"`
 	After  Tolerance `json:"tolerance_after"`
-	// ObjectsBefore and ObjectsAfter cover only the objects, which clients other than S3 reach without the default groups.
+	// ObjectsBefore and ObjectsAfter cover only the groups that store the objects. Clients that do not use S3 can reach
+	// the objects without the default groups.
 	ObjectsBefore Tolerance `json:"object_tolerance_before"`
 	ObjectsAfter  Tolerance `json:"object_tolerance_after"`
 
@@ -50,8 +51,8 @@ type GroupSpace struct {
 	Room       Room   `json:"room"`
 }
 
-// Room is the size of the large objects that a bucket can still take until the first disk is full, before and after a
-// change. A value of -1 means that the disks cannot be measured.
+// Room says how many more bytes of large objects a bucket can store until the first disk is full. It has one figure for
+// before a change and one for after. A value of -1 means that the disks cannot be measured.
 type Room struct {
 	Before int64 `json:"bytes_before"`
 	After  int64 `json:"bytes_after"`
@@ -81,8 +82,8 @@ type PlannedImpact struct {
 	Wait string `json:"wait,omitempty"`
 	// Pinned lists the buckets that keep their manually chosen groups after the switch to automatic placement.
 	Pinned []string `json:"pinned_buckets,omitempty"`
-	// Unpinned lists the buckets with their own groups that the switch returns to automatic placement, because Foci has
-	// placed them before.
+	// Unpinned lists the buckets that have their own groups, but return to automatic placement with the switch. They
+	// return because Foci has placed them before.
 	Unpinned []string `json:"unpinned_buckets,omitempty"`
 }
 
@@ -144,11 +145,11 @@ type GroupWork struct {
 	Bytes    int64          `json:"bytes"`
 	Fraction float64        `json:"fraction"`        // Fraction is the completed part of the stage, from 0 to 1.
 	Done     bool           `json:"done,omitempty"`  // Done reports that the layout records the work as complete.
-	Why      string         `json:"why,omitempty"`   // Why is the reason for which the backend waits.
+	Why      string         `json:"why,omitempty"`   // Why says what the backend is waiting for.
 	Stuck    bool           `json:"stuck,omitempty"` // Stuck reports that the work needs a backend that does not respond.
 
-	// WaitingBytes is the content size of the records that the backend has yet to shrink or expand. During an
-	// expansion, only this field shows the progress.
+	// WaitingBytes is the content size of the records that the backend has yet to shrink to shards or to expand to full
+	// copies. During an expansion, only this field shows the progress.
 	WaitingBytes int64 `json:"waiting_bytes,omitempty"`
 	// MissingSpace is the space that the disk must gain before a paused conversion continues, or zero.
 	MissingSpace uint64 `json:"missing_space_bytes,omitempty"`

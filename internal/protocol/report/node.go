@@ -52,7 +52,8 @@ type NodeReport struct {
 	// OldestSync is zero if the node compares no replicas by itself.
 	OldestSync OldestSync `json:"oldest_sync,omitzero"`
 
-	// DiskEpoch is the layout epoch that the node's disks have used, if the node has lost that layout. NotVoting is set too.
+	// DiskEpoch is set if the node has lost a layout that its disks have already used. It is the epoch of that layout.
+	// NotVoting is set too.
 	DiskEpoch foci.Epoch `json:"disk_epoch,omitempty"`
 	// Unlinked lists the nodes of the layout to which the node has no direct link. It omits links that have only just failed.
 	Unlinked []foci.NodeID `json:"unlinked,omitempty"`
@@ -116,10 +117,12 @@ type BackendReport struct {
 	NotReady string         `json:"not_ready"`      // why the backend refuses requests; empty if it accepts them
 	Hung     bool           `json:"hung,omitempty"` // the disk does not respond; NotReady has the details
 
-	// Refusal has the parts of NotReady, or those of ReadOnly if NotReady is empty.
+	// Refusal is the structured form of the NotReady field. If that field is empty, it is the structured form of the
+	// ReadOnly field.
 	Refusal Refusal `json:"refusal,omitzero"`
 
-	// DiskID is equal for the backends that automatic placement has put on one disk, and is the ID of one of them.
+	// DiskID is equal for the backends that automatic placement has put on one disk. Its value is the ID of one of
+	// those backends.
 	DiskID foci.BackendID `json:"disk_id,omitzero"`
 
 	// ServiceTime is the disk's median time for one operation, without queueing. It is measured for each of the last

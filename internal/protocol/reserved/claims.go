@@ -2,8 +2,9 @@ package reserved
 
 import "time"
 
-// Replicas cannot refuse a write to a removed bucket, so an access log that arrived late would belong to the next bucket of
-// that name. Deliveries and removals therefore exclude each other with claims, which are empty records:
+// Replicas cannot refuse a write to a removed bucket, so an access log that arrived late would belong to the next
+// bucket of that name. The delivery of an access log and the removal of its target bucket must therefore not overlap.
+// They use claims, which are empty records, for mutual exclusion:
 //
 //  1. Each side writes its own claim, and then lists the claims of the other side. At least one side thus sees the other.
 //  2. A side that sees an unexpired claim gives up with Busy.

@@ -84,10 +84,10 @@ const (
 	FullMetadata = "full-metadata/"
 )
 
-// Settings lists the prefixes of all bucket settings, in the order in which to remove them.
-// An interrupted removal must not leave a public ACL without the policy that restricts it,
-// a public policy without its public access block, or lifecycle rules without the versioning that
-// makes their deletions reversible.
+// Settings lists the prefixes of all bucket settings, in the order in which to remove them. The order keeps an
+// interrupted removal safe. A public ACL must not outlive the policy that restricts it. A public policy must not
+// outlive its public access block. Lifecycle rules must not outlive the versioning that makes their deletions
+// reversible.
 var Settings = [...]string{Website, ACL, Lifecycle, CORS, Policy, PublicAccessBlock, Ownership, Versioning, Tags, Encryption, Import, Logging, Limits}
 
 // CacheTime is how long a gateway may use a setting, or assume that a bucket exists, after

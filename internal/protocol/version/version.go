@@ -45,11 +45,10 @@ type Evidence struct {
 	Unproved bool
 }
 
-// Accept returns nil if a replica whose clock reads now may store a version
-// with time t. A time beyond now + [foci.MaxClockAhead] needs evidence that an
-// owner holds t-1 or later. Legitimate requests always have it: a write uses
-// the newest time it saw plus one, and a repair copies a record that an owner
-// holds. Without evidence, Accept fails with ClockAhead.
+// Accept returns nil if a replica whose clock reads now may store a version with time t. A time beyond now +
+// [foci.MaxClockAhead] needs evidence that an owner holds t-1 or later. Legitimate requests always have such evidence:
+// a write uses the newest time it saw plus one, and a repair copies a record that an owner holds. Without evidence,
+// Accept fails with ClockAhead.
 func Accept(t int64, e Evidence, now int64) error {
 	switch {
 	case t < 0 || t >= foci.MaxTime:

@@ -14,9 +14,8 @@ type Need struct {
 	AndAdmin bool      // AndAdmin requires the admin right too.
 	Verb     string    // Verb describes the request in error messages.
 
-	// Scope, ID and Bucket identify the bucket. If Scope is set, the bucket comes
-	// from its preimage, which must hash to ID. Otherwise it is Bucket, where ""
-	// means all buckets.
+	// Scope, ID and Bucket identify the bucket. If Scope is set, the bucket's name is taken from the scope's preimage,
+	// which must hash to ID. Otherwise the Bucket field names the bucket, and "" means all buckets.
 	Scope  *Scope
 	ID     foci.ID
 	Bucket string

@@ -14,7 +14,8 @@ type Buckets struct {
 	Target
 	After  string // exclusive; "" = from the beginning
 	Prefix string
-	// Partial lets a merging backend respond. The requester does not count the response for the merging token ranges.
+	// Partial lets a backend respond even while it is merging token ranges from other replicas. For those ranges, the
+	// requester does not count the response toward a quorum.
 	Partial bool
 }
 

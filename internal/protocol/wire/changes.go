@@ -22,8 +22,8 @@ const LogEnd LogPosition = math.MaxUint64
 type LogCursor struct {
 	Birth foci.Birth  // Birth is the disk generation to which the positions belong.
 	Next  LogPosition // Next is the position at which reading continues.
-	// Base is at most Next. The follower has read every record that arrived before Base. Compaction may have moved later
-	// arrivals beyond Next.
+	// Base is at most the Next field. The follower has read every record that arrived before Base. A record that
+	// arrived later may still be unread, because compaction may have moved it past the position in Next.
 	Base LogPosition
 }
 
@@ -118,7 +118,8 @@ type Changed struct {
 	Subject string // Subject is the key of the locked object, if the record is a lock record.
 	Kind    ChangeKind
 	Record  foci.Version // Record is the record's version.
-	// At orders the changes of a key. It differs from Record for a fact, and for content that a ballot has only confirmed.
+	// At orders the changes of a key. It differs from the Record field for a fact, and for a record that only stores
+	// existing content again under a new ballot.
 	At       foci.Version
 	ID       foci.Version // ID is the version ID, or zero for unversioned content.
 	Size     uint64

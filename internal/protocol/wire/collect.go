@@ -66,8 +66,9 @@ const (
 	// Erasures are erased version IDs. The replica confirms an erasure if it holds the erasure and none of its records
 	// refers to the erased ID.
 	Erasures
-	// LockedVersions are the version IDs of lock records. The second half of each object's ID is zero. The replica confirms that it
-	// does not have the version. With Destroy, it first raises the watermark, so that the version cannot arrive later.
+	// LockedVersions are the version IDs of lock records. The second half of each object's ID is zero. The replica
+	// confirms that it does not have the version. If the Destroy field is set, the replica first raises the watermark,
+	// so that the version cannot arrive later.
 	LockedVersions
 )
 
@@ -113,8 +114,8 @@ func (m *Removed) Decode(r *codec.Reader) {
 // About returns zero, because the request addresses a whole backend.
 func (m *Removed) About() foci.ID { return foci.ID{} }
 
-// Renumber asks a backend to give some objects the set numbers of their buckets. The response says which objects had
-// another number.
+// Renumber asks a backend to update the set number of some objects. A set number identifies the set of groups that
+// stores a bucket, and each object gets the number of its bucket. The response says which objects had another number.
 type Renumber struct {
 	Target
 	IDs []foci.ID // IDs has at most MaxRemoved elements.

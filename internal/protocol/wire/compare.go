@@ -163,13 +163,13 @@ type Objects struct {
 	Level uint8
 	Cells []uint32
 	After foci.ID
-	// History asks for the objects that have records older than their current
-	// content, which the sums do not cover. The response may include other objects.
-	// Level and Cells are ignored.
+	// History asks for the objects that have records older than their current content. The digest sums do not cover
+	// such records. The response may include other objects. Level and Cells are ignored.
 	History bool
 	Set     uint32 // as in Sums
-	// LogSums, together with History, asks for a sum of each object's log, and lets the replica omit the objects whose history
-	// has expired. The field Hi of such a sum is never zero. LogSums is omitted from the encoding when false.
+	// LogSums applies only if History is set. It asks for a sum of each object's log, and lets the replica omit the
+	// objects whose history has expired. The field Hi of such a sum is never zero. LogSums is omitted from the encoding
+	// when false.
 	LogSums bool
 }
 

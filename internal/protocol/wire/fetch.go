@@ -34,13 +34,13 @@ type Fetch struct {
 	OfContent bool
 }
 
-// IsRedirected reports whether the request selects a range of content although e is compressed, so that the range does
-// not apply to the payload. The entry e is the first entry of the response.
+// IsRedirected reports whether the request selects a range of the content although e is compressed. The offsets of such
+// a range do not apply to the stored payload. The entry e is the first entry of the response.
 func (f *Fetch) IsRedirected(e *record.Entry) bool { return f.OfContent && e.IsCompressed() }
 
-// PayloadRange returns where the response begins in the payload of its first entry, and the limit for the response's
-// bytes. A redirected request (see IsRedirected) gets the complete payload if it asks for all content, and otherwise
-// the table of blocks. In a mode other than FetchContent, a redirected request gets no payload.
+// PayloadRange returns the offset in the first entry's payload at which the response begins, and the maximum number of
+// bytes in the response. A redirected request (see IsRedirected) gets the complete payload if it asks for all content,
+// and otherwise the table of blocks. In a mode other than FetchContent, a redirected request gets no payload.
 func (f *Fetch) PayloadRange(first *record.Entry) (offset, maxBytes uint32) {
 	switch {
 	case !f.IsRedirected(first):

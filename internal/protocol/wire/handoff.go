@@ -14,8 +14,8 @@ const (
 // HandoffState is sent during a range transfer. It holds the compare-and-set
 // promises of the old owner, which the new owner must honor.
 type HandoffState struct {
-	// Promised is the version below which the old owner rejects records, for all
-	// objects except those in Ahead.
+	// Promised is a lower bound: the old owner rejects records with an older version. The bound applies to all objects
+	// except those that the Ahead field lists.
 	Promised foci.Version
 	// Ahead and Doubts are sent only in response to a request for the checksum of the whole ring.
 	Ahead  []Ahead            // sorted by ID
@@ -28,8 +28,8 @@ type Ahead struct {
 	Ballot foci.Version
 }
 
-// UnconfirmedRange is a token range with unconfirmed records: a backend took the range over from previous
-// owners that had diverged. It is unknown whether records up to version Until took effect.
+// UnconfirmedRange is a token range with unconfirmed records: a backend took the range over from previous owners that
+// had diverged. For the records whose version is at most the Until field, it is unknown whether they took effect.
 type UnconfirmedRange struct {
 	TokenRange
 	Until foci.Version

@@ -6,8 +6,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
-// Hint asks a replica that has an object's record to remember, durably, that
-// another group may lack it.
+// Hint asks a replica to note durably that another group may lack a record of an object. The replica itself has that
+// record.
 type Hint struct {
 	Target
 	ID     foci.ID
@@ -41,8 +41,8 @@ func (h *Hint) Decode(r *codec.Reader) {
 	}
 }
 
-// HintReply confirms that the hint is durable. With Now, it confirms that the
-// group has all the content that the replica held at the time of the request.
+// HintReply confirms that the hint is durable. If the request has its Now field set, the reply confirms that the group
+// has all the content that the replica held at the time of the request.
 type HintReply struct{ Epoch foci.Epoch }
 
 // Append appends the binary encoding to b.

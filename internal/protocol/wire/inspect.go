@@ -6,8 +6,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// Inspect asks in which form a replica holds a record. Only a replica that is complete responds. If the target
-// names a backend, that backend may be a former owner of the ID.
+// Inspect asks in which form a replica holds a record. Only a replica that is in sync responds. If the target names a
+// backend, that backend may be a former owner of the ID.
 type Inspect struct {
 	Target
 	ID      foci.ID

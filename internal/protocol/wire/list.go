@@ -164,9 +164,8 @@ type ListReply struct {
 	Keys  []Listed
 	More  bool // there are keys after Until
 
-	// Until is where the page ends, if More is set: the page is complete up to this
-	// key. If Until is empty, the page ends with its last key, or with the common
-	// prefix that this key represents.
+	// Until applies only if the More field is set. The page is complete up to this key. If the field is empty, the page
+	// ends with its last key, or with the common prefix that this key represents.
 	Until string
 
 	// Omitted reports that the backend has made use of [ListMayOmit].

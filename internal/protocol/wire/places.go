@@ -6,7 +6,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// The limits of a copy in log order.
+// The limits of the messages with which a backend copies another backend's records in log order.
 const (
 	MaxPlaces            = 4096    // MaxPlaces limits the records of one [PlacesReply].
 	MaxExtents           = 1024    // MaxExtents limits the records of one [PullAt].
@@ -138,7 +138,7 @@ func (p *PlacesReply) Decode(r *codec.Reader) {
 // log.
 type PullAt struct {
 	Target
-	For     foci.Group // For is like [Pull.For], but is never zero.
+	For     foci.Group // For is the group of the backend that will store the records, like [Pull.For], but is never zero.
 	Extents []Extent   // Extents are in the order of the log, and do not overlap.
 }
 

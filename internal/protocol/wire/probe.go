@@ -8,15 +8,16 @@ import (
 // MaxProbed is the maximum number of IDs, and of prefixes, in one Probe.
 const MaxProbed = 64
 
-// Probe asks one backend whether it has any record of each given object, and under each given key prefix. Tombstones
-// count as records. It replaces many reads of objects that rarely exist. The response is [Verdicts], with one entry for
-// each ID and then one for each prefix.
+// Probe asks one backend, for each given object and each given key prefix, whether the backend has any matching record.
+// Tombstones count as records. One Probe replaces many reads of objects that rarely exist. The response is [Verdicts],
+// with one entry for each ID and then one for each prefix.
 type Probe struct {
 	Target
 	Bucket   string
 	IDs      []foci.ID
 	Prefixes []string
-	// Partial lets a merging backend respond. The requester does not count the response for the merging token ranges.
+	// Partial lets a backend respond even while it is merging token ranges from other replicas. For those ranges, the
+	// requester does not count the response toward a quorum.
 	Partial bool
 }
 

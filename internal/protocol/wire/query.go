@@ -91,15 +91,15 @@ type Promises struct {
 	// Promised is the version below which the replica rejects records of the
 	// object.
 	Promised foci.Version
-	// Inherited is the version up to which records came from previous owners that
-	// had diverged, or zero. An owner that is gone may have promised to reject
-	// these records; see [UnconfirmedRange].
+	// Inherited is zero unless the replica took records over from previous owners that had diverged. The records up to
+	// this version came from those owners. A previous owner that is gone may have promised to reject these records; see
+	// [UnconfirmedRange].
 	Inherited foci.Version
 }
 
-// IsUnconfirmed reports whether the content that starts at the given base version includes records
-// that the replica inherited from diverged owners. If so, the replica does not count toward a
-// quorum for that content until the content is confirmed.
+// IsUnconfirmed reports whether the object's content includes records that the replica inherited from diverged owners.
+// The content starts at the given base version. If so, the replica does not count toward a quorum for that content
+// until the content is confirmed.
 func (p *Promises) IsUnconfirmed(base foci.Version) bool {
 	return !p.Inherited.IsZero() && !p.Inherited.Less(base)
 }

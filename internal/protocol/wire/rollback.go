@@ -66,8 +66,8 @@ type Generation struct {
 	Opening uint64     // Opening is random, and changes whenever the directory is opened.
 	End     LogPos     // End is the durable end of the log. It is zero while the directory is out of quorum.
 	Runs    Runs       // Runs lists the runs that have written the log up to End, or is zero if they are unknown.
-	// Verified is the sync point (the End) from an earlier response, if the sender has confirmed that its log contains
-	// that position. Otherwise it is zero.
+	// Verified is a sync point, which is the End field of an earlier response. It is zero unless the sender has
+	// confirmed that its log contains that position.
 	Verified LogPos
 	New      bool // New reports that the directory has not taken part in a quorum yet.
 }

@@ -16,9 +16,9 @@ type Store struct {
 	Seen      int64
 	Watermark record.Watermark
 	Record    record.Record // payload in the body
-	// Repair marks a read repair: a record that some replica already holds. The
-	// record may be at or below this replica's watermark, provided that the
-	// watermark still equals Watermark, the value that the reader saw.
+	// Repair marks a read repair: a record that some replica already holds. Such a record is allowed to be at or below
+	// this replica's watermark, but only if that watermark has not changed since the reader saw it. The Watermark field
+	// holds the value that the reader saw.
 	Repair bool
 	// Held is set on a repair if so many owners hold the record that every quorum includes one of
 	// them. A replica accepts such a record even if it has promised a newer ballot; see package
@@ -33,23 +33,24 @@ type Store struct {
 	// Guessed marks a put or remove whose version was chosen without a version query. The replica refuses the record
 	// unless it becomes the object's newest record. The field is omitted when false.
 	Guessed bool
-	// Spread asks the replica's node to store a chunk in all groups of a coded bucket. The node acknowledges when every group
-	// has its shard, or when as many groups have a full copy as Level requires. Both fields are omitted if Spread is false.
+	// Spread asks the replica's node to store a chunk in all groups of a coded bucket. The node acknowledges when every
+	// group has its shard, or when enough groups have a full copy to satisfy the Level field. Both fields are omitted
+	// if Spread is false.
 	Spread bool
 	Level  foci.Level
-	// Adds marks a version that is new to the object although its ID is older than its record; see [Store.Effect].
-	// It needs the admin right, and is omitted when false.
+	// Adds marks a record that adds a new version to the object, although the version's ID is older than the record
+	// itself; see [Store.Effect]. It needs the admin right, and is omitted when false.
 	Adds bool
 	// Ballot is set on a repair if every owner has promised this ballot to the sender. A replica accepts such a record
 	// unless it has promised a newer ballot since. Ballot is omitted when zero.
 	Ballot foci.Version
-	// Recode marks a repair that converts a record to another erasure code. It acts like Reform, but the request fails
-	// unless the replica ends up with a form that satisfies the sent form. Recode and From are omitted if Recode is
-	// false.
+	// Recode marks a repair that converts a record to another erasure code. It acts like the Reform field, except that
+	// the request fails unless the replica ends up with the sent form, or with a form that satisfies it. Recode and
+	// From are omitted if Recode is false.
 	Recode bool
 	From   record.Shard
-	// Admitted reports that another replica has stored the record, so a quota must not refuse it. Unlike Repair, the field
-	// lifts no other check. It is omitted from the encoding when false.
+	// Admitted reports that another replica has stored the record, so a quota must not refuse it. Unlike the Repair
+	// field, it disables no other check. It is omitted from the encoding when false.
 	Admitted bool
 	// Vouched reports that the sender has checked the record against its lock record; see objectlock.IsVouched. Replicas ignore
 	// the field unless the sender is a storage node. It is omitted from the encoding when false.
@@ -73,7 +74,7 @@ type Store struct {
 	// It is not encoded.
 	Witnessed bool
 	// Reform replaces the form of a stored record, even with a form that holds less data. The replica stores nothing
-	// unless it holds the record in the form From. Reform is not encoded.
+	// unless the record's present form equals the From field. Reform is not encoded.
 	Reform bool
 }
 
@@ -126,8 +127,9 @@ func (s *Store) Append(b []byte) []byte {
 	return b
 }
 
-// Effect is like [record.Record.Effect], but takes Adds into account. Without that field, a version with
-// a given ID would look like a version that is stored again, and would pass the quota and use the disk's reserve.
+// Effect is like [record.Record.Effect], but takes the Adds field into account. Without that field, a new version whose
+// ID the caller has chosen would look like an existing version that is stored again. It would then bypass the quota and
+// could use the disk's reserve.
 func (s *Store) Effect() record.Effect {
 	if s.Adds && s.Record.Op == record.OpVersion {
 		return record.Adds
@@ -221,7 +223,7 @@ func (s *Store) needs() Need {
 	return Need{Op: rights.Write, Verb: "write", Bucket: s.Record.Name.Bucket}
 }
 
-// Have asks whether a replica holds a version. A sender checks this before it sends a body again.
+// Have is a request that asks whether a replica holds a version. A sender checks this before it sends a body again.
 type Have struct {
 	Target
 	ID      foci.ID

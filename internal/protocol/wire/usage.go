@@ -36,8 +36,8 @@ const (
 	// UsageAllowed returns how many objects and bytes one bucket may hold: the quota of its prefix minus the usage of
 	// the prefix's other buckets. Zero means no limit.
 	UsageAllowed
-	// UsageWritten selects the prefixes with quotas under which the node has recently seen a write. It reports no counters,
-	// and ignores the names, the backend and the epoch.
+	// UsageWritten selects the bucket name prefixes that have a quota, if the node has recently seen a write to a
+	// bucket with that prefix. It reports no counters, and ignores the names, the backend and the epoch.
 	UsageWritten
 	// UsageOfNames selects every name under which the backend has a key, a tombstone, a chunk or a marker, including the
 	// reserved names. It reports no counters, and needs the admin right.

@@ -14,7 +14,7 @@ const MaxVersionRows = 1024
 type VersionSet struct {
 	Target
 	ID     foci.ID
-	Before foci.Version // Before selects the IDs below this one. Zero selects all IDs.
+	Before foci.Version // Before selects the version IDs below its value. Zero selects all IDs.
 	Only   foci.Version // Only, if not zero, selects just this ID.
 	Limit  uint32       // 0 or more than MaxVersionRows means MaxVersionRows
 	Scope
@@ -61,7 +61,7 @@ type VersionRow struct {
 	ID     foci.Version
 	Erased bool
 	At     foci.Version // the record that holds the version; zero if Erased
-	// Present reports that the replica has the record At. Entry and Meta then describe that
+	// Present reports that the replica has the record that the At field names. Entry and Meta then describe that
 	// record, and Meta is its complete metadata.
 	Present bool
 	Entry   record.Entry

@@ -63,8 +63,8 @@ func New(keys Keys) Codec {
 // DefaultOf is short for [Keys.DefaultOf].
 func (k Codec) DefaultOf(bucket string) string { return k.keys.DefaultOf(bucket) }
 
-// LabelOf returns the encryption label under which a record is stored. The record's own label is unchanged, and keeps
-// the salt of the record's hash.
+// LabelOf returns the encryption label under which a record is stored. LabelOf does not change the record's own label,
+// which keeps the salt of the record's hash.
 func (k Codec) LabelOf(r *record.Record) record.Encryption {
 	label := r.Encryption
 	if label == "" || label.FollowsDefault() {

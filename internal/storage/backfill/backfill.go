@@ -23,7 +23,7 @@ const (
 	stepBytes = 16 << 20 // stepBytes limits the memory of the records of one step.
 	// recordBytes is the memory of a record without its variable parts.
 	recordBytes = 512
-	// commitRecords limits the records of one commit, which delays the writes of clients.
+	// commitRecords limits the records of one commit, because each commit delays the writes of clients.
 	commitRecords = 256
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// Locate responds to a [wire.Locate]. birth is the backend's disk generation. The caller must have entered rd.
+// Locate responds to a [wire.Locate]. birth is the backend's disk generation. The caller must have called Enter on rd.
 func Locate(rd *reader.Reader, birth foci.Birth, m *wire.Locate) (*wire.Located, error) {
 	reply, o := &wire.Located{Records: make([]wire.Presence, len(m.Records))}, locatedObject{reader: rd}
 	if m.Settled.Birth == birth {
@@ -63,8 +63,9 @@ func (o *locatedObject) Presence(v foci.Version) (wire.Presence, error) {
 	return wire.Present, nil
 }
 
-// ArrivalOf returns the position at which a record arrived. It returns the record's current position instead, which may
-// be later, if the current position is before the argument enough or if the record's header is unreadable.
+// ArrivalOf returns the log position at which a record was first stored. In two cases it returns the record's current
+// position instead, which may be later: if the current position is before the position in the enough argument, or if
+// the record's header is unreadable.
 func ArrivalOf(rd *reader.Reader, id *foci.ID, v foci.Version, enough segment.Pos) (p segment.Pos, found bool, err error) {
 	err = reader.RetryIfMoved(func() (err error) {
 		var at index.Placed

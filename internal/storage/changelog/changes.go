@@ -28,7 +28,7 @@ func posAt(p wire.LogPosition) segment.Pos {
 	return segment.Pos{Segment: uint64(p >> 32), Offset: uint32(p)}
 }
 
-// Page returns a page of the log, as specified by [wire.Changes]. The caller must have entered rd.
+// Page returns a page of the log, as specified by [wire.Changes]. The caller must have called Enter on rd.
 func Page(rd *reader.Reader, dir *datadir.Dir, manifest *segment.Manifest, m *wire.Changes) (*wire.ChangesReply, error) {
 	for range reader.MaxAttempts {
 		intact, removalsBefore := rd.Visible().Intact()

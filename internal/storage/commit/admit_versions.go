@@ -27,9 +27,9 @@ func (c *committer) admitVersions(s *wire.Store, state *record.ReplicaState) (ex
 
 var errFloorBlocked = foci.Errorf(foci.PreconditionFailed, "the floor would erase an inserted version")
 
-// limitFloor checks whether a version blocks the floor that a write proposes; see [versionset.Blocks]. If so, the write
-// erases only the version ID of the proposed floor, and no older versions. An intermediate erasure on the way to that
-// floor fails with errFloorBlocked instead.
+// limitFloor checks a write that proposes a floor, which erases all versions up to a given ID. A version may block that
+// floor; see [versionset.Blocks]. The write then erases only the version with the given ID, and no older versions. If
+// the write is an intermediate erasure, which raises the floor by one step, it fails with errFloorBlocked instead.
 func (c *committer) limitFloor(o *plan.Object, it *Item) error {
 	if it.proposedFloor.IsZero() || it.limited != nil {
 		return nil

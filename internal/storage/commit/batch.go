@@ -86,9 +86,9 @@ func (batch *commitBatch) release() {
 	batch.items, batch.taken, batch.duplicates = batch.items[:0], batch.taken[:0], batch.duplicates[:0]
 }
 
-// awaitMoreRecords waits until the callers of the previous batch have received their results, unless the
-// queue already holds at least as many records as that batch had. Without this wait, sequential writers split
-// into two alternating groups, which halves the records per fsync.
+// awaitMoreRecords waits until the callers of the previous batch have received their results, unless the queue already
+// holds at least as many records as that batch had. Without this wait, writers that each send one record at a time
+// would split into two groups that use alternate batches. That would halve the records per fsync.
 func (c *committer) awaitMoreRecords() {
 	for c.pendingCount() > 0 && c.queue.ready() < c.lastBatchLen {
 		c.reclaim(<-c.returned)

@@ -11,13 +11,13 @@ import (
 
 // A large upload keeps several batches of chunks in the queues of a disk. These rules apply to such *bulk* items:
 //
-//  1. The backends of a disk write chunks and manifest records in [rounds]. Concurrent batches would make a hard disk seek
-//     between them, and a backend that waits collects a larger batch. During uploads, lock records and Keep facts join the
-//     rounds too.
+//  1. The backends of a disk take turns to write chunks and manifest records; see [rounds]. Concurrent batches would
+//     make a hard disk seek between them. Also, a backend collects a larger batch while it waits for its turn. During
+//     uploads, lock records and Keep facts join the rounds too.
 //  2. Other writes overtake the chunks that do not fit into a batch. That is safe, because the network could have
 //     reordered the writes in the same way.
-//  3. While the disk has small writes, a batch joins no round. If the node's uploads keep a deep queue of chunks
-//     on the disk, the batch also takes fewer chunks.
+//  3. While the disk also receives small writes, a batch does not wait for a turn in a round. If the node's uploads
+//     keep a deep queue of chunks on the disk, the batch also takes fewer chunks.
 
 const (
 	// minBulk is the size of the smallest chunk that other writes may overtake.

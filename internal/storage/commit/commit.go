@@ -23,8 +23,8 @@ const (
 	retainedBatches = 5 // applied batches that stay in the plan, because a queued item may carry an index row that predates them
 )
 
-// committer writes the log. The fields above turn never change. The worker that holds turn has
-// exclusive use of the other fields, except for pending.
+// committer writes the log. The fields above the turn mutex never change. The worker that holds that mutex has
+// exclusive use of the other fields, except for the pending field.
 type committer struct {
 	opts     *Config
 	queue    *Queue
@@ -187,7 +187,8 @@ func (c *committer) prepare(batch *commitBatch) error {
 	return c.beginSegment()
 }
 
-// noteKinds makes the directory note each kind of record that the items add to the log for the first time.
+// noteKinds finds the kinds of records that the items add to the log for the first time, and has each such kind
+// recorded in the backend's directory.
 func (c *committer) noteKinds(items []Item) error {
 	for kind := range datadir.RecordKinds {
 		for i := 0; i < len(items) && !c.dir.MayHold(kind); i++ {

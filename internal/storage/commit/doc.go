@@ -1,7 +1,7 @@
-// Package commit is the only writer of a backend's log after recovery. The other parts put an [Item] into the [Queue],
-// and client writes enter through the [Intake]. The committer, which [Start] creates, owns the open segment, the length
-// note and the plan. A seal is the cutoff at a layout change: it makes the committer reject writes that use an older
-// layout. If a seal cannot be written to the log, the [Sealer] keeps it in memory.
+// Package commit is the only writer of a backend's log after recovery. The other parts of the backend put an [Item]
+// into the [Queue], and client writes enter through the [Intake]. The committer, which [Start] creates, owns the open
+// segment, the length note and the plan. A seal is the cutoff at a layout change: it makes the committer reject writes
+// that use an older layout. If a seal cannot be written to the log, the [Sealer] keeps it in memory.
 //
 // A record becomes visible to readers only after its fsync. Writes use group commit: while one batch is being fsynced,
 // the next batch collects in the queue and the previous batch is applied to the index.
@@ -25,7 +25,8 @@
 //
 // # Locks
 //
-// Acquire locks in this order. The package comment of store places them among the locks of the other parts.
+// Acquire locks in this order. The comment of package store gives the complete order, with the locks of the backend's
+// other parts.
 //
 //	committer.turn     the log writer and the plan
 //	Bulk.turn          the disk, for a batch of chunks

@@ -24,8 +24,8 @@ type Intake struct {
 // NewIntake returns an intake that looks up objects with rd and puts their writes into q.
 func NewIntake(rd *reader.Reader, q *Queue) *Intake { return &Intake{reader: rd, queue: q} }
 
-// Put looks up the object of a write and queues the write. The caller must have entered the reader. After an error,
-// the item's callback is not called.
+// Put looks up the object of a write and queues the write. The caller must have called Enter on the reader. After an
+// error, the item's callback is not called.
 func (in *Intake) Put(it *Item) error {
 	switch needsSteps, err := in.lookUp(it); {
 	case err != nil:

@@ -38,7 +38,7 @@ type Item struct {
 	Stored *segment.Record // the stored form of a write that has an encryption label
 
 	proposedFloor foci.Version   // proposedFloor is the client's proposed floor. Intermediate erasures carry the same value.
-	limited       *record.Record // limited replaces the write's record if that floor is blocked.
+	limited       *record.Record // limited is the record that is stored instead of the write's own record if a version blocks the proposed floor.
 
 	mayExpire    bool // storing the record may make a manifest record expire; set by the committer
 	replacesForm bool // the record replaces another form of itself; set by the committer

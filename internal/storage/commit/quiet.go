@@ -7,9 +7,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// A promise must follow all earlier writes to its object, so [Queue.Prepare] waits for the committer, and thus for the fsyncs of
-// unrelated records. That wait is needless if the object is *quiet*: all its writes are visible, and so are all items that
-// affect every object, such as seals and watermarks. A caller can then make the promise itself:
+// A promise must follow all earlier writes to its object, so [Queue.Prepare] waits for the committer, and thus for the
+// fsyncs of unrelated records. That wait is needless if the object is *quiet*. An object is quiet if all its writes are
+// visible, and all items that affect every object, such as seals and watermarks, are visible too. A caller can then
+// make the promise itself:
 //
 //  1. Call [Queue.Quiet].
 //  2. Read the object's newest version, and make the promise.
@@ -22,7 +23,8 @@ type activity struct {
 	// slots count the queued and finished writes, hashed by the object's ID. A collision only makes a prepare request
 	// wait.
 	slots [4096]activitySlot
-	// barriers counts the items that affect every object, and the failures after which a record may still become visible.
+	// barriers counts two kinds of events: items that affect every object, and failures after which a record may still
+	// become visible.
 	barriers uint64
 	// seal is the committer's seal. It is nil unless the committer has served a prepare request since the last barrier.
 	seal *seal

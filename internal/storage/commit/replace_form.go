@@ -9,8 +9,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// replaceForm adds a write to the batch. The write replaces old, which is the record's stored form. The new form is
-// written as a compaction copy, and the record's row moves to it. These invariants make that crash-safe:
+// replaceForm adds a write to the batch that stores an existing record in another form, such as a shard instead of a
+// full copy. The old argument is the form that is stored now. The new form is written as a compaction copy, and the
+// record's row moves to it. These invariants make that crash-safe:
 //
 //  1. The row always points to the last form in the log, during a replay too.
 //  2. The committer admits a compaction copy only if the row still points to the source record at that point in the

@@ -10,8 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// seal is the cutoff by which the committer rejects writes that were routed by an outdated layout.
-// Every write admitted before the seal takes effect precedes the layout's epoch record in the log.
+// seal is the cutoff by which the committer rejects writes that were routed by an outdated layout. If the committer
+// admits a write before the seal takes effect, that write precedes the layout's epoch record in the log.
 type seal struct {
 	epoch      foci.Epoch                     // epoch of the layout
 	ownedSince func(prefix uint64) foci.Epoch // returns the epoch in which the owners of an id prefix last changed
@@ -30,9 +30,8 @@ func (s Sealed) Error() string {
 	return fmt.Sprintf("the backend has adopted the layout of epoch %d", uint64(s))
 }
 
-// check returns an error if the owners of the record's id have changed since the write's
-// epoch. Duplicates of stored records are rejected too, because an acknowledgment counts toward
-// a quorum.
+// check returns an error if the owners of the record's id have changed since the write's epoch. A duplicate of a stored
+// record is rejected too, because the writer would count its acknowledgment toward a quorum.
 func (s *seal) check(m *wire.Store) error {
 	if m.Epoch >= s.ownedSince(m.Record.ID.Prefix()) {
 		return nil
@@ -101,8 +100,8 @@ func (c *committer) adopt(batch *commitBatch, it *Item) (known bool) {
 	return true
 }
 
-// adoptKnown handles the leading items whose epochs are already in the log, and returns the
-// rest. These items need no segment, so a restart alone does not create one.
+// adoptKnown handles the leading items whose epochs are already in the log, and returns the remaining items. The
+// handled items write nothing, so a restart alone does not create a new segment.
 func (c *committer) adoptKnown(items []Item) []Item {
 	n := 0
 	for n < len(items) && items[n].seal != nil && items[n].seal.epoch <= c.epoch {

@@ -59,7 +59,7 @@ type Config struct {
 	Ended chan struct{}
 }
 
-// Start starts the workers and the watcher, which continue the recovered log. They take over the plan and
+// Start starts the workers and the watcher, which continue the recovered log. These goroutines take over the plan and
 // the files of r, and exit when the queue is closed and empty.
 func Start(config Config, r *recovery.State) {
 	c := newCommitter(&config)

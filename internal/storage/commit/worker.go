@@ -9,10 +9,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/index"
 )
 
-// work is the loop of one worker. A batch stays with its worker from the queue until its callers
-// have their results. While one worker applies a batch to the index, a second may wait with an
-// fsynced batch, and a third writes the next. Batches are applied in log order, each with its
-// cursor.
+// work is the loop of one worker. A batch stays with its worker from the queue until its callers have their results.
+// While one worker applies a batch to the index, a second worker may wait with an fsynced batch, and a third worker may
+// write the next batch. Batches are applied in log order, each with its cursor.
 func (c *committer) work() {
 	for {
 		batch, ok := c.take()
@@ -130,8 +129,8 @@ func (e *pendingBatches) add(batch *commitBatch) {
 	e.batches = append(e.batches, batch)
 }
 
-// begin marks a batch as being applied. It fails if an earlier batch failed, because the cursor
-// must not skip that batch.
+// begin marks a batch as being applied. It fails if an earlier batch failed, because the index's cursor must not move
+// past a batch that the index lacks.
 func (e *pendingBatches) begin(batch *commitBatch) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -31,9 +31,9 @@ import (
 //  4. Deletes the index rows of the dropped records.
 //  5. Flushes the index, deletes the file and updates the manifest.
 //
-// Nothing is lost before step 3, and a replay skips the segment after step 3. Compaction can
-// therefore be interrupted at any point. If the disk has no room for step 2, [sweep.shrinkToFit]
-// shortens the segment first.
+// Before step 3, the segment still has all its records. After step 3, a replay skips the segment. Compaction can
+// therefore be interrupted at any point. If the disk has no room for step 2, [sweep.shrinkToFit] shortens the segment
+// first.
 type compactor struct {
 	opts    *Config
 	log     *slog.Logger
@@ -119,7 +119,8 @@ func (k *compactor) work() {
 			k.chooser.Reconsider()
 		}
 		if requested && k.thorough.Swap(false) {
-			// Exclude later segments from the pass. With such a low threshold, the pass would never end under load.
+			// Exclude later segments from the pass. The pass has such a low garbage threshold that it would otherwise
+			// never end under load.
 			k.chooser.Least, k.lastEligible = min(k.opts.CompactGarbage, thoroughGarbage), max(k.reader.Visible().Segment(), 1)
 		}
 		if err := k.sealIfFreed(result != nil || requested); err != nil {

@@ -44,8 +44,8 @@ type Config struct {
 	Rate      func() int64    // Rate returns the limit in bytes per second; see [pace.Device.NewTask].
 	Closing   <-chan struct{} // Closing is closed to stop the compactor.
 
-	// Turn has capacity 1, and is full while a backend of the disk compacts a segment. Two concurrent compactions would
-	// both rely on the same free space.
+	// Turn is a semaphore of capacity 1, which a backend holds while it compacts a segment. The backends of a disk
+	// share the semaphore, because two concurrent compactions would both rely on the same free space.
 	Turn chan struct{}
 }
 
@@ -107,7 +107,8 @@ func (cp *Controls) HasStarted() bool { return cp.running.Load() != nil }
 // Manifest returns the manifest that was passed to [Controls.Start]. The compactor must have started.
 func (cp *Controls) Manifest() *segment.Manifest { return cp.running.Load().manifest }
 
-// Originals returns the segments that may hold the originals of copies. The compactor must have started.
+// Originals returns the segments that may still hold records that were copied elsewhere in the log. The compactor must
+// have started.
 func (cp *Controls) Originals() *Originals { return &cp.running.Load().originals }
 
 // Run compacts every segment with enough garbage, and returns when none remains. It also

@@ -1,5 +1,5 @@
 // Package compactor reclaims a backend's disk space by rewriting segments. Package compaction chooses the segments, and
-// package history decides which records are kept. Other parts use the compactor through its [Controls].
+// package history decides which records are kept. Other parts of the backend use the compactor through its [Controls].
 //
 // The compactor owns the removal and shortening of segments, its statistics, and the file copied.json, which lists the
 // [Originals]. It writes its copies through the commit queue. It also completes the list of destroyed records after an

@@ -14,12 +14,13 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// A gap is a range of a segment whose headers are neither readable in the log nor in the summary. The index stands in for
-// those headers:
+// A gap is a range of a segment whose record headers can be read neither from the log nor from the segment's summary.
+// The index stands in for those headers:
 //
 //  1. An object record in the gap matters only if a row points to the record. A scan of the whole index finds those rows.
 //  2. The gap may hold an epoch or a watermark, so compaction rewrites both from the index.
-//  3. A hint in the gap stays in the index, but an index rebuild loses the hint. Anti-entropy then delivers the records.
+//  3. A hint in the gap stays in the index, but an index rebuild loses the hint. Anti-entropy then delivers the records
+//     for which the hint was stored.
 //
 // A record that is still needed is reported as damaged. Compaction tries the segment again after the repair.
 

@@ -8,16 +8,16 @@ import (
 )
 
 const (
-	// sealDelay is how long after a chunk was freed the open segment is examined. The other chunks of
-	// the object are freed meanwhile.
+	// sealDelay is the delay between freeing a chunk and examining the open segment. The delay leaves time to free the
+	// other chunks of the same object.
 	sealDelay = 10 * time.Second
 
 	MinSealedGarbage = foci.MaxPayload / 4 // least garbage for which the open segment is sealed early
 )
 
-// sealIfFreed seals the open segment if it has enough garbage. It acts only in a thorough compaction, or
-// after a chunk, a replaced form or a file system's object was freed. Only sealed segments are compacted, and on an idle
-// backend the open segment would never reach its size.
+// sealIfFreed seals the open segment if it has enough garbage. It acts only in a thorough compaction, or after a chunk,
+// a replaced form or a file system's object was freed. Only sealed segments are compacted. On an idle backend, the open
+// segment would never grow to the size at which it is normally sealed.
 func (k *compactor) sealIfFreed(requested bool) error {
 	headers := k.history.Manifests()
 	since := headers.FreedSince()
@@ -37,10 +37,10 @@ func (k *compactor) sealIfFreed(requested bool) error {
 	return err
 }
 
-// sealIfFull seals the open segment if the disk is full and that segment has enough garbage. Only sealed
-// segments are compacted, and without ordinary writes the open segment would never reach its size.
-// A segment whose live records do not fit into the free space is sealed even if little of it is garbage,
-// so that further garbage goes into a segment that can be compacted.
+// sealIfFull seals the open segment if the disk is full and that segment has enough garbage. Only sealed segments are
+// compacted. Without ordinary writes, the open segment would never grow to the size at which it is normally sealed. If
+// the segment's live records do not fit into the free space, the segment is sealed even with little garbage. Further
+// garbage then goes into a new segment, which can still be compacted.
 func (k *compactor) sealIfFull() error {
 	if k.disk.HasRoom() {
 		return nil

@@ -18,10 +18,10 @@ const (
 	maxCopiedBytes = 4 << 20
 )
 
-// Originals tracks the segments that may still hold records that were copied elsewhere, because a
-// compaction was abandoned or a record was repaired. If such a copy is dropped later, no row refers
-// to the original, but an index rebuild would restore the original. While any such segment exists,
-// a tombstone therefore cannot be assumed to be its object's only record.
+// Originals tracks the segments that may still hold an original: a record that was copied elsewhere in the log.
+// Originals remain after an abandoned compaction, and after the repair of a record. If the copy is dropped later, no
+// index row refers to the original, but an index rebuild would restore it. While any such segment exists, the log may
+// therefore hold more records of an object even if the index has only its tombstone.
 type Originals struct {
 	opts     *Config
 	log      *slog.Logger
@@ -30,7 +30,7 @@ type Originals struct {
 	mu        sync.Mutex // guards the fields below and the file
 	sources   []uint64   // content of the file: segments from which records were copied
 	remaining []uint64   // the noted segments that still exist after the compaction or repair that copied from them
-	firstCopy uint64     // firstCopy is the oldest segment that may hold a copy from one of the existing sources.
+	firstCopy uint64     // firstCopy is the oldest segment that may hold a copy of a record from one of the noted segments that still exist.
 	temporary uint64     // temporary is the segment that is noted only while Originals.during runs, or 0.
 }
 
@@ -66,8 +66,8 @@ func (o *Originals) AddSource(number uint64) error {
 	return o.add(number)
 }
 
-// during notes a segment as holding originals while step runs. If step succeeds, it must have removed
-// the originals that it created.
+// during notes a segment as holding originals while the step function runs. If that function succeeds, it must have
+// removed the originals that it created.
 func (o *Originals) during(number uint64, step func() error) error {
 	o.mu.Lock()
 	if o.temporary = 0; !slices.Contains(o.sources, number) {

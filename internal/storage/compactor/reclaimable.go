@@ -36,8 +36,8 @@ func (cp *Controls) Reclaimable() (bytes uint64) {
 	return bytes
 }
 
-// History returns the size of the replaced and deleted data that compaction must keep, in the segments that it has
-// examined.
+// History returns the size of the replaced and deleted data that compaction must keep. It counts only the segments that
+// compaction has examined.
 func (cp *Controls) History() (bytes uint64) {
 	k := cp.running.Load()
 	if k == nil {

@@ -12,11 +12,13 @@ import (
 //
 //  1. Notes in [Originals] that the segment holds records without index rows.
 //  2. Copies the needed records of the segment's last part to the end of the log.
-//  3. Records the horizon, deletes the rows of that part's other records, and flushes the index.
+//  3. Stores the horizon of the dropped history, deletes the index rows of the records in that part that were not
+//     copied, and flushes the index.
 //  4. Shortens the segment, which makes up for the space that the copies took.
 //
 // A crash before step 4 leaves records without rows, as an abandoned compaction does. An index rebuild restores those
-// records as expired history. Because of step 1, the tombstones that supersede them are not destroyed meanwhile.
+// records as expired history. Step 1 ensures that the tombstones which supersede those records are not destroyed while
+// the records remain in the log.
 
 const (
 	maxStepBytes = 16 << 20

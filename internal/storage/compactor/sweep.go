@@ -21,7 +21,8 @@ type sweep struct {
 	file         *segment.Reading // file is nil if the file is missing or empty.
 	classifier   classifier
 	dispositions []disposition // what to do with each record, in log order; one byte each
-	// offsets holds the offset of each record in dispositions. Two walks may see different records if a read error comes and goes.
+	// offsets holds the offset of each record in dispositions. The offsets are needed because an intermittent read
+	// error can make two walks of the segment see different records.
 	offsets []uint32
 	gaps    gapRecords
 	// skipsDamage makes the walk ignore the ranges without a valid header. The walk then fails if a sector cannot be read.
@@ -136,8 +137,9 @@ func (w *sweep) copyRecords() error {
 	return errors.Join(cmp.Or(err, w.damageErr), w.k.inFlight.wait())
 }
 
-// copy rewrites a record at the end of the log if the index still points at the record. It verifies
-// the record's header and payload first. After a damaged record, copy only verifies, so that one repair covers the whole segment.
+// copy rewrites a record at the end of the log if the index still points at the record. It verifies the record's header
+// and payload first. Once a record of the segment has proved damaged, copy verifies the later records without copying
+// them. A single repair can then cover all damage in the segment.
 func (w *sweep) copy(h *segment.RecordHeader, loc segment.Loc) error {
 	if h.Kind != segment.Object {
 		return nil

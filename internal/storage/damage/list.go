@@ -45,8 +45,8 @@ type List struct {
 	over    uint64
 }
 
-// Add adds a record and reports whether it is new. A listed record keeps its Seen time, and
-// gains an id and version if it had none. If the list is full, the record is only counted.
+// Add adds a record and reports whether it is new. If the record is already listed, its entry keeps the time in the
+// Seen field, and gains an id and version if it had none. If the list is full, the record is only counted.
 func (l *List) Add(r Record) (added bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -82,8 +82,9 @@ func (l *List) add(r Record) bool {
 	return true
 }
 
-// merge combines two findings at one location. If one is a record and the other is a longer damaged range, the rest of the range gets
-// its own entry. The rest may hold more records, so it must stay listed when the first record is repaired.
+// merge combines two findings at one location. If one finding is a record and the other is a longer damaged range, the
+// rest of the range gets its own entry. The rest may hold more records, so it must stay listed when the first record is
+// repaired.
 func (l *List) merge(old *Record, r Record) {
 	if old.ID == (foci.ID{}) {
 		old.ID, old.Version = r.ID, r.Version
@@ -153,9 +154,9 @@ func (l *List) Repaired(segment uint64, offset uint32) {
 	}
 }
 
-// ForgetNameless removes the damaged ranges that have no known transaction. Call it after all index
-// rows have been checked, because that check lists the transaction of every row that points into
-// such a range. If the list has overflowed, the ranges stay, because they are the only trace of the unlisted records.
+// ForgetNameless removes the damaged ranges that have no known transaction. Call it after all index rows have been
+// checked. For each row that points into such a range, that check adds the row's transaction to the list. If the list
+// has overflowed, the ranges stay, because they are the only trace of the unlisted records.
 func (l *List) ForgetNameless() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -20,8 +20,9 @@ func isBackendFile(name string) bool {
 	return slices.Contains(backendFiles, strings.TrimSuffix(name, ".tmp")) || strings.HasPrefix(name, "digest-")
 }
 
-// Empty deletes the files of the given backend from dir, and keeps all other files. It does nothing if dir does not hold that
-// backend, and fails with Busy if the backend is open. The identity is deleted last, so a repeated call finishes an interrupted one.
+// Empty deletes the files of the given backend from dir, and keeps all other files. It does nothing if dir does not
+// hold that backend, and fails with Busy if the backend is open. The identity is deleted last, so calling Empty again
+// finishes an interrupted deletion.
 func Empty(fs vfs.FS, dir string, id foci.BackendID) error {
 	if id.IsZero() || Held(fs, dir) != id {
 		return nil

@@ -91,7 +91,8 @@ func (d *Dir) LoadLog(fs vfs.FS) (*segment.Chain, error) {
 func (d *Dir) Birth() foci.Birth { return d.identity.Load().Birth }
 
 // IsNew returns true from when the directory is created or given a new generation until [Dir.ClearNew] is called.
-// During that time, it is unknown whether the directory is the backend's first or replaces a lost one.
+// During that time, it is unknown whether this is the backend's first directory or the replacement for a lost
+// directory.
 func (d *Dir) IsNew() bool { return d.identity.Load().New }
 
 // ClearNew durably clears the flags that [Dir.IsNew] and [Dir.IsIncomplete] report.
@@ -141,13 +142,13 @@ func (d *Dir) Copy() diskgen.Copy {
 }
 
 func (id *identity) renew(o Origin) (err error) {
-	// Keep Former if the layout has not accepted the present generation. Otherwise Former would hold a generation that the
-	// layout never named, and the directory would look outdated.
+	// Leave the Former field unchanged if the layout has not accepted the present generation. Otherwise that field
+	// would hold a generation that the layout never named, and the directory would look outdated.
 	awaitsClaim := id.New && o.Named != id.Birth
 	if !awaitsClaim {
 		id.Former = id.Birth
 	}
-	id.New, id.Created = true, max(id.Created, o.Epoch) // Advance Created, or the directory would look older than the last refill.
+	id.New, id.Created = true, max(id.Created, o.Epoch) // Advance the Created field, or the directory would look older than the last refill.
 	id.Birth, err = foci.NewUUID(rand.Reader)
 	return err
 }
@@ -173,9 +174,8 @@ func (d *Dir) updateIdentity(change func(*identity) error) error {
 	return nil
 }
 
-// LogEndAtOpen returns the end of the log at the time of Open, or zero if the log is damaged. The
-// position is never before a position that LogEnd returned in an earlier run, unless the directory
-// was rolled back to an older copy.
+// LogEndAtOpen returns the end of the log at the time of Open, or zero if the log is damaged. The result is at least as
+// high as every position that LogEnd returned in an earlier run, unless the directory was rolled back to an older copy.
 func (d *Dir) LogEndAtOpen() wire.LogPos {
 	if e := d.endAtOpen.Load(); e != nil {
 		return logPos(e.found)
@@ -209,8 +209,8 @@ func logPos(p segment.Pos) wire.LogPos {
 	return wire.LogPos{Segment: p.Segment, Offset: int64(p.Offset)}
 }
 
-// logEnd is the end of a log that is being opened. The bytes between synced and found may exist only in the page cache,
-// if the previous process was killed.
+// logEnd is the end of a log that is being opened. The bytes between the positions in the synced and found fields may
+// exist only in the page cache, if the previous process was killed.
 type logEnd struct{ synced, found segment.Pos }
 
 // SetLogEndAtOpen records the end of the log before recovery copies the tail to a new segment.

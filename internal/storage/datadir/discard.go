@@ -63,8 +63,8 @@ func Renew(fs vfs.FS, dir string, backend foci.BackendID, o Origin) error {
 		err = foci.Errorf(foci.Denied, "%s does not hold the data of backend %v", dir, backend)
 	}
 	if err == nil {
-		// If the layout names no generation, set Former. Otherwise the directory would be mistaken for the backend's
-		// first directory.
+		// If the layout names no generation, set the Former field. Otherwise the directory would be mistaken for the
+		// backend's first directory.
 		var former foci.Birth
 		if o.Named.IsZero() {
 			former = id.Birth
@@ -93,9 +93,9 @@ func readIdentity(fs vfs.FS, dir string) (identity, error) {
 
 // Discard deletes the data of a closed backend, and keeps all other files.
 //
-// Discard first marks the identity file, so a partly deleted backend can never be opened, and a repeated call finishes an
-// interrupted one. The marked file stays until a new backend replaces it. It proves that the empty directory is on the
-// backend's disk, and is not the mount point of an absent disk.
+// Discard first sets a flag in the identity file. A partly deleted backend can therefore never be opened, and calling
+// Discard again finishes an interrupted deletion. The flagged file stays until a new backend replaces it. The file
+// proves that the otherwise empty directory is on the backend's disk, and is not the mount point of an absent disk.
 func Discard(fs vfs.FS, dir string, id foci.BackendID) error {
 	label, err := ReadLabel(fs, dir)
 	if err != nil {
@@ -122,7 +122,8 @@ func HasRemains(fs vfs.FS, dir string) bool {
 	return err != nil || slices.ContainsFunc(names, isBackendFile)
 }
 
-// IsRemnant reports whether an entry of a directory without an identity file was left by an interrupted creation.
+// IsRemnant reports whether a directory entry was left by the interrupted creation of a backend. It applies to a
+// directory that has no identity file.
 func IsRemnant(fs vfs.FS, dir, name string) bool {
 	if name == SegmentsDir {
 		_, err := segment.ListUnused(fs, fs.PathJoin(dir, name))

@@ -19,12 +19,13 @@ const ReclaimFile = "reclaim"
 // AgedFile notes where the log ended at the last search for leftover records.
 const AgedFile = "aged.json"
 
-// ExtraDir returns the directory of an extra backend, which lies in the directory of the disk's main backend.
+// ExtraDir returns the directory of an extra backend, which is an additional backend on the same disk. That directory
+// lies in the directory of the disk's main backend.
 func ExtraDir(mainDir string, id foci.BackendID) string {
 	return filepath.Join(mainDir, extraPrefix+id.String())
 }
 
-// ExtraID returns the extra backend after which a directory is named, or zero.
+// ExtraID returns the ID in the name of an extra backend's directory, or zero for any other directory.
 func ExtraID(dir string) (id foci.BackendID) {
 	text, ok := strings.CutPrefix(filepath.Base(dir), extraPrefix)
 	if !ok || id.UnmarshalText([]byte(text)) != nil || id.String() != text {
@@ -45,7 +46,8 @@ func MainDir(dir string) string {
 }
 
 // DeleteExtra deletes the files of a closed extra backend, and its directory unless that holds other files. It takes no
-// lock, because only the node of the main backend opens the directory. A repeated call finishes an interrupted one.
+// lock, because only the node of the main backend opens the directory. Calling DeleteExtra again finishes an
+// interrupted deletion.
 func DeleteExtra(fsys vfs.FS, dir string) error {
 	if err := removeData(fsys, dir); err != nil {
 		return err

@@ -130,8 +130,8 @@ func quote(s string) string {
 	return string(b)
 }
 
-// createBackend creates a new backend. It writes backend.json last, so a directory with that file must have had a
-// segment. A missing segment is therefore always detected.
+// createBackend creates a new backend. It writes backend.json after the first segment, so a directory with that file
+// must once have had a segment. A missing segment is therefore always detected.
 func createBackend(o *Config, path string) (identity, error) {
 	segments := o.FS.PathJoin(o.Dir, SegmentsDir)
 	if err := segment.RemoveUnused(o.FS, segments); err != nil {

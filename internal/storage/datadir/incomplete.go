@@ -4,8 +4,9 @@ package datadir
 // quorums until a refill has merged it with the other groups. [Dir.ClearNew] clears the flag.
 func (d *Dir) IsIncomplete() bool { return d.identity.Load().Incomplete }
 
-// MarkIncomplete is like [Dir.Rebirth], and also sets the flag that [Dir.IsIncomplete] reports. The new generation restarts a
-// running refill. MarkIncomplete is only for the recovery of the directory.
+// MarkIncomplete is like [Dir.Rebirth], and also sets the flag that [Dir.IsIncomplete] reports. Because the disk
+// generation changes, a refill that is in progress starts over. MarkIncomplete is only for the recovery of the
+// directory.
 func (d *Dir) MarkIncomplete() error {
 	d.fileMu.Lock()
 	defer d.fileMu.Unlock()

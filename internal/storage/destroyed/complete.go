@@ -6,10 +6,11 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// Inserting a version can reuse a version ID that a destroyed erasure has covered, so the insertion must be sure that
-// no such erasure can return. An erasure returns if a crash undoes the deletion of its row, or if an index rebuild
-// finds it in the log and the List omits it. The list omits the records that releases before 0.5.0 destroyed, until the
-// compactor has searched the log for them.
+// An inserted version can reuse a version ID whose erasure has been destroyed. If that erasure returned, it would
+// delete the new version, so the insertion must rule that out. An erasure can return in two ways. A crash can undo the
+// deletion of its index row, or an index rebuild can find it in the log while the List omits it. Releases before 0.5.0
+// did not list the records that they destroyed. The list omits those records until the compactor has searched the log
+// for them.
 
 // completeFile is an empty file. It exists once the List names every destroyed record.
 const completeFile = "destroyed.complete"
@@ -18,7 +19,7 @@ const completeFile = "destroyed.complete"
 type destructions struct {
 	running  atomic.Int32  // running counts the destructions between Begin and End.
 	failures atomic.Uint64 // failures counts the failed flushes.
-	covered  atomic.Uint64 // covered counts the failed flushes that a later successful flush has made up for.
+	covered  atomic.Uint64 // covered counts the failed flushes that were followed by a successful flush.
 }
 
 // Begin notes that a destruction is running. The caller must call [List.End] afterwards.
@@ -39,8 +40,8 @@ func (l *List) Flush(flushIndex func() error) error {
 	return nil
 }
 
-// MayBeUnflushed reports whether a crash could undo a destruction. It reads running first, because a destruction
-// increments failures before it decrements running.
+// MayBeUnflushed reports whether a crash could undo a destruction. It reads the running counter first, because a
+// destruction increments the failures counter before it decrements the running counter.
 func (l *List) MayBeUnflushed() bool {
 	d := &l.destructions
 	return d.running.Load() > 0 || d.failures.Load() != d.covered.Load()

@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// Hint records that a group may be missing transactions of an object that this backend has
-// (hinted handoff). Delivery compares the two replicas and copies the missing transactions.
+// Hint records that another group may lack some of this backend's transactions of an object (hinted handoff). Delivery
+// compares the two replicas and copies the missing transactions.
 type Hint struct {
 	Group foci.Group
 	ID    foci.ID
@@ -31,9 +31,9 @@ func LastHint(g foci.Group) Hint {
 	return k
 }
 
-// Store stores a backend's hints. The hints are rows in the index; the Store holds their
-// in-memory state. It ensures that a hint that arrives again during delivery is not lost, and that
-// a hint repeated at any other time causes no write.
+// Store stores a backend's hints. The hints are rows in the index; the Store holds their in-memory state. If a stored
+// hint arrives again during its delivery, the Store ensures that the hint is not lost. If the hint arrives again at any
+// other time, nothing is written.
 type Store struct {
 	id  foci.BackendID
 	log Log
@@ -198,12 +198,11 @@ func (h *Store) recordMissed(k Hint, m object.Missed, isNew bool) {
 	}
 }
 
-// BeginDelivery starts the delivery of a hint. It returns the oldest version that the group may
-// have missed, or zero if that is unknown. The caller must call end afterwards. If the group has
-// received everything from that version on, pass delivered as true, which deletes the hint.
+// BeginDelivery starts the delivery of a hint. It returns the oldest version that the group may have missed, or zero if
+// that is unknown. The caller must call the returned end function afterwards. If the group has received everything from
+// that version on, pass true as the delivered argument, which deletes the hint.
 //
-// end is nil if another operation is using the hint, or if the hint has been deleted since it
-// was listed.
+// The end function is nil if another operation is using the hint, or if the hint has been deleted since it was listed.
 func (h *Store) BeginDelivery(k Hint) (from foci.Version, end func(delivered bool)) {
 	if h.log.Enter() != nil {
 		return from, nil

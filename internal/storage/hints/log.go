@@ -13,9 +13,9 @@ type Log interface {
 	// Enter keeps the index open until Leave is called. It fails with NotReady or Closed.
 	Enter() error
 	Leave()
-	// HasObject reports whether the backend has a record of the object. The caller must have entered.
+	// HasObject reports whether the backend has a record of the object. Call it only between Enter and Leave.
 	HasObject(id foci.ID) (bool, error)
-	// Rows returns the index. The caller must have entered.
+	// Rows returns the index. Call it only between Enter and Leave.
 	Rows() Rows
 	// Append queues a record, and calls done when the record is durable and visible or has failed. If Append
 	// fails with Busy or Closed, it does not call done.

@@ -2,9 +2,9 @@ package hints
 
 import "github.com/foci-store/foci/internal/storage/segment"
 
-// TryRewrite passes a copy of a hint's record to send, which must behave like [Log.Append]. For a deleted hint,
-// TryRewrite sends an Unhint record, unless beginsLog reports that no older segment could contain the hint. It returns
-// false if the hint is being stored, delivered or deleted.
+// TryRewrite passes a copy of a hint's record to the send function, which must behave like [Log.Append]. For a deleted
+// hint, TryRewrite sends an Unhint record, unless beginsLog reports that no older segment could contain the hint. It
+// returns false if the hint is being stored, delivered or deleted.
 func (h *Store) TryRewrite(k Hint, beginsLog func() bool, send func(*segment.Record, func(bool, error)) error) (done bool, err error) {
 	m, inUse := h.reserve(k)
 	if inUse {

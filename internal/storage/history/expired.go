@@ -17,7 +17,7 @@ import (
 // maxExpired limits the manifest records that one call of ExpiredManifests returns.
 const maxExpired = 1 << 12
 
-// Expired describes the manifest records of an object that are neither its content nor versions.
+// Expired describes an object's manifest records, except those that hold its current content or one of its versions.
 type Expired struct {
 	Name      foci.Name      // Name is set if the object has a manifest record that lies below its base and is not a version.
 	Manifests []foci.Version // Manifests lists the expired manifest records that have not been released.
@@ -27,8 +27,8 @@ type Expired struct {
 }
 
 // retain counts a manifest record that the history limit keeps. The manifest record was replaced at the given time, and
-// expires when the given age has passed since then. A manifest record that is already older is kept as one of the
-// newest versions, and expires only after a further write.
+// expires when the given age has passed since then. If that age has already passed, the record is kept only because it
+// is one of the newest versions. It then expires after a further write.
 func (x *Expired) retain(replaced int64, age time.Duration, now int64) {
 	x.Retained++
 	if replaced < math.MaxInt64-int64(age) && replaced+int64(age) >= now {
@@ -36,7 +36,8 @@ func (x *Expired) retain(replaced int64, age time.Duration, now int64) {
 	}
 }
 
-// ExpiredManifests finds the manifest records of an object that the backend keeps only until [ManifestTracker.Release].
+// ExpiredManifests finds an object's expired manifest records. The backend keeps such a record only until the call of
+// [ManifestTracker.Release].
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
 func (hp *Policy) ExpiredManifests(id foci.ID) (x Expired, err error) {
@@ -125,7 +126,8 @@ func (hp *Policy) classifyManifest(r *record.Record, s *index.Summary, now int64
 }
 
 // HistoryEnd returns the time by which the history of every object removed so far will have expired. It ignores the
-// buckets whose history limit is longer than the given age. It counts the backend's start as a removal.
+// buckets whose history limit is longer than the given age. It assumes that an object was removed at the moment when
+// the backend started.
 func (hp *Policy) HistoryEnd(longest time.Duration) int64 {
 	var age time.Duration
 	consider := func(r compaction.HistoryLimit) {

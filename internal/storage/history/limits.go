@@ -67,9 +67,8 @@ func (hp *Policy) HistoryLimit() compaction.HistoryLimit {
 	return hp.opts.Default
 }
 
-// historyLimitOf returns the history limit of a bucket. While the known layout is older than the
-// adopted epoch, it keeps all history, because the newer layout may give the bucket its own
-// limit.
+// historyLimitOf returns the history limit of a bucket. The backend may have adopted an epoch whose layout it does not
+// know yet. The returned limit then keeps all history, because the newer layout may give the bucket its own limit.
 func (hp *Policy) historyLimitOf(bucket string) compaction.HistoryLimit {
 	all := hp.opts.Buckets()
 	if all.AsOf() < hp.reader.Visible().Epoch() {

@@ -50,7 +50,7 @@ type manifestID struct {
 }
 
 // MayExpire reports whether storing a record can make a manifest record expire, now or when it reaches the history age.
-// before is the object's row without the record.
+// The before argument is the object's row without the record.
 func (t *ManifestTracker) MayExpire(r *record.Record, before *index.Summary) bool {
 	switch {
 	case before.Total == 0, r.Op == record.OpChunk, r.Op == record.OpKeep:
@@ -69,8 +69,8 @@ func (t *ManifestTracker) MayExpire(r *record.Record, before *index.Summary) boo
 	return before.Total > 1 && (t.opts.Default.Versions > 0 || t.opts.Buckets().HistoryLimits()[r.Name.Bucket].Versions > 0)
 }
 
-// Stored notes a write that has become visible. mayExpire is the result of [ManifestTracker.MayExpire], and replacesForm
-// reports that the record has replaced another form of itself.
+// Stored notes a write that has become visible. The mayExpire argument is the result of [ManifestTracker.MayExpire],
+// and the replacesForm argument reports that the record has replaced another form of itself.
 func (t *ManifestTracker) Stored(s *wire.Store, mayExpire, replacesForm bool) {
 	r := &s.Record
 	if s.Access != wire.AccessObject && r.Op.IsTombstone() { // the bucket keeps no history
@@ -104,8 +104,9 @@ func (t *ManifestTracker) AddLate() { t.late.Add(1) }
 // HasLate reports whether a batch from [ManifestTracker.AddLate] is still waiting for the index.
 func (t *ManifestTracker) HasLate() bool { return t.late.Load() > 0 }
 
-// StoredLate notes that a batch from [ManifestTracker.AddLate] has been indexed or has failed. Its records are
-// unknown, because their memory was returned to the callers, so any object may have a new manifest record.
+// StoredLate notes that a batch from [ManifestTracker.AddLate] has been indexed or has failed. The batch's records are
+// unknown, because their memory was returned to the callers. The tracker must therefore assume that any object may have
+// a new manifest record.
 func (t *ManifestTracker) StoredLate() {
 	for i := range t.writes {
 		t.writes[i].Add(1)
@@ -155,8 +156,9 @@ func (t *ManifestTracker) HoldsDropped(id *foci.ID, e *record.Entry) bool {
 	return held
 }
 
-// TakeChanged returns the objects that may have new expired manifest records, now or when they reach the history age, and
-// forgets them. If complete is false, the list lacks objects, which only a scan of the index finds.
+// TakeChanged returns and clears the list of changed objects. Such an object may have a manifest record that has newly
+// expired, or that expires when it reaches the history age. If the complete result is false, some objects are missing
+// from the list, and only a scan of the index finds them.
 func (t *ManifestTracker) TakeChanged() (ids []foci.ID, complete bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

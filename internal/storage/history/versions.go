@@ -35,8 +35,8 @@ func (hp *Policy) classify(r *record.Record, log *logView) (versionset.Need, err
 	return versionset.Classify(r, log)
 }
 
-// logView implements [versionset.View] with the index. Its rows may be newer than its summary. That
-// is safe, because facts never become false.
+// logView implements [versionset.View] with the index. The set rows that it reads may be newer than its summary of the
+// version set. That is safe, because facts never become false.
 type logView struct {
 	reader *reader.Reader
 	id     *foci.ID
@@ -73,7 +73,7 @@ func (l *logView) Next(v foci.Version) (next *record.Record, err error) {
 		if !at.Entry.Op.IsVersioned() {
 			return true
 		}
-		if at.Entry.IsHeaderless() { // Its empty lineage would wrongly imply that version v has lost to another ballot.
+		if at.Entry.IsHeaderless() { // The empty lineage of such a record would wrongly imply that version v has lost to another ballot.
 			return false
 		}
 		var r *record.Record
@@ -92,8 +92,8 @@ func (l *logView) Next(v foci.Version) (next *record.Record, err error) {
 	return next, errors.Join(failed, err)
 }
 
-// replacedAt returns the time at which readers stopped finding a superseded record: the time of the
-// next base, or of the record that holds the same version now, whichever is later.
+// replacedAt returns the time at which readers stopped finding a superseded record. That time is the later of two
+// times: that of the next base, and that of the record that now holds the same version.
 func (l *logView) replacedAt(r *record.Record) (int64, error) {
 	replaced := l.Base().Time
 	err := l.following(r.Version, func(at *index.Placed) bool {
@@ -109,9 +109,9 @@ func (l *logView) replacedAt(r *record.Record) (int64, error) {
 	return max(replaced, row.At.Time), err
 }
 
-// Scan limits a scan of an object's unversioned history, which precedes the versioned records.
-// The scan stops after more versioned records than any history limit keeps, so its cost does not grow with
-// the number of versions. Stopping early is safe, because the limit then keeps more history.
+// Scan limits a scan of an object's unversioned history, which precedes the versioned records. The scan stops once it
+// has seen more versioned records than any history limit keeps. Its cost therefore does not grow with the number of
+// versions. Stopping early is safe, because the limit then keeps more history.
 type Scan struct{ passed int }
 
 // Continues counts an entry and reports whether the scan must go on.

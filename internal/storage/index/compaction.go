@@ -44,8 +44,8 @@ func (s *scheduler) TrySchedule() (bool, pebble.CompactionGrantHandle) {
 	return true, s
 }
 
-// Done ends a compaction and offers Pebble the next one. Pebble does not ask again after a denial,
-// so the scheduler becomes free only if no request arrived during the offer.
+// Done ends a compaction and offers Pebble the next one. Pebble does not repeat a request that was denied. If a request
+// arrives during the offer, the scheduler therefore stays busy and makes another offer.
 func (s *scheduler) Done() {
 	for {
 		s.mu.Lock()

@@ -1,13 +1,11 @@
-// Package index maps ids, versions and keys to locations in a backend's log, and defines the
-// format of its rows. The rows are stored in Pebble. They are ordered so that an id range, the
-// versions of an object and the keys of a bucket each take one scan. The detail rows (see [Fill]) spare listings
-// and garbage collection the reads of the log. To write, fill the [Rows]
-// from [Index.NewRows] and commit them.
+// Package index maps ids, versions and keys to locations in a backend's log, and defines the format of its rows. The
+// rows are stored in Pebble. They are ordered so that an id range, the versions of an object and the keys of a bucket
+// each take one scan. With the detail rows (see [Fill]), listings and garbage collection do not need to read the log.
+// To write, fill the [Rows] from [Index.NewRows] and commit them.
 //
-// The index is derived entirely from the log. It stores the log position that it has applied,
-// called the cursor (see [Meta]). After a crash, the backend replays the log from the cursor;
-// if the index is lost, from the beginning. Pebble's write-ahead log is disabled, because it
-// would double the bytes that a put writes.
+// The index is derived entirely from the log. It stores the log position that it has applied, called the cursor (see
+// [Meta]). After a crash, the backend replays the log from the cursor. If the index is lost, the backend replays the
+// log from the beginning. Pebble's write-ahead log is disabled, because it would double the bytes that a put writes.
 //
 // # Write path
 //
@@ -22,10 +20,9 @@
 //
 // # Goroutines and locks
 //
-// An Index is safe for concurrent use, but only one commit may run at a time, and only one
-// goroutine may fill a Rows. Opening, spilling and closing run on their own goroutines, because
-// they block on a full disk and never return after a fatal Pebble error. Their callers stop
-// waiting in those cases.
+// An Index is safe for concurrent use, but only one commit may run at a time, and only one goroutine may fill a Rows.
+// Opening, spilling and closing run on their own goroutines, because they block on a full disk and never return after a
+// fatal Pebble error. In those cases, the caller stops waiting for the goroutine.
 //
 // These locks are never held together:
 //

@@ -8,10 +8,9 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// idFilter identifies ids that have no object, so that the put of a new object needs no index
-// search. It is a list of in-memory Bloom filters. Each filter holds twice as many ids as the
-// previous one, up to maxIDsPerFilter. The cap limits wasted memory, because the last filter may stay
-// nearly empty. Ids are never removed.
+// idFilter can show that no object has a given id, so that the put of a new object needs no index search. It is a list
+// of in-memory Bloom filters. Each filter holds twice as many ids as the previous one, up to maxIDsPerFilter. The cap
+// limits wasted memory, because the last filter may stay nearly empty. Ids are never removed.
 //
 // Commits add their ids before the rows become visible. [Index.collectIDs] adds the ids that
 // existed at startup; until it finishes, the filter rules nothing out.
@@ -23,7 +22,7 @@ type idFilter struct {
 	state    atomic.Pointer[filterState]
 
 	shared *atomic.Int64 // shared is the total size of the disk's filters. maxBytes limits this total.
-	held   atomic.Int64  // held is this filter's part of shared.
+	held   atomic.Int64  // held is this filter's part of the total in the shared field.
 }
 
 // idKey is the prefix of an id that index keys contain.

@@ -14,8 +14,9 @@ import (
 // range that includes the gaps.
 const MaxForgotten = 1 << 12
 
-// Forgotten identifies the log records that have no row because the backend has forgotten their
-// objects: those in TokenRanges, up to position Until. It is stored in the index and lost with it.
+// Forgotten identifies the log records that have no row because the backend has forgotten their objects. These are the
+// records whose IDs lie in TokenRanges, up to the log position in the Until field. It is stored in the index and lost
+// with it.
 type Forgotten struct {
 	Until       segment.Pos
 	TokenRanges []ring.TokenRange // ascending, not adjacent; never changed

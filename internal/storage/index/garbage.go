@@ -124,8 +124,8 @@ func (x *Index) Uploads(objects []foci.ID, yield func(object *foci.ID, upload fo
 }
 
 // HasTombstoneRow reports whether an object has a tombstone row, given its name and the operation of its base. The
-// tombstone row stores the bucket's name. It exists if garbage collection may destroy the tombstone and the object's
-// name is too long for the object row.
+// tombstone row stores the bucket's name. That row exists if garbage collection is allowed to destroy the tombstone and
+// the object's name is too long for the object row.
 func HasTombstoneRow(n foci.Name, op record.Op) bool {
 	return (op == record.OpEmpty || op.IsTombstone() && !op.IsFenced()) && !fitsObjectRow(n)
 }

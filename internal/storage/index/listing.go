@@ -111,8 +111,8 @@ func (x *Index) Names(after foci.Name, yield func(foci.Name) bool) error {
 	})
 }
 
-// commonPrefix returns the common prefix of a key. previous is the result for the preceding key,
-// and is returned if the two results are equal.
+// commonPrefix returns the common prefix of a key. The previous argument is the common prefix of the preceding key. If
+// the two prefixes are equal, commonPrefix returns that argument.
 func commonPrefix(key, prefix, delimiter, previous string) string {
 	if delimiter == "" {
 		return ""

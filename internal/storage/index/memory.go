@@ -7,13 +7,13 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Memory is the budget that the indexes of one disk share: one block cache, and the memory that a single index would
-// use for its tables and its ID filter. The zero value is ready for use.
+// Memory is the memory budget that the indexes of one disk share. They have one block cache. For their tables and ID
+// filters, they together get as much memory as a single index would use. The zero value is ready for use.
 type Memory struct {
 	users       atomic.Int64
 	filterBytes atomic.Int64
 
-	mu    sync.Mutex // mu guards cache, and is held while users changes.
+	mu    sync.Mutex // mu guards the cache field, and is held while the users counter changes.
 	cache any        // cache is a *pebble.Cache while there are users; see [Index].
 }
 

@@ -9,9 +9,9 @@ import (
 	"sync"
 )
 
-// order lazily sorts a table's keys of one row kind. Each walk sorts only the keys added since
-// the previous walk. Sorted runs are merged as in an LSM tree, so there are O(log n) runs and
-// each key is merged O(log n) times, regardless of the number of walks.
+// order lazily sorts the keys in a table that belong to one kind of row. Each walk sorts only the keys added since the
+// previous walk. Sorted runs are merged as in an LSM tree, so there are O(log n) runs and each key is merged O(log n)
+// times, regardless of the number of walks.
 type order struct {
 	arrived []uint32 // indexes into the table's keys; guarded by Index.mu, like the rest of the table
 

@@ -14,7 +14,7 @@ import (
 const rowBytes = 192
 
 // peek looks up a key in memory and appends its row to dst. row is nil if the key has no row. If the caller must search
-// Pebble, peek instead returns the cache that takes the result of that search.
+// Pebble, peek instead returns the cache in which the caller should store the result.
 func (x *Index) peek(dst, key []byte) (row []byte, recent *recentRows) {
 	hash := hashOf(key)
 	x.mu.RLock()
@@ -216,9 +216,10 @@ func (x *Index) walk(lower, upper []byte, yield func(key, row []byte) (seek []by
 	return err
 }
 
-// Dump returns all rows as text, for tests that compare indexes. It omits the cursor, which may be before or after
-// records that change no row, and the rows of replaced forms, which may outlast their segments. It also omits the
-// upload rows and the staged rows, because the backfill may turn a staged row into an upload row at any time.
+// Dump returns all rows as text, for tests that compare indexes. It omits the cursor, because two equal indexes can
+// have their cursors on different sides of a record that changes no row. It omits the rows of replaced forms, which may
+// outlast their segments. It also omits the upload rows and the staged rows, because the backfill may turn a staged row
+// into an upload row at any time.
 func (x *Index) Dump() ([]byte, error) {
 	var out []byte
 	for _, kind := range []byte(rowKinds) {

@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// Summary is the row of an object: its replica state without the watermark and, if its content
-// is one record, that record's location.
+// Summary is the index row of an object. It holds the object's replica state without the watermark. If the content is a
+// single record, it also holds that record's location.
 type Summary struct {
 	ReplicaState record.ReplicaState
 	Total        uint64 // transactions held, including history; if there are several, each has a version row

@@ -11,7 +11,8 @@ import (
 // object; compaction and replaced forms leave originals behind.
 //
 // If all versions of the object have been erased, the index may also hold the erasures that still apply. Any other fact
-// must be dropped first, because an index rebuild could bring that fact back without its erasure.
+// must be dropped before the object is destroyed. Otherwise an index rebuild could bring that fact back without the
+// erasure that covers it.
 func OnlyTombstone(s *Summary) bool {
 	if set := &s.Versions; s.ReplicaState.BaseOp == record.OpEmpty {
 		erasures := set.Erased
@@ -60,7 +61,7 @@ func IsDead(at *Placed, floor foci.Version, row versionset.Row) bool {
 	return false
 }
 
-// RowFact returns the version of the fact from which a set row was derived.
+// RowFact returns the version of the fact from which a row of the version set was derived.
 func RowFact(v foci.Version, row versionset.Row) foci.Version {
 	if row.Erased {
 		return record.Erasure{ID: v}.Record(foci.ID{}, foci.Name{}).Version

@@ -18,7 +18,7 @@ type VersionSet struct {
 	Floor foci.Version // Floor is the ID up to which all versions are erased.
 	Sum   record.Hash  // Sum is the digest of the set.
 
-	Kept   uint64 // Kept counts the set rows that name a record.
+	Kept   uint64 // Kept counts the rows of the version set, called set rows, that name a record.
 	Erased uint64 // Erased counts the set rows of erased versions.
 
 	// Noncurrent counts the versions, including delete markers, whose record this replica has. It
@@ -65,9 +65,9 @@ func (s *VersionSet) read(r *codec.Reader, base foci.Version) {
 	}
 }
 
-// keepsOnly reports whether the set certainly names no record except the base. Noncurrent alone cannot show that,
-// because it omits the versions whose records this replica has missed. The digest alone is not enough either. A client
-// could add erasures until the digest has a chosen value, and so hide a locked version from listings.
+// keepsOnly reports whether the set certainly names no record except the base. The Noncurrent field alone cannot show
+// that, because it omits the versions whose records this replica has missed. The digest alone is not enough either. A
+// client could add erasures until the digest has a chosen value, and so hide a locked version from listings.
 func (s *VersionSet) keepsOnly(base foci.Version) bool {
 	row := versionset.Row{At: base}
 	return s.Kept == 0 || s.Kept == 1 && s.Erased == 0 && s.Noncurrent == 0 && s.Sum == row.Sum(base, true)

@@ -80,8 +80,8 @@ func Reserve(size uint64, minReserve int64) uint64 {
 	return max(uint64(minReserve), min(size/100, maxReserve))
 }
 
-// checkRoom fails unless the device has room for the given bytes in addition to a multiple of its reserve. The argument
-// reserves is the multiplier. A negative minReserve disables the check.
+// checkRoom fails unless the device has room for the given bytes plus a margin. The margin is the device's reserve
+// multiplied by the reserves argument. A negative minReserve disables the check.
 func checkRoom(fsys vfs.FS, dir string, bytes, minReserve int64, reserves uint64) error {
 	u, err := fsys.GetDiskUsage(dir)
 	if err != nil || minReserve < 0 { // If the device has failed, a later write reports the failure.

@@ -35,7 +35,7 @@ type pointer struct {
 	Stamp string `json:"stamp,omitempty"`
 	// Previous is a second valid stamp, while the stamp is being replaced.
 	Previous string `json:"previous,omitempty"`
-	// Root is the last [Config.Root] that held the index, and Mount is the mount point that Root then had.
+	// Root is the last [Config.Root] that held the index. Mount is the mount point of that directory at the time.
 	Root  string `json:"root,omitempty"`
 	Mount string `json:"mount,omitempty"`
 	// Former lists the external directories that have yet to be deleted.

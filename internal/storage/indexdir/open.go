@@ -22,7 +22,7 @@ type Config struct {
 	Device Device
 	// Root is the directory in which the backend gets its external directory. Empty means that the index belongs in Dir.
 	Root string
-	// Avoid, if not nil, is a known failure of Root. The index then moves to Dir.
+	// Avoid, if not nil, is a known failure of the Root directory. The index then moves to the backend's directory.
 	Avoid error
 	// Reserve is the least space that a device must keep free, or negative if there is no reserve.
 	Reserve int64
@@ -40,8 +40,8 @@ type mover struct {
 	hung  []string  // hung lists the roots that did not respond.
 }
 
-// Open moves the index to the configured place. If Root cannot be used, Open chooses the backend's directory and sets
-// [Place.Problem]. The place holds no index if the former index was lost or outdated.
+// Open moves the index to the configured place. If the configured Root directory cannot be used, Open chooses the
+// backend's directory and sets [Place.Problem]. The place holds no index if the former index was lost or outdated.
 //
 // Open fails with ReadOnly if the backend's directory cannot be written, and with Closed if it was canceled.
 func Open(c Config) (*Place, error) {

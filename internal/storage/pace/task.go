@@ -82,8 +82,9 @@ func (t *Task) step() (bytes int64, length time.Duration) {
 	return bytes, length
 }
 
-// Do waits for a turn, and calls step during the turn. It then waits until the rate limit allows the bytes that step has
-// returned, even if step has failed. It returns the error of step, or the context's cause if the context ends a wait.
+// Do waits for a turn, and calls the step function during the turn. That function returns a number of bytes, and Do
+// then waits until the rate limit allows those bytes, even if the function has failed. Do returns the function's error,
+// or the context's cause if the context ends a wait.
 func (t *Task) Do(ctx context.Context, step func() (bytes int64, err error)) error {
 	ticket, ok := t.device.acquire(t.Priority(), ctx.Done())
 	if !ok {
@@ -103,8 +104,8 @@ func (t *Task) Charge(ctx context.Context, bytes int64) error {
 	return nil
 }
 
-// pay waits until the rate limit allows the bytes of work that has taken the given time. It returns false if stop is
-// closed first.
+// pay charges finished work to the rate limit, and waits until the limit allows it. The arguments give the work's bytes
+// and the time that it has taken. It returns false if stop is closed first.
 func (t *Task) pay(bytes int64, took time.Duration, stop <-chan struct{}) bool {
 	limit := t.limit()
 	if limit == 0 {
@@ -125,7 +126,7 @@ type Loop struct {
 	began    time.Time
 	length   time.Duration // length and maxBytes limit the current step.
 	maxBytes int64
-	bytes    int64 // bytes counts the work that the rate limit has not been charged for.
+	bytes    int64 // bytes counts the bytes that have not yet been charged to the rate limit.
 }
 
 // Loop returns a loop that does not have the turn yet. Its waits end when stop is closed.

@@ -12,8 +12,9 @@ import (
 //
 //  1. A detail row describes a record that the index has. The commit that drops the record deletes the row.
 //  2. An upload row describes a live record.
-//  3. A commit that adds or moves a record writes all of its detail rows, or stages the record if its manifest is not
-//     in memory. The backfill therefore need not follow a record that compaction moves.
+//  3. A commit that adds or moves a record writes all of the record's detail rows. If the record's manifest is not in
+//     memory, the commit writes a staged row for the backfill instead. The backfill therefore need not follow a record
+//     that compaction moves.
 
 // MayHaveDetails reports whether an object record can have a detail row.
 func MayHaveDetails(r *record.Record) bool {
@@ -59,8 +60,8 @@ func (p *Plan) forgetHeader(rows *index.Rows, n foci.Name, e *record.Entry) {
 	}
 }
 
-// listUploads writes the upload row of a live record. r is a record of the same object. Unless r is the live record
-// with its payload, listUploads stages the live record instead.
+// listUploads writes the upload row of a live record, if r is that record with its payload. The argument r may also be
+// any other record of the same object. In that case, listUploads writes a staged row for the live record instead.
 func (p *Plan) listUploads(rows *index.Rows, r *record.Record, live *index.Placed) {
 	e := &live.Entry
 	if !e.Manifest || !e.Shard.IsFull() || !p.index.HasDetails() {

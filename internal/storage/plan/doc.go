@@ -1,8 +1,8 @@
 // Package plan computes the index rows of records. The committer and recovery both use it, so a rebuilt index equals the
 // index that the commits produced.
 //
-// A [Plan] owns the records that are admitted but may not be in the index yet, and the live counts of the segments after
-// those records. To add a record, the caller does these steps in log order:
+// A [Plan] owns the records that are admitted but may not be in the index yet. It also owns each segment's count of
+// live records, which already reflects those records. To add a record, the caller does these steps in log order:
 //
 //  1. Call [Plan.Open] for the record's object, and [Plan.Find] to detect a duplicate.
 //  2. Call [Plan.Next], which does all reads of the index. After an error, the record can still be rejected.

@@ -69,8 +69,8 @@ func (p *Plan) Erase(rows *index.Rows, o *Object, r *record.Record, batch any, t
 	return rows.DeleteObject(&r.ID)
 }
 
-// Renumber moves the row and the digest sum of r's object to the set of the given bucket. It reports whether the
-// object exists and was in another set.
+// Renumber assigns the row and the digest sum of r's object to the set of groups that stores the given bucket. It
+// reports whether the object exists and was assigned to another set of groups.
 func (p *Plan) Renumber(rows *index.Rows, o *Object, r *record.Record, bucket string, batch any) (changed bool, err error) {
 	updated := o.sum
 	updated.Set = p.setOf(bucket)
@@ -88,8 +88,8 @@ func (p *Plan) Renumber(rows *index.Rows, o *Object, r *record.Record, bucket st
 
 // NoteReplaced records in the index that a replaced form of r remains in the log. If compaction drops r but not the
 // replaced form, an index rebuild restores that form. The object's tombstone must therefore outlast the form's segment.
-// The compactor's list of originals is not used for this purpose. Any segment in that list delays the destruction of
-// all tombstones, and a coded bucket replaces forms all the time.
+// The compactor's list of originals would not work here. Any segment in that list delays the destruction of all
+// tombstones. A coded bucket replaces forms all the time, so the list would rarely be empty.
 //
 // A chunk needs no such row, because a restored chunk is only garbage, which the sweep frees again.
 func NoteReplaced(rows *index.Rows, r *record.Record, at segment.Loc) error {

@@ -9,9 +9,10 @@ import (
 	"github.com/foci-store/foci/internal/storage/index"
 )
 
-// Raising an object's floor deletes every set row below the new floor. One erasure may cover millions
-// of rows, and deleting them in one batch would need unbounded memory and stall all other writes. The
-// floor therefore rises in steps. Each intermediate floor is a true fact, because the erasure implies it.
+// An object's floor is the ID up to which all its versions are erased. Raising the floor deletes every row of the
+// version set below the new floor. One erasure may cover millions of rows, and deleting them in one batch would need
+// unbounded memory and stall all other writes. The floor therefore rises in steps. Each intermediate floor is a true
+// fact, because the erasure implies it.
 
 // FloorStep is the number of set rows that one step deletes.
 const FloorStep = 2048
@@ -32,8 +33,8 @@ func FloorOf(r *record.Record) foci.Version {
 	return e.ID
 }
 
-// FloorSteps returns the intermediate floors, lowest first, that lead to the floor of r. It returns only
-// the highest ones if there are more than limit. set is the summary of the object's version set.
+// FloorSteps returns the intermediate floors, lowest first, that lead to the floor of r. If their number exceeds the
+// limit argument, it returns only the highest floors. The set argument is the summary of the object's version set.
 func FloorSteps(x *index.Index, r *record.Record, set *index.VersionSet, limit int) (steps []foci.Version, err error) {
 	if set.Kept+set.Erased <= FloorStep {
 		return nil, nil

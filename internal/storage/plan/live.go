@@ -11,9 +11,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// liveCounter counts the live records of each segment as the plan changes. Chunks and records at or
-// above their object's base are live, and so are the records that the version set refers to. A
-// liveCounter is not safe for concurrent use.
+// liveCounter counts the live records of each segment as the plan changes. Three kinds of records are live: chunks,
+// records at or above their object's base, and records that the version set refers to. A liveCounter is not safe for
+// concurrent use.
 type liveCounter struct {
 	bySegment map[uint64]index.Live
 	changed   []uint64 // segment numbers, possibly with duplicates
@@ -88,7 +88,8 @@ func (p *Plan) lose(rows *index.Rows, r *record.Record, at *index.Placed) {
 	}
 }
 
-// Move changes a transaction's location and form from old to moved. moved.Live must be set.
+// Move changes a transaction's location and form from those of the old argument to those of the moved argument.
+// moved.Live must be set.
 func (p *Plan) Move(rows *index.Rows, o *Object, rec *segment.Record, old *index.Placed, moved Record, t *index.Totals) error {
 	r := &rec.Record
 	p.describe(rows, rec, &o.sum)

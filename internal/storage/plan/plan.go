@@ -36,8 +36,9 @@ type Object struct {
 	sum     index.Summary
 	entries []Record // pending transactions, oldest first
 
-	// first holds the object's first transaction if its second transaction is pending, and is zero otherwise. An object
-	// with one transaction has no version row, so the first transaction's version row is then pending too.
+	// first holds the object's first transaction while its second transaction is pending, and is zero otherwise. An
+	// object gets version rows only with its second transaction, so the index lacks the first transaction's version row
+	// during that time.
 	first Record
 }
 
@@ -64,8 +65,8 @@ type Record struct {
 	erased  bool // marks an erase of the object and all earlier entries; not a transaction
 	Live    bool // Live is the result of [Plan.IsLive]. [Plan.Move] and [Plan.Remove] need it.
 
-	// setsRow reports that this entry replaced the set row of the version ID About with row. A zero
-	// row means that the set row was deleted.
+	// setsRow reports that this entry has replaced a row of the version set. The About field is the row's version ID,
+	// and the row field is its new value. A zero value means that the row was deleted.
 	setsRow bool
 	row     versionset.Row
 }
@@ -282,8 +283,8 @@ func (p *Plan) transactionsIn(o *Object, id *foci.ID, from, to foci.Version, fai
 	}
 }
 
-// Add writes the rows of a new record and replaces the object's summary with updated, which must be
-// the result of [Plan.Next].
+// Add writes the rows of a new record and replaces the object's summary with the updated argument, which must be the
+// result of [Plan.Next].
 func (p *Plan) Add(rows *index.Rows, o *Object, rec *segment.Record, updated index.Summary, at Record, t *index.Totals) error {
 	r, before := &rec.Record, &o.sum
 	t.Records++

@@ -155,8 +155,8 @@ func (e *setEditor) countNoncurrent(holder *index.Placed, sign int64) {
 	e.p.setChange.countSavings(&holder.Entry, sign)
 }
 
-// countRow looks up the record that a row names, and calls count. If that record is below the base,
-// countRow appends the record to changed.
+// countRow looks up the record that a row names, and calls the count method. If that record is below the base, countRow
+// appends the record to the slice in the changed argument.
 func (e *setEditor) countRow(v foci.Version, row versionset.Row, sign int64, changed *[]index.Placed) {
 	at, present := e.holder(v, row)
 	if !present {
@@ -184,9 +184,9 @@ func (e *setEditor) retireFact(v foci.Version) {
 	}
 }
 
-// effectOf computes the effect of a fact without applying the fact. v is the fact's version ID, and old
-// and updated are the row of v before and after the fact. adds reports whether the fact changes the
-// set. If the fact raises the floor, adds is true and updated is zero.
+// effectOf computes the effect of a fact without applying the fact. The result v is the fact's version ID. The results
+// old and updated are the rows of v before and after the fact. The adds result reports whether the fact changes the
+// set. If the fact raises the floor, the adds result is true and the updated row is zero.
 func (e *setEditor) effectOf(fact *record.Record) (v foci.Version, old, updated versionset.Row, adds bool) {
 	if fact.Op == record.OpKeep {
 		k, _ := record.KeepOf(fact.Meta) // the record is valid

@@ -36,8 +36,8 @@ func (p *Store) Inherit(q *wire.HandoffState) error {
 	return err
 }
 
-// TakeOver marks the transferred records that may conflict with a promise of a previous owner. Call TakeOver before the
-// backend joins quorums for the transferred ranges. It returns when the change is durable.
+// TakeOver flags the records from a range transfer that a previous owner may have promised to reject. Call TakeOver
+// before the backend joins quorums for the transferred ranges. It returns when the change is durable.
 //
 // Kinds of errors: ReadOnly.
 func (p *Store) TakeOver(h *promise.TransferTracker) error {

@@ -130,7 +130,8 @@ func (p *Store) Close() {
 }
 
 // Prepare durably promises the ballot of m, unless a newer ballot has been promised or stored. In that case, Prepare
-// returns the newer ballot. newest is the newest version that the backend has stored or destroyed for the object.
+// returns the newer ballot. The newest argument is the newest version that the backend has stored or destroyed for the
+// object.
 func (p *Store) Prepare(m *wire.Prepare, sender share.Who, newest foci.Version) (outbid foci.Version, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

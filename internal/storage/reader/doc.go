@@ -6,5 +6,5 @@
 // state, except that [store.Ranges.Forget] also changes the forgotten ranges.
 //
 // The package has no goroutines. The lock order is Reader.life, then either sharedLive.mu or one rowCacheSlot.mu.
-// [Reader.Enter] read-locks Reader.life, so a goroutine must not enter twice.
+// [Reader.Enter] read-locks Reader.life, so a goroutine must not call it again before it has called Leave.
 package reader

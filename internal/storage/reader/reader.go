@@ -12,11 +12,11 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// Reader owns the index and the segment files, and looks up records in them. Use the index and the files only
-// between [Reader.Enter] and [Reader.Leave], because [Reader.Close] closes them and a backend that was opened
-// on a full disk replaces its index.
+// Reader owns the index and the segment files, and looks up records in them. Use the index and the files only between
+// [Reader.Enter] and [Reader.Leave]. At any other time, [Reader.Close] may close them. A backend that was opened on a
+// full disk may also replace its index.
 type Reader struct {
-	life     wait.RWMutex // life is held for reading while index and files are used.
+	life     wait.RWMutex // life is read-locked while the index and the files are in use.
 	closed   bool
 	index    *index.Index
 	files    *segment.Files
@@ -37,7 +37,7 @@ func New(files *segment.Files) *Reader {
 // Index returns the index.
 func (rd *Reader) Index() *index.Index { return rd.index }
 
-// CurrentIndex is like Index for a caller that has not entered. The index may be closed at any time.
+// CurrentIndex is like Index for a caller that has not called [Reader.Enter]. The index may be closed at any time.
 func (rd *Reader) CurrentIndex() *index.Index {
 	rd.life.RLock()
 	defer rd.life.RUnlock()
@@ -59,15 +59,15 @@ func (rd *Reader) NotReady() error { return rd.notReady }
 // SetNotReady makes every call of [Reader.Enter] fail with err. Call it before the reader is shared.
 func (rd *Reader) SetNotReady(err error) { rd.notReady = err }
 
-// Exclusive calls f while no other goroutine has entered.
+// Exclusive calls f while no other goroutine is between Enter and Leave.
 func (rd *Reader) Exclusive(f func()) {
 	rd.life.Lock()
 	defer rd.life.Unlock()
 	f()
 }
 
-// Close waits until all users have left. It then calls before(), closes the index and the files, and calls after().
-// Later calls wait for the first call and do nothing.
+// Close waits until every call of Enter has been matched by Leave. It then calls before(), closes the index and the
+// files, and calls after(). Later calls wait for the first call and do nothing.
 func (rd *Reader) Close(before func(), after func() error) error {
 	rd.life.Lock()
 	defer rd.life.Unlock()
@@ -97,9 +97,9 @@ func (rd *Reader) Enter() error {
 // Leave ends a successful [Reader.Enter].
 func (rd *Reader) Leave() { rd.life.RUnlock() }
 
-// LookupRow reads an object's row, or the zero Summary if there is none, together with the number
-// of a batch that the row is known to include. Set likelyAbsent if the object probably does not
-// exist, which selects a lookup that is faster for that case.
+// LookupRow reads an object's row, or returns the zero Summary if there is none. It also returns a batch number; the
+// row reflects at least the batches up to that number. Set likelyAbsent if the object probably does not exist, which
+// selects a lookup that is faster for that case.
 func (rd *Reader) LookupRow(id *foci.ID, likelyAbsent bool) (s CachedRow, err error) {
 	s.Batch = rd.visible.batch.Load()
 	if likelyAbsent {
@@ -248,8 +248,8 @@ func (rd *Reader) ReplicaState(id *foci.ID, likelyAbsent bool, seen *CachedRow) 
 		return v, err
 	}
 	rd.rowCache.put(id, *seen)
-	// Read the watermark after the object. The watermark is raised before any record is destroyed, so
-	// either the object or the watermark shows the destroyed version.
+	// Read the watermark after the object. The watermark is raised before any record is destroyed. If a version is
+	// destroyed concurrently, either the object's row still shows that version or the watermark already covers it.
 	v = seen.Row.ReplicaState
 	v.Watermark = rd.visible.Watermark(*id)
 	return v, nil
@@ -263,8 +263,8 @@ func SameObject(h *segment.RecordHeader, id *foci.ID) error {
 	return nil
 }
 
-// placeIn looks for a transaction in the object row. If sure is false, the caller must check
-// the version rows.
+// placeIn looks for a transaction in the object row. If the sure result is false, the caller must check the version
+// rows.
 func placeIn(s *index.Summary, v foci.Version) (p index.Placed, found, sure bool) {
 	switch {
 	case s.Total == 0 || s.ReplicaState.Newest.Less(v):

@@ -23,8 +23,8 @@ func (s *CachedRow) Summary() *index.Summary {
 	return &s.Row
 }
 
-// RecentRow returns an object's row for a write. It uses a cached row if that row lacks at most the given number of
-// visible batches.
+// RecentRow returns an object's row for a write. It uses a cached row if that row is at most the given number of
+// batches behind the index.
 func (rd *Reader) RecentRow(id *foci.ID, batches uint64) (CachedRow, error) {
 	visible := rd.visible.batch.Load()
 	if seen, ok := rd.rowCache.get(id, visible-min(visible, batches)); ok {

@@ -122,7 +122,8 @@ func (v *Visible) NoteRemoval(end segment.Pos) {
 
 // removals describes the parts of the log that compaction has removed. Each removal creates a new value.
 type removals struct {
-	// intact is a position from which nothing has been removed. It starts at the end of the log.
+	// intact is a log position. Nothing at or after that position has been removed. Its initial value is the end of the
+	// log.
 	intact segment.Pos
 	count  uint64
 }

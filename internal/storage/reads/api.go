@@ -21,7 +21,8 @@ type Config struct {
 	Damaged func()
 	Now     func() int64
 	Log     *slog.Logger
-	// ConfirmDestroyed succeeds only if none of the erasures that have left the index can return.
+	// ConfirmDestroyed succeeds only if no destroyed erasure can reappear in the index, for example after a crash or an
+	// index rebuild.
 	ConfirmDestroyed func() error
 }
 

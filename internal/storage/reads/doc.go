@@ -3,6 +3,6 @@
 //
 // The only state is the callback that was passed to [Forms.Watch], the position of each [Content], and the search of
 // [API.FindName]. The package has no goroutines. Its only lock guards that search, and is held while the search reads
-// the index. Each request calls [reader.Reader.Enter] and leaves when it ends. A Content enters and leaves once for
-// each block.
+// the index. Each request calls [reader.Reader.Enter] when it begins, and Leave when it ends. A Content makes that pair
+// of calls once for each block.
 package reads

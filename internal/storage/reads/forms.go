@@ -47,8 +47,8 @@ func (f *Forms) Usage() (map[string]FormUsage, error) {
 	return f.reader.Index().FormUsages()
 }
 
-// Watch makes the backend call fn after a write or a repair has made any form of a codable record visible, except a loss marker.
-// It replaces the previous function. fn must be quick and must not block.
+// Watch makes the backend call fn whenever a write or a repair has made a codable record visible. The record may have
+// any form except that of a loss marker. It replaces the previous function. fn must be quick and must not block.
 func (f *Forms) Watch(fn func(HeldRecord)) { f.watcher.Store(&fn) }
 
 // Notify reports a record that has become visible to the function that was passed to [Forms.Watch].
@@ -172,7 +172,7 @@ func (s *formScan) isOffered(id *foci.ID, row *index.Summary, at *index.Placed) 
 }
 
 // mayBeKept reports whether a replaced record becomes a noncurrent version if a Keep fact arrives. A sweep must include
-// such a record, because the function passed to Watch is not called for the record when the fact arrives.
+// such a record, because the arrival of the fact does not report the record to the function that was passed to Watch.
 func (s *formScan) mayBeKept(id *foci.ID, row *index.Summary, at *index.Placed) bool {
 	if at.About.IsZero() || !row.Versions.Floor.Less(at.About) {
 		return false

@@ -16,8 +16,8 @@ import (
 const (
 	// ScanStep is the number of index rows after which a step of a [Sweep] ends. A step includes all records of its last object.
 	ScanStep = 4096
-	// minWalked is the number of records from which reading all headers of a segment is cheaper than one seek per
-	// record.
+	// minWalked is a threshold. For at least this many records of a segment, reading all of the segment's headers is
+	// cheaper than one seek per record.
 	minWalked = 8
 	// maxScans limits the index scans of one sweep.
 	maxScans = 8
@@ -25,8 +25,8 @@ const (
 
 // SweepOptions configures a [Sweep].
 type SweepOptions struct {
-	// Want selects records. The candidates are the codable records that are live or [Undecided], and the shards and
-	// stubs in an object's history. The index does not store the bucket of a chunk, or of an object with a long name.
+	// Want selects records. It is called for each codable record that is live or [Undecided], and for each shard or
+	// stub in an object's history. The index does not store the bucket of a chunk, or of an object with a long name.
 	// For such a record, Want first gets an empty Bucket, and is called again when the bucket is known.
 	Want func(*HeldRecord) bool
 	// Count, unless it is nil, is called for each selected record before the first record is returned.
@@ -40,7 +40,8 @@ type SweepOptions struct {
 //
 //  1. Scan the index, and note the selected records of each segment. If they exceed MaxHeld, note only their range of offsets.
 //  2. Read the unknown buckets from the segments' headers.
-//  3. Return the noted records of each segment, or else walk its headers and look each selected header up in the index.
+//  3. Return the noted records of each segment. If only a range of offsets was noted, walk the segment's headers
+//     instead, and look each selected header up in the index.
 //  4. If compaction or damage has left gaps in the walks, repeat the steps for the gaps and for the new end of the log.
 //
 // A sweep returns every record that stays selected throughout the sweep, and may return a record twice. It omits
@@ -52,7 +53,7 @@ type Sweep struct {
 	scans    int                      // scans counts the scans that have begun.
 	covers   func(segment.Loc) bool   // covers reports whether the scan includes a record.
 	tail     segment.Pos              // tail is at most the end of the log at the start of the scan.
-	after    foci.ID                  // after is the position of the scan.
+	after    foci.ID                  // after is the position after which the scan of the index continues.
 	found    map[uint64]*sweptRecords // found is nil unless a scan is running.
 	selected int                      // selected counts the records that the scan has selected.
 

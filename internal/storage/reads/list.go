@@ -13,8 +13,8 @@ import (
 // keys before its first existing key, or no existing key at all.
 const MaxScanned = 16 * wire.MaxListed
 
-// List returns a page of a bucket's keys, including deleted keys unless rep.Omitted is set. For a common
-// prefix it returns only the first key that proves that the prefix exists. The caller sets rep.Epoch.
+// List returns a page of a bucket's keys, including deleted keys unless rep.Omitted is set. For a common prefix it
+// returns only one key: the first key that shows that the prefix exists. The caller sets rep.Epoch.
 //
 // Kinds of errors: Invalid (bucket), NotReady, Corrupt, Closed.
 func (a *API) List(l *wire.List) (rep wire.ListReply, err error) {
@@ -131,7 +131,8 @@ func (p *page) add(k *index.Listing) index.Step {
 const spareDeleted = 32
 
 // omitsDeleted counts a deleted key, and reports whether the page omits its deleted keys. If a page omits keys, the
-// requester must ask every replica instead of a quorum. Omitting is therefore worthwhile only if most keys are deleted.
+// requester must ask every replica instead of a quorum. Omitting the deleted keys is therefore worthwhile only if most
+// keys are deleted.
 func (p *page) omitsDeleted() bool {
 	if p.Omitted || p.mode&wire.ListMayOmit == 0 {
 		return p.Omitted

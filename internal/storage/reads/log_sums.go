@@ -10,9 +10,10 @@ import (
 	"github.com/foci-store/foci/internal/storage/index"
 )
 
-// needsHistory reports whether a new owner needs any record below the base of the object with row s. The owner does
-// not need the former content of a freed chunk, or plain puts, appends and removes that have all expired. It does
-// need an expired manifest record, because the collector finds the chunks to free through that record.
+// needsHistory reports whether a backend that takes over an object needs any of the records below the object's base.
+// The argument s is the object's row. The new owner does not need the former content of a freed chunk, or plain puts,
+// appends and removes that have all expired. It does need an expired manifest record, because the collector finds the
+// chunks to free through that record.
 func (a *API) needsHistory(id *foci.ID, s *index.Summary) (bool, error) {
 	if s.ReplicaState.BaseOp == record.OpChunk {
 		return false, nil
@@ -33,8 +34,8 @@ func (a *API) needsHistory(id *foci.ID, s *index.Summary) (bool, error) {
 	return needed && err == nil, err
 }
 
-// LogSums is like [API.Histories], but passes the result of [API.LogSum] for each object whose history a new owner needs,
-// and zero for the other objects.
+// LogSums is like [API.Histories], but passes a sum for each object. The sum is the result of [API.LogSum] if a new
+// owner would need the object's history, and zero otherwise.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
 func (a *API) LogSums(set uint32, from, to foci.ID, fn func(id foci.ID, sum record.Sum) bool) error {

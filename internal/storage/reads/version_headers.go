@@ -12,9 +12,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// headersPerRow limits the header rows that are read for a page of a version set, as a multiple of the page's row limit.
-// A version normally has two header rows: one for itself and one for its fact. For a larger set, lookups by ID cost
-// less.
+// headersPerRow limits how many header rows are read for one page of a version set. The maximum is headersPerRow times
+// the page's row limit. A version normally has two header rows: one for itself and one for its fact. For a larger set,
+// lookups by ID cost less.
 const headersPerRow = 8
 
 // versionHeaders serves a page of a version set from rows that lie in name order. A listing of versions requests the sets

@@ -119,8 +119,8 @@ func (a *API) describeVersion(id *foci.ID, row *wire.VersionRow) error {
 	return err
 }
 
-// isDeadRecord reports whether a record is an erased version or an obsolete fact that only waits for
-// compaction. s is the row of the record's object.
+// isDeadRecord reports whether a record is an erased version or an obsolete fact. Such a record remains only until
+// compaction drops it. s is the row of the record's object.
 func (a *API) isDeadRecord(id *foci.ID, s *index.Summary, at *index.Placed) (bool, error) {
 	if v := at.Entry.Version; at.About.IsZero() || !v.Less(s.ReplicaState.Base) || v == s.Versions.Last {
 		return false, nil

@@ -13,9 +13,9 @@ var (
 	errIndexBehind = errors.New("the index is older than a compaction, so its device was probably restored from a copy")
 )
 
-// checkNotAhead fails with [index.ErrDamaged] if an index on another device covers records that the log lacks. After the
-// rebuild, the backend has the same state as if its index had been restored with the disk, and the other nodes detect
-// the rollback. The manifest and the length note still detect a truncated log.
+// checkNotAhead fails with [index.ErrDamaged] if an index on another device covers records that the log lacks. The
+// error causes an index rebuild. The backend then has the same state as if its index had been rolled back together with
+// the disk, and the other nodes detect that rollback. The manifest and the length note still detect a truncated log.
 //
 // The size of the newest segment proves nothing, because the segment may end with zeros.
 func checkNotAhead(o *Config, chain *segment.Chain, cursor segment.Pos) error {
@@ -28,7 +28,8 @@ func checkNotAhead(o *Config, chain *segment.Chain, cursor segment.Pos) error {
 	case cursor.Segment > chain.Newest():
 		return index.Damaged(errIndexAhead)
 	}
-	// The note may lag after a power loss, so check the records between the note and the cursor.
+	// The length note may lag after a power loss, so check the records between the note's position and the index's
+	// cursor.
 	from := uint32(segment.HeaderSize)
 	if noted.Segment == cursor.Segment {
 		from = noted.Offset

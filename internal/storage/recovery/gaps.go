@@ -2,7 +2,8 @@ package recovery
 
 import "github.com/foci-store/foci/internal/storage/segment"
 
-// acceptGap lets the replay continue after a synced range that holds no valid record, and reports whether the replay may do so.
+// acceptGap handles a synced range of the log that holds no valid record. It reports whether the replay is allowed to
+// continue after that range.
 //
 // The range may have held any record, such as a tombstone, a watermark or the result of a compare-and-set. The directory is
 // therefore marked as incomplete before the index's cursor passes the range. The node then keeps the backend out of quorums,

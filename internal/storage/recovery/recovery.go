@@ -66,8 +66,8 @@ type Log struct {
 	Sealed   uint32          // Sealed is the length of the newest segment if Writer is nil.
 }
 
-// Recover replays the records that the index lacks, and makes the tail, which may have been acknowledged, durable
-// again. It writes through fs.
+// Recover replays the records that the index lacks. It also makes the tail of the log durable again, because the tail's
+// records may have been acknowledged. It writes through fs.
 //
 // If a synced part of the log is damaged, Recover indexes the rest, and returns both a State and a Corrupt error.
 // An error that wraps [index.ErrDamaged] means that the caller must rebuild the index and call Recover again.

@@ -125,10 +125,10 @@ func (r *replayer) record(h *segment.RecordHeader, loc segment.Loc) error {
 	return r.flush()
 }
 
-// reportDamage records a synced range of the log that holds no valid record. The affected objects are
-// unknown, so no replica state of this backend can be trusted. The rest of the log is still
-// indexed. Unless [replayer.acceptGap] accepts the range, the index cursor stays before the damaged range, and the next start rebuilds the index,
-// so the damage is found again.
+// reportDamage records a synced range of the log that holds no valid record. The affected objects are unknown, so no
+// replica state of this backend can be trusted. The rest of the log is still indexed. Unless [replayer.acceptGap]
+// accepts the range, the index cursor stays before the damaged range. The next start then rebuilds the index and finds
+// the damage again.
 func (r *replayer) reportDamage(number uint64, from, to uint32) error {
 	if r.acceptGap(number, from, to) {
 		return nil

@@ -16,14 +16,16 @@ import (
 // comparison checks that every row points to its record, and that every record has a row or needs none. The index is in
 // hash order, so a lookup for each record would cost a seek. The comparison has these stages instead:
 //
-//  1. If the node has restarted during the pass, sum the headers whose sums from the log phase were lost.
-//  2. Scan the index, and sum the rows of each segment. A segment whose sums agree is done.
+//  1. If the node has restarted during the pass, the sums that were computed while reading the log are lost. Compute
+//     those sums again from the headers.
+//  2. Scan the index, and sum the rows of each segment. If the sums of a segment's rows equal the sums of its records,
+//     the segment needs no further check.
 //  3. Collect the records of the other segments as suspects, as many as fit in memory.
 //  4. Scan the index again, and clear each suspect that has a row, even a row that points to another copy.
 //  5. Look up the remaining suspects one by one. Continue with stage 3 if segments are left.
 //
-// The index changes during the scans, and a record may lack its row on purpose. A difference therefore only selects records
-// and rows for a direct check, and only a direct check reports damage.
+// The index changes during the scans, and a record may lack its row on purpose. A difference in the sums therefore does
+// not prove damage. It only selects records and rows for a direct check, which then reports any damage.
 type comparison struct {
 	s     *Scrubber
 	end   scrub.Place                   // end is the end of the log that the pass covers.
@@ -215,7 +217,7 @@ func (c *comparison) beginClearing() {
 	}
 }
 
-// clear is stage 4. It also checks the rows that point into the window but not to a suspect.
+// clear is stage 4. It also checks each row that points into a segment of the suspects, but not to a suspect.
 func (c *comparison) clear(cost *int64) error {
 	more, err := c.s.scanRows(&c.cursor, cost, func(r *row) {
 		key, hasRecord := c.keyOf(&r.id, r.Entry.Version), false

@@ -347,8 +347,7 @@ func (s *Scrubber) pause(until time.Duration) bool {
 	}
 }
 
-// damaged records that the index disagrees with the log, and reports the first such finding to the
-// backend.
+// damaged notes a disagreement between the index and the log, and reports the first such finding to the backend.
 func (s *Scrubber) damaged(err error) {
 	s.mu.Lock()
 	first := s.indexDamage == ""

@@ -36,12 +36,13 @@ type link struct {
 	sealed          uint32 // offset at which the records end; the file size for the newest segment
 }
 
-// Load lists the segments in dir and removes unfinished ones. It fails with Corrupt if a
-// segment in the manifest is missing. A segment that directly follows the manifest's newest one was
-// created just before a crash, and is accepted.
+// Load lists the segments in dir and removes unfinished ones. It fails with Corrupt if a segment in the manifest is
+// missing. Load accepts one segment that the manifest does not list, if it directly follows the manifest's newest
+// segment. Such a segment was created just before a crash.
 //
-// Load opens only the oldest and the newest segment, and [Chain.Replay] checks each segment that it reads. The index has
-// all records of the other segments, so damage to those segments makes a read fail, but cannot hide a record.
+// Load opens only the oldest and the newest segment, and [Chain.Replay] checks each segment that it reads. The
+// remaining segments need no check, because the index has all their records. Damage to those segments makes a read
+// fail, but cannot hide a record.
 func Load(fs vfs.FS, dir string, backend foci.BackendID) (*Chain, error) {
 	c, err := read(fs, dir, backend)
 	if err != nil {
@@ -185,8 +186,8 @@ func (c *Chain) checkEnds() error {
 }
 
 // check verifies that a segment agrees with the manifest and with the next segment's header, and fills in a missing
-// sealed length. A sealed length is stored both in the manifest and in the next segment's header, unless that segment
-// has been removed.
+// sealed length. A sealed length is stored in the manifest. It is also stored in the next segment's header, unless the
+// next segment has been removed.
 func (c *Chain) check(l *link) error {
 	if err := c.load(l); err != nil {
 		return err
@@ -218,7 +219,7 @@ func (c *Chain) check(l *link) error {
 
 // checkSealed compares the sealed length in a segment's entry with the header of the next segment.
 func (c *Chain) checkSealed(e *Entry, l, next *link) error {
-	if err := c.load(next); err != nil || next.hasCopiedHeader { // A copy of the header may predate a shortening.
+	if err := c.load(next); err != nil || next.hasCopiedHeader { // A copy of the header may have been made before the segment was shortened.
 		return err
 	}
 	length := next.header.PrevLen

@@ -9,9 +9,9 @@
 //
 // # Detecting damage
 //
-// Every record stores the offset up to which its segment was synced when the record was
-// written. Recovery uses this offset to tell a torn tail, which is dropped, from damage to
-// acknowledged records, which is an error.
+// Every record stores the offset up to which its segment was synced when the record was written. Recovery uses this
+// offset to distinguish a torn tail from damage to acknowledged records. A torn tail is dropped, whereas damage is an
+// error.
 //
 // A segment gets its final name only when it is durable. Its header stores the final (sealed)
 // length of the previous segment. Two more kinds of file detect missing data: the [Manifest]
@@ -21,8 +21,8 @@
 //
 // # Goroutines and locks
 //
-// The only goroutine is a short-lived one on which an End may sync its file. Writer, Batch and End
-// are not safe for concurrent use. Manifest, Drafts, Files and the files that Files opens are.
+// The package's only goroutine is short-lived: an End may start it to sync its file. Writer, Batch and End are not safe
+// for concurrent use. Manifest, Drafts, Files and the files that Files opens are safe for concurrent use.
 //
 // Manifest.changing is held while the manifest is written. Files.mu is not held while a file is
 // opened. These two locks and Drafts.mu are never held together.

@@ -55,8 +55,8 @@ func (c *Files) OwnedBy(backend foci.BackendID) *Files {
 	return c
 }
 
-// Notifying makes c call onDamage with a segment's number whenever a read finds wrong bytes there, and returns c. A
-// loss marker is an intact record. Call Notifying before c is shared.
+// Notifying makes c call onDamage with a segment's number whenever a read finds wrong bytes there, and returns c.
+// Reading a loss marker does not call onDamage, because the marker itself is intact. Call Notifying before c is shared.
 func (c *Files) Notifying(onDamage func(segment uint64)) *Files {
 	c.onDamage = onDamage
 	return c

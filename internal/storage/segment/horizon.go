@@ -19,9 +19,9 @@ const (
 // follows reports whether h may follow g in a list: both Keep and Until must be larger.
 func (h Horizon) follows(g Horizon) bool { return g.Keep < h.Keep && g.Until < h.Until }
 
-// addHorizon returns a copy of the list with h added. A horizon is omitted if another horizon covers
-// it, that is, has an equal or lower Keep and an equal or later Until. Beyond MaxHorizons, the two
-// horizons with the lowest Keep are merged into one that covers both.
+// addHorizon returns a copy of the list with h added. A horizon is omitted if another horizon covers it, that is, has
+// an equal or lower Keep and an equal or later Until. If the list would exceed MaxHorizons, the two horizons with the
+// lowest Keep are merged into one that covers both.
 func addHorizon(all []Horizon, h Horizon) []Horizon {
 	out := append(slices.Clone(all), h)
 	slices.SortFunc(out, func(a, b Horizon) int { return a.Keep - b.Keep })

@@ -15,15 +15,16 @@ import (
 // overwritten in place after each fdatasync of the log and before the records are acknowledged,
 // so it is exact after a process crash.
 //
-// While records are being written, the note is synced every [EndBehind], together with a
-// batch and before that batch is acknowledged. If no batch arrives by the time that [End.Due] returns,
-// the caller must call [End.Flush]. After a power loss the note is therefore at most EndBehind old,
-// plus the time that the disk needs for the running batch and the next. It is never ahead of the log.
+// While records are being written, the note is synced every [EndBehind], together with a batch and before that batch is
+// acknowledged. If no batch arrives by the time that [End.Due] returns, the caller must call [End.Flush]. After a power
+// loss, the note is therefore behind the log by at most EndBehind plus the time to write two batches: the running batch
+// and the next batch. The note is never ahead of the log.
 //
-// On a hard disk, nearly every batch syncs the note, so End avoids a separate disk cache flush for the note. If the
-// file system overwrites in place, End sends the note's page to the disk before the batch is written. The batch's flush
-// then covers that page, and the note's own fdatasync has nothing left to write. Durability still depends only on the
-// note's fdatasync. On other file systems, that fdatasync runs concurrently with the batch.
+// On a hard disk, batches are so slow that nearly every batch also syncs the note. End therefore avoids a separate
+// flush of the disk's cache for the note. If the file system overwrites in place, End sends the note's page to the disk
+// before the batch is written. The batch's flush then covers that page, and the note's own fdatasync has nothing left
+// to write. Durability still depends only on the note's fdatasync. On other file systems, that fdatasync runs
+// concurrently with the batch.
 //
 // An End is not safe for concurrent use.
 type End struct {

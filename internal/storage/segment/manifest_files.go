@@ -32,9 +32,9 @@ type Manifest struct {
 // manifestFiles are the names of the two copies.
 var manifestFiles = [2]string{"manifest.0", "manifest.1"}
 
-// readManifest returns the newest intact manifest, and whether both copies match. If both
-// copies are missing, the error wraps [fs.ErrNotExist]. If neither is intact, the error is
-// Corrupt, or ReadOnly if an I/O error hides a copy that may be intact.
+// readManifest returns the newest intact manifest, and whether both copies match. If both copies are missing, the error
+// wraps [fs.ErrNotExist]. If neither is intact, the error is Corrupt. It is ReadOnly instead if a copy could not be
+// read because of an I/O error, since that copy may be intact.
 func readManifest(fsys vfs.FS, dir string, backend foci.BackendID) (best list, same bool, err error) {
 	var errs [len(manifestFiles)]error
 	sound := 0

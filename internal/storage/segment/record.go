@@ -110,8 +110,8 @@ func (s *shape) valid() bool {
 		s.ext <= MaxExtension && s.payload <= foci.MaxPayload
 }
 
-// crcs returns the number of payload checksums in a header. A single-block payload has none, because
-// the content hash covers it, unless the record is encrypted or is a shard or stub.
+// crcs returns the number of payload checksums in a header. A payload of a single block has no such checksum, because
+// the content hash covers it. The exceptions are encrypted records, shards and stubs.
 func (r *Record) crcs(length uint32) uint32 {
 	if length <= Block && !r.Encrypted && r.Shard.IsFull() {
 		return 0

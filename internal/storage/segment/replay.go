@@ -6,10 +6,9 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Tail describes the records at the end of the log that are not known to be synced, at most two
-// batches. They are kept because they may have been acknowledged. They must be rewritten to a
-// new segment before they become visible, because an fsync proves nothing about bytes whose
-// earlier fsync failed.
+// Tail describes the records at the end of the log that are not known to be synced. They belong to at most two batches.
+// They are kept because they may have been acknowledged. They must be rewritten to a new segment before they become
+// visible, because an fsync proves nothing about bytes whose earlier fsync failed.
 type Tail struct {
 	Proven uint32 // the newest segment is known to be synced up to this offset
 	Whole  []Loc  // complete records after Proven
@@ -21,10 +20,9 @@ type Tail struct {
 // Replay reads the headers of a sealed segment from its summary if possible. It fails with Corrupt if a segment that it
 // reads belongs to another backend, or is shorter than its sealed length.
 //
-// For damage in synced data, Replay calls onDamage with the range that has no valid record, and
-// continues after that range. It fails with Corrupt if the start position is beyond the end of the
-// log. It fails with [ErrRemoved] if the segment of the start position has been removed, which
-// means that the caller's state predates the removal.
+// For damage in synced data, Replay calls onDamage with the range that has no valid record, and continues after that
+// range. It fails with Corrupt if the start position is beyond the end of the log. It fails with [ErrRemoved] if the
+// segment of the start position has been removed. The caller's position then dates from before that removal.
 func (c *Chain) Replay(from Pos, fn func(h *RecordHeader, loc Loc) error, onDamage func(segment uint64, from, to uint32) error) (Tail, error) {
 	if from.Segment == 0 {
 		from = c.begin()

@@ -25,8 +25,9 @@ const (
 	summaryPrefix      = 12 + HeaderSize // summaryPrefix is the size of the magic, the format and the segment's header.
 	summaryEntryPrefix = 6               // summaryEntryPrefix is the size of the offset and the length that precede a header.
 
-	// A segment is dense if its headers take more than 1/denseShare of its size, and more than minDenseBytes. The summary of a
-	// dense segment has no headers, because they would cost much space, and the walk of the log is sequential anyway.
+	// A segment is dense if its headers take more than 1/denseShare of its size, and more than minDenseBytes. The
+	// summary of a dense segment has no headers. They would take much space, and reading them from such a segment is a
+	// sequential read anyway.
 	denseShare    = 16
 	minDenseBytes = 32 << 10
 

@@ -39,8 +39,8 @@ func (s *File) ReadAhead(loc Loc, off, n uint32) {
 // DropCache drops a range from the page cache.
 func (s *File) DropCache(from, to uint32) { vfs.DropCache(s.f, int64(from), int64(to)-int64(from)) }
 
-// Probe opens a segment anew, and reads its first block from the disk. If Probe succeeds after another read has failed,
-// that read has failed because of local damage, and not because the whole disk is unavailable.
+// Probe opens a segment anew, and reads its first block from the disk. Call it after another read has failed. If Probe
+// succeeds, the disk is available, so local damage has caused that failure.
 func (c *Files) Probe(number uint64) error {
 	f, err := OpenFile(c.fs, c.dir, number)
 	if err != nil {

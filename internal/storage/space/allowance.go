@@ -12,7 +12,7 @@ import (
 //  1. The allowance counts the bytes that small objects have taken since the disk became full. A threshold of free space
 //     would not work, because the index and the copies of large records also use the reserve.
 //  2. Each write may take only a fraction of the remaining allowance, so a flood of small objects leaves room for smaller ones.
-//  3. Half of the reserve always stays free for deletions, although a restart renews the allowance.
+//  3. A restart renews the allowance. Even so, half of the reserve always stays free for deletions.
 const (
 	allowanceShare = 16 // The allowance is the reserve divided by allowanceShare.
 	writeShare     = 64 // One write may take the remaining allowance divided by writeShare.
@@ -21,7 +21,7 @@ const (
 )
 
 // FitsAllowance reports whether the write s, which takes the given bytes, may use the allowance for small objects. The
-// argument free includes the reserve. s is nil for a control record or a copy.
+// free argument is the disk's free space, including the reserve. s is nil for a control record or a copy.
 func (d *Disk) FitsAllowance(s *wire.Store, bytes, free int64) bool {
 	left := d.Reserve()/allowanceShare - d.pool.spent.Load()
 	return s != nil && isWholeObject(s) && bytes+writeOverhead <= left/writeShare && free-bytes >= d.Reserve()/2
