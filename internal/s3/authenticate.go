@@ -80,11 +80,12 @@ func (c *call) authenticateSTS(body []byte) (err error) {
 	return c.admit()
 }
 
-// errNeedlessToken has the message of AWS, which some programs compare, and gives the remedy in a detail.
+// errNeedlessToken uses AWS's error message, because some programs compare it. The remedy is in a separate detail
+// element.
 var errNeedlessToken = s3err.InvalidToken.About("Reason",
 	"The request has a session token, but its access key is not temporary. Unset AWS_SESSION_TOKEN, or use the access key that came with the token.")
 
-// find looks up the client that owns the access key of a claim.
+// find looks up the client that owns the access key in an unverified signature.
 func (c *call) find(claim *sigv4.Claim) (err error) {
 	clients, temporary := c.server.cfg.Clients, account.IsSession(claim.AccessKey)
 	if temporary {

@@ -119,7 +119,7 @@ func (c *call) serveAPI() error {
 		return errNoLayout
 	}
 	if c.req.Op.Name == "PostObject" {
-		// The signature is in the body, so the form is admitted only after its fields are read.
+		// The signature is in the body, so admission control runs only after the form's fields are read.
 		if err := c.server.budget.CheckUpload(c.req.HTTP.ContentLength); err != nil {
 			return err
 		}
@@ -162,8 +162,9 @@ func (c *call) serveOperation() error {
 	return c.run(h)
 }
 
-// requireMigrated applies [catalog.Catalog.RequireBucketMigrated] to the operations that change objects or list versions.
-// A read of one version is checked when the version is selected, because it may be the source of a copy.
+// requireMigrated applies [catalog.Catalog.RequireBucketMigrated] to the operations that change objects or list
+// versions. A read of one version is checked later, when the version is selected, because that version may be the
+// source of a copy.
 func (c *call) requireMigrated() error {
 	switch op := c.req.Op; op.Name {
 	case "DeleteObjects", "ListObjectVersions", "PostObject":
@@ -224,7 +225,7 @@ func (c *call) serveSTS() (err error) {
 // mayReadDocument reports whether the operation may decode its body as XML or JSON.
 func (c *call) mayReadDocument() bool {
 	switch c.req.Op.Name {
-	case "PutObject", "UploadPart", "CopyObject", "UploadPartCopy": // These operations are admitted by the size of their content.
+	case "PutObject", "UploadPart", "CopyObject", "UploadPartCopy": // For these operations, admission control uses the size of the content.
 		return false
 	}
 	return c.req.HTTP.Method == http.MethodPut || c.req.HTTP.Method == http.MethodPost

@@ -9,11 +9,11 @@ import (
 )
 
 // errControl refuses every call of the S3 Control API. Terraform's AWS provider tries that API first for a bucket's
-// tags. It falls back to the calls of S3 after MethodNotAllowed, but not after NotImplemented.
+// tags. The provider falls back to the ordinary S3 calls after MethodNotAllowed, but not after NotImplemented.
 var errControl = s3err.MethodNotAllowed.With("The S3 Control API is not supported. For a bucket's tags, use GetBucketTagging and PutBucketTagging.")
 
 // isControlCall reports whether a request is for the S3 Control API. The header, which may be empty, distinguishes such
-// a request from a request for a bucket that is named like the API's version.
+// a request from a request for a bucket whose name equals the API's version.
 func isControlCall(r *http.Request) bool {
 	return strings.HasPrefix(r.URL.Path, "/v20180820/") && r.Header["X-Amz-Account-Id"] != nil
 }

@@ -10,8 +10,8 @@ var changesObjects = map[string]bool{
 	"PutBucketEncryption": true, "DeleteBucketEncryption": true, "PutObjectLockConfiguration": true,
 }
 
-// refuseFileSystem fails if the request would change the objects of a file system. The replicas refuse
-// such writes too, but they never see the settings and the uploads' records.
+// refuseFileSystem fails if the request would change the objects of a file system. The replicas refuse such writes too,
+// but the file system's replicas never see the writes of settings and of upload records.
 func (c *call) refuseFileSystem() error {
 	if !changesObjects[c.req.Op.Name] {
 		return nil

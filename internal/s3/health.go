@@ -80,7 +80,7 @@ func (c *call) serveHealth(check func(*Server, context.Context) bool) error {
 	}
 	status := http.StatusOK
 	switch {
-	case c.req.HTTP.URL.Query().Get("maintenance") == "true": // A success would claim that the node may be stopped.
+	case c.req.HTTP.URL.Query().Get("maintenance") == "true": // A successful response would claim that it is safe to stop the node.
 		status = http.StatusNotImplemented
 	case !check(c.server, ctx):
 		status = http.StatusServiceUnavailable
@@ -102,7 +102,8 @@ func (c *call) pathNamesBucket() bool {
 	return c.server.catalog.Exists(ctx, bucket)
 }
 
-// isResponseToReader reports whether an error answers a conditional or partial read of an object that exists.
+// isResponseToReader reports whether an error is the response to a conditional or partial read of an object that
+// exists.
 func isResponseToReader(err error) bool {
 	status := s3err.Of(err).Status
 	return status == http.StatusNotModified || status == http.StatusPreconditionFailed || status == http.StatusRequestedRangeNotSatisfiable

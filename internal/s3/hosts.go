@@ -18,10 +18,10 @@ import (
 const minHostBucket = 3
 
 // checkHost refuses a path-style request whose host is a subdomain of one of the server's own names. The client has
-// probably put the bucket there, and the path would then select an object of another bucket.
+// probably put the bucket's name in the host, and the path would then select an object of another bucket.
 //
-// The check ignores which buckets exist, so that a new bucket cannot make other requests fail. The gateway does not serve
-// the bucket in the host either, because a wrong guess would again change the wrong object.
+// The check ignores which buckets exist, so that a new bucket cannot make other requests fail. The gateway does not
+// treat the subdomain as a bucket either, because a wrong guess would also make the request change the wrong object.
 func (c *call) checkHost() error {
 	host := sitehost.Name(c.req.HTTP.Host)
 	if _, hosted := c.hostBucket(); hosted {

@@ -17,8 +17,8 @@ const (
 	expireAfter = 8 * 24 * time.Hour
 )
 
-// expire defines the job that applies the lifecycle rules. If this server wins the daily claim, expire also removes the records
-// of abandoned uploads.
+// expire defines the job that applies the lifecycle rules. If this server is the one that claims the daily run, expire
+// also removes the records of abandoned uploads.
 func (s *Server) expire() error {
 	ctx := s.running
 	if err := restoring.Refuse(ctx, s.s); err != nil {

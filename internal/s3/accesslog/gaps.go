@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/remote/table"
 )
 
-// Gap describes the latest loss of lines in a bucket's log. The cluster stores the gaps, because the health checks do not
-// ask the gateways, and because a gap outlasts a restart of its gateway.
+// Gap describes the latest loss of lines in a bucket's log. The cluster stores the gaps, because the health checks do
+// not query the gateways, and because a gap must survive a restart of its gateway.
 type Gap struct {
 	Time  time.Time `json:"time"`
 	Error string    `json:"error"`
@@ -28,7 +28,7 @@ const (
 	maxGapError = 300
 )
 
-// gaps returns the table whose only record, with the empty key, holds the gaps by bucket.
+// gaps returns the table of gaps. The table has one record, with the empty key, which maps each bucket to its gap.
 func (c cluster) gaps() table.Table[map[string]Gap] {
 	t := table.New[map[string]Gap](c.session, reserved.Bucket, reserved.LogGaps)
 	t.IgnoreDamage, t.RetryUnknown = true, true

@@ -16,10 +16,10 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3op"
 )
 
-// Limits on the client's texts, in bytes before escaping. Longer texts are cut.
+// Limits on the strings that the client supplies, in bytes before escaping. Longer texts are cut.
 const (
-	maxPath   = 3*foci.MaxKeyLen + 128 // maxPath fits a bucket and an escaped key.
-	maxQuery  = 8192                   // maxQuery fits a presigned URL with a session token.
+	maxPath   = 3*foci.MaxKeyLen + 128 // maxPath is large enough for a bucket name and an escaped key.
+	maxQuery  = 8192                   // maxQuery is large enough for a presigned URL with a session token.
 	maxHeader = 1024
 	maxWord   = 256
 )
@@ -38,7 +38,7 @@ type event struct {
 	transfer  *Transfer    // transfer is nil for a request of the gateway.
 }
 
-// appendTo appends the event's line, which has the 26 fields of AWS.
+// appendTo appends the event's line, which has the 26 fields of AWS's log format.
 func (e *event) appendTo(b []byte) []byte {
 	r := e.req
 	b = appendWord(append(b, iam.OwnerID...), e.bucket)
@@ -105,7 +105,7 @@ func appendConnection(b []byte, r *request.Request) []byte {
 }
 
 // appendRequester appends the ARN of the client. An unverified access key is left out, because it proves nothing, and
-// could be a secret in the wrong field.
+// could be a secret that was entered in the wrong field.
 func appendRequester(b []byte, r *request.Request) []byte {
 	c := r.Client
 	if !r.Verified || c == nil || c.Name == "" {
@@ -253,7 +253,7 @@ var operationNames = func() map[string]string {
 
 var tlsNames = map[uint16]string{tls.VersionTLS12: "TLSv1.2", tls.VersionTLS13: "TLSv1.3"}
 
-// cipherNames holds the names of the cipher suites in OpenSSL, which AWS uses.
+// cipherNames holds OpenSSL's names for the cipher suites. AWS uses those names in its logs.
 var cipherNames = func() map[uint16]string {
 	openSSL := strings.NewReplacer("TLS_", "", "_WITH_", "-", "AES_", "AES", "_CBC", "", "POLY1305_SHA256", "POLY1305", "_", "-")
 	names := map[uint16]string{}

@@ -26,7 +26,7 @@ import (
 const (
 	defaultInterval = time.Minute
 	// closeTimeout limits how long Close delivers lines, and closeLookupTimeout limits how long it reads settings. Most
-	// buckets have no logging, so a lookup must not hold up a node that has lost its quorum.
+	// buckets have no logging, so a lookup must not delay the shutdown of a node that has lost its quorum.
 	closeTimeout       = 10 * time.Second
 	closeLookupTimeout = 3 * time.Second
 	// closeGapsTimeout is the extra time that Close has to store the gaps, including gaps caused by closeTimeout.
@@ -53,8 +53,9 @@ type storage interface {
 	readForCache(ctx context.Context, bucket string) (*record, error)
 	// deliver authorizes and stores a batch, and sets its name. It can be repeated unless it fails with a *refusal.
 	deliver(ctx context.Context, b *batch) error
-	// withdraw removes the delivered object n if the record's target has been removed, and the content of n still has
-	// the given MD5. It fails with a *refusal if the target has been removed and the object may still exist.
+	// withdraw removes the delivered object n if the record's target bucket has been removed. It does so only if the
+	// content of n still has the given MD5. It fails with a *refusal if the target has been removed and the object may
+	// still exist.
 	withdraw(ctx context.Context, r *record, n foci.Name, sum [md5.Size]byte) error
 	// saveGaps stores the gaps of the buckets whose settings have not changed since the lines were lost. It can be
 	// repeated after any error.
@@ -80,7 +81,7 @@ type Logger struct {
 	slots    chan struct{}          // slots limits the concurrent deliveries.
 	tasks    sync.WaitGroup
 
-	// Close ends these contexts in this order. stopping ends while mu is held.
+	// Close cancels these contexts in this order. The stopping context is canceled while mu is held.
 	stopping, looking, delivering context.Context
 	stop, endLookups, endDelivery context.CancelFunc
 
@@ -120,7 +121,7 @@ func newLogger(cfg Config, s storage) *Logger {
 	return l
 }
 
-// Close delivers the remaining lines, and counts those that it cannot deliver within ten seconds as lost.
+// Close delivers the remaining lines, and counts a line as lost if it cannot be delivered within ten seconds.
 func (l *Logger) Close() {
 	l.mu.Lock()
 	l.stop()
@@ -136,8 +137,9 @@ func (l *Logger) Close() {
 // pause waits for the given time, or until Close is called.
 func (l *Logger) pause(d time.Duration) { wait.For(l.stopping, d) }
 
-// Record logs a finished request, whose result is err. site reports whether the request was for a website. Record never
-// waits for I/O. As in AWS, the source of a copy and each key of a DeleteObjects request get their own lines.
+// Record logs a finished request, whose result is err. The site argument reports whether the request was for a website.
+// Record never waits for I/O. As in AWS, the source of a copy and each key of a DeleteObjects request get their own
+// lines.
 func (l *Logger) Record(r *request.Request, site bool, began time.Time, err error) {
 	if r.Bucket == "" {
 		return
@@ -227,9 +229,9 @@ func (l *Logger) hold(bucket string, began time.Time, line []byte) {
 	h.lines = append(h.lines, heldLine{began, bytes.Clone(line)})
 }
 
-// release reads a bucket's setting, and queues or discards the lines that were held before the read began. A later line
-// waits for the next call, because a slow read could otherwise apply an outdated setting. release reports whether more
-// lines are held.
+// release reads a bucket's setting, and queues or discards the lines that were held before the read began. A line that
+// arrived after the read began waits for the next call, because a slow read could otherwise apply an outdated setting.
+// release reports whether more lines are held.
 func (l *Logger) release(bucket string) bool {
 	l.mu.Lock()
 	waiting := l.held[bucket]

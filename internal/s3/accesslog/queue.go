@@ -14,12 +14,12 @@ import (
 
 const (
 	maxObject = foci.MaxPayload // maxObject limits a log object, in bytes.
-	// batchCost is charged for each batch, to cover the batch's record and its queue's goroutine.
+	// batchCost is the memory that is charged for each batch, to cover the batch's record and its queue's goroutine.
 	batchCost = 8 << 10
 
 	maxDeliveries  = 16
 	attemptTimeout = time.Minute
-	// maxRetryTime is the age at which a batch is given up after a failed attempt.
+	// maxRetryTime limits retries: once a batch is this old, a failed attempt drops it.
 	maxRetryTime = 10 * time.Minute
 	// removalTime is the time that a bucket's removal normally takes after it has found the bucket empty.
 	removalTime = 3 * time.Second
@@ -47,7 +47,7 @@ type queue struct {
 	bucket  string
 	batches []*batch
 	bytes   int
-	full    chan struct{} // full wakes the goroutine when the oldest batch gets a successor.
+	full    chan struct{} // full wakes the goroutine when a second batch is added behind the oldest.
 }
 
 // enqueue adds a line to its bucket's queue. The caller holds l.mu.
@@ -102,7 +102,7 @@ func (l *Logger) addBatch(q *queue, b *batch) {
 	}
 }
 
-// sealOldest waits until the oldest batch is due or has a successor, and returns that batch.
+// sealOldest waits until the oldest batch is due or has another batch behind it, and returns that batch.
 func (l *Logger) sealOldest(q *queue) *batch {
 	for {
 		l.mu.Lock()
@@ -122,7 +122,7 @@ func (l *Logger) sealOldest(q *queue) *batch {
 	}
 }
 
-// deliverOldest delivers or gives up the oldest batch, and reports whether the queue has more batches.
+// deliverOldest delivers or drops the oldest batch, and reports whether the queue has more batches.
 func (l *Logger) deliverOldest(q *queue) bool {
 	b := l.sealOldest(q)
 	err := l.deliver(b)
@@ -164,8 +164,9 @@ func (l *Logger) deliver(b *batch) error {
 }
 
 // watchTarget deletes a log object that was written while its bucket was being removed, because the object would bring
-// the bucket back into existence. Such a write is possible only if the removal has no claim, as on a full disk. The
-// first check detects a finished removal, and the second check detects a removal that was still running.
+// the bucket back into existence. Such a write is possible only if the removal could not store its claim, which blocks
+// deliveries. That happens on a full disk, for example. The first check detects a finished removal, and the second
+// check detects a removal that was still running.
 func (l *Logger) watchTarget(r *record, n foci.Name, sum [md5.Size]byte) {
 	var err error
 	for _, delay := range [...]time.Duration{0, removalTime} {

@@ -83,7 +83,7 @@ type record struct {
 	TargetMarker string `json:"target_marker"`
 
 	text    string // text is the record's content. Equal texts mean equal records.
-	version string // version changes whenever the logging is set, even to the same text.
+	version string // version changes whenever the logging setting is written, even if its text is unchanged.
 }
 
 // parseRecord decodes the record of a bucket. It fails with Corrupt if the record is malformed.

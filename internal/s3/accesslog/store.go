@@ -69,8 +69,9 @@ func Set(ctx context.Context, s *client.Session, bucket string, setting Setting,
 	return cluster{session: s}.write(ctx, bucket, r)
 }
 
-// Restart is like [Set], but keeps the stored owner if that owner is the user and still has access. The owner may be a
-// derived pair, which Set refuses, or its access may depend on the conditions of its original request.
+// Restart is like [Set], but keeps the stored owner if that owner is the given user and still has access. Set cannot
+// always recreate such an owner: the owner may be a derived key pair, which Set refuses, or its access may depend on
+// the conditions of its original request.
 func Restart(ctx context.Context, s *client.Session, bucket string, setting Setting, user string) error {
 	c := cluster{session: s}
 	r, err := c.read(ctx, bucket)
@@ -169,7 +170,8 @@ func (c cluster) write(ctx context.Context, bucket string, r *record) (err error
 	return buckets.Store(ctx, bucket, catalog.Logging, text)
 }
 
-// authorize fails unless the record's owner may list the bucket, whose keys the logs reveal, and may write the object n.
+// authorize fails unless the record's owner may list the bucket and may write the object n. The owner needs to be
+// allowed to list because the logs reveal the bucket's keys.
 func (c cluster) authorize(ctx context.Context, bucket string, r *record, n foci.Name) error {
 	owner, buckets := &r.Owner, c.catalog()
 	if c.denied != nil && c.denied(rights.Client(owner.Name)) != nil {

@@ -22,8 +22,8 @@ var (
 	}
 )
 
-// secretAt returns the position in text at which the value of the first secret begins, or -1. It recognizes a name
-// however often the name was percent-encoded.
+// secretAt returns the position in text at which the value of the first secret begins, or -1. It recognizes a secret's
+// name even if the name was percent-encoded several times.
 func secretAt(text string, names []string) int {
 	if !strings.ContainsAny(text, "=%") {
 		return -1
@@ -103,7 +103,8 @@ func withoutUser(url string) string {
 // charset holds the bytes that a field may contain. All other bytes are percent-encoded.
 type charset [256]bool
 
-// printable returns the printable ASCII characters that are not in except. It never includes a quote or a backslash.
+// printable returns the printable ASCII characters that are not in the except argument. It never includes a quote or a
+// backslash.
 func printable(except string) *charset {
 	var s charset
 	for c := byte(' '); c <= '~'; c++ {

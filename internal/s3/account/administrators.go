@@ -13,9 +13,9 @@ import (
 // Administrators refuses any change that would leave a node's console without a known administrator. Call the method for the
 // changed record before you store the change.
 //
-// The administrators are the users whose admin right has effect, and the person who makes the change. Other people from
-// an OpenID provider do not count, because a rule does not prove that anybody can log in. A cluster without
-// administrators accepts every change.
+// The administrators are the users whose admin right is in effect, and the person who makes the change. Other people
+// from an OpenID provider do not count, because a provider's rule for a role does not prove that anybody can log in. A
+// cluster without administrators accepts every change.
 type Administrators struct {
 	Users Users
 	// Actor is the login that makes the change. It is zero in a console without logins.
@@ -112,8 +112,8 @@ func (a Administrators) CheckProvider(ctx context.Context, name string, p *openi
 	return a.check(ctx, after)
 }
 
-// check fails if a change would remove the last administrator. The resolver after sees the records as they would be
-// after the change.
+// check fails if a change would remove the last administrator. The resolver in the after argument sees the records as
+// they would be after the change.
 func (a Administrators) check(ctx context.Context, after resolver) error {
 	if stays, err := a.hasAdmin(ctx, after); err != nil || stays {
 		return err

@@ -26,13 +26,15 @@ func Fingerprints(record []byte) []string {
 	return nil
 }
 
-// AdoptRecord makes an existing user take the place of the user of the same name in a backup. The content argument is
-// that user's record in the backup. The present user keeps its secrets, and gets the origin, the policies, the user
-// groups and the disabled state of the backup's user. If the backup's user has policies or user groups, the present
-// user also loses the rights that the backup's user lacks, because those rights would bypass the policies.
+// AdoptRecord makes an existing user (the present user) take over the identity of a backup's user of the same name. The
+// content argument is that user's record in the backup. The present user keeps its secrets, and gets the origin, the
+// policies, the user groups and the disabled state of the backup's user. If the backup's user has policies or user
+// groups, the present user also loses the rights that the backup's user lacks, because those rights would bypass the
+// policies.
 //
-// If the backup's user was removed, the present user is disabled, because the backup may hold grants to the name. An
-// administrator is exempt, because it can grant itself any access, and may be the only user who can log in.
+// If the backup's user was removed, the present user is disabled, because the backup may contain policies that still
+// grant access to that name. An administrator is exempt, because it can grant itself any access, and may be the only
+// user who can log in.
 //
 // Call AdoptRecord before [Users.AdoptKeys]. The call can be repeated, and does nothing if the present user does not exist.
 func (u Users) AdoptRecord(ctx context.Context, name string, content []byte) error {

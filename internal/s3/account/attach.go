@@ -23,7 +23,8 @@ func attachments(holder string, names []string, denyOnly bool) (all iam.Attachme
 	return all
 }
 
-// attachUser adds the policies of a user and of the user's user groups. In a role, the user keeps only their Deny statements.
+// attachUser adds the policies of a user and of the user's user groups. A user who has assumed a role keeps only the
+// Deny statements of those policies.
 func (r resolver) attachUser(ctx context.Context, c *Client, user *User) error {
 	inRole := len(c.Identity.Roles) > 0
 	c.Policies = append(c.Policies, attachments("user "+user.Name, user.Policies, inRole)...)
@@ -37,7 +38,7 @@ func (r resolver) attachUser(ctx context.Context, c *Client, user *User) error {
 	return nil
 }
 
-// notChosen is the placeholder in RoleGrant.Proof for a role that a person has, but has not chosen for a session.
+// notChosen is the placeholder in RoleGrant.Proof for a role that a person holds but did not choose for the session.
 const notChosen = "-"
 
 // chooseRole returns the roles of a person's session in the named role, or nil if the person lacks that role. The other
@@ -56,7 +57,8 @@ func (c *Client) chooseRole(name string) []RoleGrant {
 	return roles
 }
 
-// addInactiveRole records a role that grants nothing, because it has ended or was not chosen. role is nil if it was removed.
+// addInactiveRole records a role that grants nothing, because it has ended or was not chosen. The role argument is nil
+// if the role was removed.
 func (c *Client) addInactiveRole(g RoleGrant, role *Role) {
 	if g.Proof != notChosen {
 		g.Proof, c.EndedRoles = "", append(c.EndedRoles, g.Name)
@@ -132,8 +134,8 @@ func (r resolver) policy(ctx context.Context, name string) (cachedPolicy, error)
 	})
 }
 
-// Warnings returns what an administrator should know about a user or role with the given rights and policies. user is the
-// user's name, or "" for a role.
+// Warnings returns what an administrator should know about a user or role with the given rights and policies. The user
+// argument is the user's name, or "" for a role.
 func (s Policies) Warnings(ctx context.Context, user, rightsText string, names []string) (warnings []string, err error) {
 	has, err := rights.Parse(rightsText)
 	if err != nil {
@@ -152,7 +154,7 @@ func (s Policies) Warnings(ctx context.Context, user, rightsText string, names [
 	return warnings, nil
 }
 
-// exceeds reports whether rights allow something that the policies do not allow.
+// exceeds reports whether the given rights allow something that the policies do not allow.
 func exceeds(has rights.Rights, user string, policies iam.Attachments) bool {
 	r := &iam.Request{Value: func(key string) (string, bool) {
 		return user, user != "" && (key == "aws:username" || key == iam.UserID)

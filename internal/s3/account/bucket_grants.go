@@ -13,7 +13,7 @@ import (
 )
 
 // Grants lists, for each bucket name, the users, roles, identity policies and destinations that mention the name. These
-// records outlive a bucket, so they also apply to the next bucket of that name. Grants omits patterns.
+// records outlive a bucket, so they also apply to the next bucket of that name. Grants omits wildcard patterns.
 type Grants map[string][]string
 
 var bucketARN = regexp.MustCompile(`arn:aws:s3:::([^"/]+)`)

@@ -18,14 +18,14 @@ import (
 //
 // A key is created in three steps:
 //
-//  1. The creator checks that the record names no user and no existing key, and rewrites the record. Every creation that
-//     has begun earlier then fails in step 2 or 3.
+//  1. The creator checks that the claim's record belongs to neither a user nor an existing key, and rewrites the
+//     record. Every creation that has begun earlier then fails in step 2 or 3.
 //  2. The creator adds the key to the keyring, unless the record has changed. The key does not work yet.
 //  3. The creator points the claim to the key, unless the record has changed.
 //
-// A key is in its keyring before a claim points to it, and no ID is used twice. If a claim's key is missing, the key was
-// therefore removed and cannot return, so another key may take the access key.
-// A creation that is interrupted after step 2 leaves a key that the next creation replaces.
+// A key is in its keyring before a claim points to it, and no ID is used twice. If a claim's key is missing, that key
+// must therefore have been removed and can never return, so another key may take the access key. A creation that is
+// interrupted after step 2 leaves a key that the next creation replaces.
 
 // claim points to the named key that has a chosen access key. It is empty if no creation has reached step 3.
 type claim struct {
@@ -104,7 +104,7 @@ func (u Users) lacksClaim(ctx context.Context, k *storedKey) (bool, error) {
 	return record == nil || record.Claim == nil || record.Claim.KeyID != k.claimedID(), nil
 }
 
-// addChosenKey creates the key k, which insert adds to the keyring.
+// addChosenKey creates the key k. The insert function adds k to the keyring.
 func (u Users) addChosenKey(ctx context.Context, owner string, k *storedKey, insert func(*keyring, *User) error) error {
 	access := k.AccessKey
 	errLost := errInUse(access, "another request, which is creating a user or a key at the same time")
@@ -130,8 +130,8 @@ func (u Users) addChosenKey(ctx context.Context, owner string, k *storedKey, ins
 	}
 
 	err = u.changeKeys(ctx, owner, func(ring *keyring, user *User) error {
-		// The keyring was read before this check. If the record is unchanged, every key in the keyring with this access key
-		// comes from an earlier creation, which step 1 has made fail. Such a key can be deleted.
+		// The keyring was read before this check. If the record is unchanged, every key in the keyring with this access
+		// key comes from an earlier creation, and step 1 has made that creation fail. Such a key can be deleted.
 		switch _, present, err := u.read(ctx, access); {
 		case err != nil:
 			return err
@@ -156,8 +156,8 @@ func (u Users) addChosenKey(ctx context.Context, owner string, k *storedKey, ins
 	return errLost
 }
 
-// RenewKey gives a user's named key a new secret, which ends the former secret and the key's sessions at once. It fails with
-// NotFound if there is no such key.
+// RenewKey gives a user's named key a new secret, which immediately invalidates the former secret and the key's
+// sessions. It fails with NotFound if there is no such key.
 func (u Users) RenewKey(ctx context.Context, user, name, secret string) error {
 	if err := CheckName(user); err != nil {
 		return err

@@ -57,16 +57,16 @@ type Client struct {
 	// EndsWithLogin reports whether Expires is the end of a console login; see [Directory.ResolveLogin].
 	EndsWithLogin bool
 
-	// named lists the buckets that are explicitly named in the rights of the user and the roles. The field Rights cannot
-	// supply this list: it can omit a name that a wildcard covers, and can include names from a key's limit, which the user
-	// chooses.
+	// named is the list of buckets that are explicitly named in the rights of the user and the roles. This list cannot
+	// be derived from the Rights field. Rights can omit a name that a wildcard covers. It can also include names from a
+	// key's limit, and the user chooses that limit.
 	named []string
 
 	inactiveRoles []RoleGrant // inactiveRoles lists the ended roles, and the roles that a session has not chosen.
 	// formerPolicies names the policies of the client's removed roles. Their Deny statements apply while the policies exist.
 	formerPolicies iam.Attachments
 
-	stored      bool          // stored reports whether the client has a record.
+	stored      bool          // stored is true if the client has a user record.
 	restricted  bool          // restricted reports whether a named key has a limit, a policy or an expiry.
 	maxDuration time.Duration // maxDuration is the longest session that one of the client's roles allows.
 	firstEnd    time.Time     // firstEnd is the time at which the first of the client's present roles ends, or zero.
@@ -80,7 +80,8 @@ type Identity struct {
 	User string `json:"user,omitempty"` // User is the name of a user or of a derived pair.
 	// Derived is the access key of a derived pair.
 	Derived string `json:"derived,omitempty"`
-	// Secret is the fingerprint of a secret of the user or of the derived pair. The access ends with that secret.
+	// Secret is the fingerprint of a secret of the user or of the derived pair. The client loses its access when that
+	// secret stops being valid.
 	Secret string `json:"secret,omitempty"`
 
 	Key   string `json:"key,omitempty"` // Key is the name of a named key.
@@ -108,8 +109,8 @@ type Identity struct {
 // RoleGrant is a role that a client has obtained.
 type RoleGrant struct {
 	Name string `json:"name"`
-	// Proof is a fingerprint of two IDs: the role's ID, and the ID of the rule or membership that granted the role. It
-	// is empty if the role has ended for good.
+	// Proof is a fingerprint of two IDs: the role's ID, and the ID of the provider's rule or of the membership that
+	// granted the role. It is empty if the role has ended for good.
 	Proof string `json:"proof"`
 	// Policies lists the role's policies at the time of the grant, separated by spaces. Their Deny statements apply after
 	// the role has been removed.
@@ -137,8 +138,8 @@ func (c *Client) HasNamedRight(op rights.Op, bucket string) bool {
 	return slices.Contains(c.named, bucket) && c.Rights.Allows(op, bucket)
 }
 
-// Principal returns the client's identity in the form that deny lists and certificates use. It names the user or
-// the person, also if the client acts in a role.
+// Principal returns the client's identity in the form that deny lists and certificates use. It names the user or the
+// person, even if the client has assumed a role.
 func (c *Client) Principal() rights.Principal {
 	if c.Link != nil {
 		return c.Link.Principal
@@ -146,9 +147,9 @@ func (c *Client) Principal() rights.Principal {
 	return rights.Client(cmp.Or(c.Identity.Owner(), c.Name))
 }
 
-// Claimed returns the principal for the log of a request whose signature is not verified. Any name can
-// be the access key of a derived pair, so the name could be a secret that was entered in the wrong
-// field. Claimed abbreviates such a name.
+// Claimed returns the principal to log for a request whose signature has not been verified. Any name can be the access
+// key of a derived pair, so the name could be a secret that was entered in the wrong field. Claimed abbreviates such a
+// name.
 func (c *Client) Claimed() string {
 	if c.stored || c.Link != nil || c.Session != nil || len(c.Name) < minSecret {
 		return string(c.Principal())
@@ -177,7 +178,8 @@ func (c *Client) Within(op rights.Op, bucket string) bool {
 	return c.Limit == nil || c.Limit.Allows(op, bucket)
 }
 
-// Restricted reports whether the client uses a named key with a limit, a policy or an expiry, or a session of such a key.
+// Restricted reports whether the client uses a named key with a limit, a policy or an expiry, or uses a session that
+// was obtained with such a key.
 func (c *Client) Restricted() bool { return c.restricted }
 
 // IsShareLink reports whether the client is a link of foci share or of a node's console.
@@ -185,14 +187,15 @@ func (c *Client) IsShareLink() bool {
 	return c.Link != nil || c.Session != nil && c.Session.Name == ShareSession
 }
 
-// MayManageKeys reports whether the client may add and remove the named keys of its owner. Named keys and sessions may
-// not, because a new key would outlive them.
+// MayManageKeys reports whether the client may add and remove the named keys of its owner. A client that uses a named
+// key or a session may not, because a new key would outlive that credential.
 func (c *Client) MayManageKeys() bool {
 	return c.stored && c.Identity.KeyID == "" && !c.Identity.Temporary
 }
 
-// SessionLimit returns the latest expiry of a new session of the client, or zero if there is none. A session ends as
-// soon as any of its roles ends, because programs renew their credentials only shortly before the stated expiry.
+// SessionLimit returns the latest expiry of a new session of the client, or zero if there is none. A session expires as
+// soon as any of its roles ends. Programs renew their credentials only shortly before the stated expiry, so the session
+// must keep all its roles until then.
 func (c *Client) SessionLimit() time.Time { return earliest(c.Expires, c.firstEnd) }
 
 // FullIdentity returns the identity to store in a new session, login or key of the client. Unlike c.Identity, it

@@ -26,7 +26,7 @@ type Directory struct {
 
 	keys  *auth.Keys
 	users Users
-	// reader is like users, but its reads may use witnesses. Use it only to fill the caches.
+	// reader is like the users field, but its reads may use witnesses. Use it only to fill the caches.
 	reader Users
 	open   bool // open reports whether the cluster has no key.
 
@@ -82,8 +82,8 @@ func (b *Directory) IsOpen() bool { return b.open }
 
 const (
 	maxCached = 1024
-	// CacheTTL is how long a server caches a client's rights and secrets. A session's rights are computed from
-	// cached records, so a change can take twice as long to reach a session.
+	// CacheTTL is how long a server caches a client's rights and secrets. A session's rights are computed from cached
+	// records, and are then cached themselves, so a change can take twice CacheTTL to reach a session.
 	CacheTTL = time.Second
 )
 
@@ -170,9 +170,9 @@ func (c *Client) provedBy(p proof) *Client {
 	return &proved
 }
 
-// Signer calls verify with each of the client's secrets, and returns a copy of the client that is bound to the first
-// secret that verify accepts. Pass that client to [Directory.Issue]. Otherwise the holder of a user's previous secret
-// would get a session that lasts as long as the current secret.
+// Signer calls the verify function with each of the client's secrets, and returns a copy of the client that is bound to
+// the first secret that verify accepts. Pass that client to [Directory.Issue]. Otherwise the holder of a user's
+// previous secret would get a session that lasts as long as the current secret.
 func (c *Client) Signer(verify func(*sigv4.Secrets) error) (*Client, error) {
 	err := foci.Errorf(foci.Denied, "%w", ErrWrongSecret)
 	for _, p := range c.proofs {

@@ -14,14 +14,15 @@
 //
 // A session, such as "tmp~~AB12", has no record. Its token holds an encrypted [Identity].
 //
-// An Identity names the records on which a client's access depends. For each record, it also holds a value that changes
-// if the record is removed and created again. The rights always come from the present records, so the removal of a
-// record ends the keys, sessions and console logins that depend on it. Access that has ended never returns; see
-// lifetime.go and lost_roles.go. The name of a removed user or role is refused; see removed.go.
+// An Identity names the records on which a client's access depends. For each record, the Identity also holds a value
+// that changes if the record is removed and created again. The rights always come from the present records, so removing
+// a record invalidates the keys, sessions and console logins that depend on it. Access that has ended never returns;
+// see lifetime.go and lost_roles.go. The name of a removed user or role is not reused by default; see removed.go.
 //
 // Users, user groups, roles and named keys can have identity policies. A [Client] carries them in compiled form; see
-// attach.go. An identity that comes from another store has a provenance; see imported.go.
+// attach.go. An identity that was imported from another object store records where it came from (its provenance); see
+// imported.go.
 //
-// A Directory runs one goroutine while it has uses of keys to record, and another while it has lost roles to store.
-// Its mutexes are never held with another lock or during I/O.
+// A Directory runs one goroutine while it records when keys were last used, and another while it stores the roles that
+// people have lost. Its mutexes are never held with another lock or during I/O.
 package account

@@ -31,7 +31,7 @@ func (u Users) Hold(ctx context.Context, name string) error {
 	return u.edit(ctx, name, func(user *User) { user.Held = true })
 }
 
-// Release clears [User.Held]. With disable, the user stays without access.
+// Release clears [User.Held]. If the disable argument is set, the user stays without access.
 func (u Users) Release(ctx context.Context, name string, disable bool) error {
 	return u.edit(ctx, name, func(user *User) {
 		user.Held, user.Disabled = false, user.Disabled || disable
@@ -53,12 +53,12 @@ func IsRestricted(content []byte) bool {
 	return user != nil && user.HasRestrictions()
 }
 
-// adoptedYears is how long an adopted secret stays valid. The period is meant to have no end, because clients that use the
-// secret would otherwise fail long after the restore.
+// adoptedYears is how long an adopted secret stays valid. The period is effectively unlimited, because clients that use
+// the secret would otherwise fail long after the restore.
 const adoptedYears = 100
 
 // lastingSecrets returns the current secret, and the secrets that earlier restores have adopted. It leaves out a secret
-// in the grace period of a rotation, because all previous secrets share one expiry time, so adopting that secret would
+// that is in the grace period of a rotation. All previous secrets share one expiry time, so adopting that secret would
 // extend its grace period.
 func (user *User) lastingSecrets(now time.Time) []Secret {
 	return user.ValidSecrets(now.AddDate(adoptedYears/2, 0, 0))

@@ -13,17 +13,18 @@ import (
 	"github.com/foci-store/foci/internal/remote/table"
 )
 
-// An import can be repeated at any time, and must neither take over an identity nor undo a revocation. Each imported record
-// therefore has a provenance ([Import]), which is written together with the record. Every other change sets
-// [Import.Changed], and a removal leaves a trace: the record of a removed user, the claim of a removed key, or an empty
-// record.
+// An import can be repeated at any time, and must neither take over an identity nor undo a revocation. Each imported
+// record therefore has a provenance ([Import]), which is written together with the record. Every other change sets
+// [Import.Changed], and a removal leaves a marker behind: the record of a removed user, the claim of a removed key, or
+// an empty record.
 //
-// The methods named Import create an identity, or update it if the provenance's State differs. They write nothing, and
-// fail with [ErrNotImported], [ErrChangedSinceImport] or [ErrRemovedName], if the import is not allowed to write the
-// identity. The methods named Imported fail in the same way. They return the present provenance, which is zero if the
-// identity would be created.
+// The methods named Import create an identity, or update it if the provenance's State differs. If the import is not
+// allowed to write the identity, they write nothing and fail with [ErrNotImported], [ErrChangedSinceImport] or
+// [ErrRemovedName]. The methods named Imported fail in the same way. They return the present provenance, which is zero
+// if the identity would be created.
 
-// Import marks a user, a user group, a policy or a named key that comes from another store. It is zero for all others.
+// Import marks a user, a user group, a policy or a named key that comes from another store. It is zero for an identity
+// that was created in Foci.
 type Import struct {
 	Source string `json:"source"` // Source identifies the other store.
 	// State is the importer's digest of the imported settings. It is not encrypted.
@@ -40,7 +41,7 @@ var (
 
 func (m *Import) noteChange() { m.Changed = m.Source != "" }
 
-// noteRemoval keeps later imports from creating the record with the given key again. Call it before the removal.
+// noteRemoval keeps later imports from recreating the record with the given key. Call it before the removal.
 func (m Import) noteRemoval(ctx context.Context, s *client.Session, key string) error {
 	if m.Source == "" {
 		return nil
@@ -148,7 +149,8 @@ func (s UserGroups) importable(ctx context.Context, name, source string) (*UserG
 	return nil, err
 }
 
-// Import creates or updates an imported user group, with the name, the policies and the disabled state of want.
+// Import creates or updates an imported user group, with the name, the policies and the disabled state of the want
+// argument.
 func (s UserGroups) Import(ctx context.Context, want UserGroup, m Import) error {
 	g, err := s.importable(ctx, want.Name, m.Source)
 	if err != nil || g.Import == m {
@@ -189,8 +191,8 @@ func (u Users) importable(ctx context.Context, name, source string) (*User, erro
 	return nil, refuseImport("user "+name, ErrRemovedName)
 }
 
-// Import creates or updates an imported user. An update with an empty secret keeps the user's secret, and any other secret
-// replaces the former one at once.
+// Import creates or updates an imported user. If an update's secret is empty, the user keeps the current secret.
+// Otherwise the new secret replaces it immediately.
 func (u Users) Import(ctx context.Context, name string, a Access, secret string, m Import) error {
 	if a.Rights.Allows(rights.Admin, "") {
 		return foci.Errorf(foci.Invalid, "user %s: an import cannot grant the admin right", name)
@@ -223,8 +225,8 @@ func (u Users) ImportedKey(ctx context.Context, owner, access, source string) (I
 	return k.Import, nil
 }
 
-// importableKey returns the key that an import may write, or nil if the import may create the key. The import must also be
-// free to write the owner, because the key acts with the owner's access.
+// importableKey returns the key that an import may write, or nil if the import may create the key. The import must also
+// be allowed to write the owner, because the key acts with the owner's access.
 func (u Users) importableKey(ctx context.Context, owner, access, source string) (*storedKey, error) {
 	if err := CheckAccessKey(access); err != nil {
 		return nil, err
@@ -249,8 +251,8 @@ func (u Users) importableKey(ctx context.Context, owner, access, source string) 
 	return k, k.Import.check(what, source)
 }
 
-// ImportKey creates or updates the imported named key with the access key spec.AccessKey. An update keeps the key's name.
-// It keeps the key's secret if secret is empty, and otherwise acts as [Users.RenewKey].
+// ImportKey creates or updates the imported named key with the access key spec.AccessKey. An update keeps the key's
+// name. It keeps the key's secret if the secret argument is empty, and otherwise acts as [Users.RenewKey].
 func (u Users) ImportKey(ctx context.Context, owner string, spec KeySpec, secret string, m Import) error {
 	found, err := u.importableKey(ctx, owner, spec.AccessKey, m.Source)
 	switch {

@@ -26,7 +26,7 @@ func FormatDuration(d time.Duration) string {
 // durations holds the two maximum durations of a role or of a grant. The zero value stands for a withdrawn grant.
 type durations struct {
 	session time.Duration // session limits sessions and logins.
-	key     time.Duration // key limits the named keys of people.
+	key     time.Duration // key limits the lifetime of the named keys of OpenID people.
 }
 
 func (r *Role) durations() durations {

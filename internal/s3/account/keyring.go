@@ -15,10 +15,10 @@ import (
 
 // keyring is the record of an owner's named keys.
 //
-// A user's keys must end when the user is removed, even if the name is used again. An ID in the user's record
+// A user's keys must stop working when the user is removed, even if the name is used again. An ID in the user's record
 // cannot ensure that, because release 0.4.0 dropped unknown fields when it rewrote the record. That release did keep
-// the sealed secrets, and no two users ever share a sealed secret. A keyring therefore belongs to the user who has one of the
-// secrets in Anchors, and [Users.Renew] adds each new secret before it changes the user.
+// the sealed secrets, and no two users ever share a sealed secret. A keyring therefore belongs to the user who has one
+// of the secrets in Anchors, and [Users.Renew] adds each new secret to Anchors before it changes the user's record.
 type keyring struct {
 	Anchors []string    `json:"anchors,omitempty"` // Anchors holds the fingerprints of the user's secrets.
 	Keys    []storedKey `json:"keys"`
@@ -37,7 +37,8 @@ type storedKey struct {
 	Login   *Identity `json:"login,omitempty"` // Login is the login with which a person has created the key.
 	// AccessKey is the chosen access key, or "". The key works only while the claim of that access key holds the key's ID.
 	AccessKey string `json:"access_key,omitempty"`
-	// FirstID is the ID that the claim holds, if a new secret has given the key another ID.
+	// FirstID is set if the key's ID has changed because the key got a new secret. It is the key's first ID, which the
+	// claim still holds.
 	FirstID string `json:"first_id,omitempty"`
 	Import  Import `json:"import,omitzero"`
 }
@@ -107,7 +108,8 @@ func (u Users) anchorKeys(ctx context.Context, user *User, next Secret) error {
 }
 
 // AdoptKeys ties a restored keyring to the present user of that name, if the keyring belonged to the backup's user. The
-// argument former holds the [Fingerprints] of the backup's user. The call can be repeated, and does nothing if the user does not exist.
+// argument named former holds the [Fingerprints] of the backup's user. The call can be repeated, and does nothing if
+// the user does not exist.
 func (u Users) AdoptKeys(ctx context.Context, name string, former []string) error {
 	user, _, err := u.read(ctx, name)
 	if err != nil || user == nil || len(user.Secrets) == 0 {

@@ -75,8 +75,8 @@ type Key struct {
 	Policies  []string
 	Created   time.Time
 	Expires   time.Time // Expires is the key's expiry, or the end of a person's roles if that is earlier.
-	// Revoked reports whether the person is blocked or has lost all roles of the key, or whether the key did not get its
-	// chosen access key.
+	// Revoked is true if the person is blocked, if the person has lost all roles of the key, or if the key did not get
+	// its chosen access key.
 	Revoked  bool
 	Disabled bool
 	LastUsed time.Time // LastUsed can lag by up to [UseInterval]. It is zero if no use was recorded.
@@ -204,8 +204,8 @@ func (u Users) SetKeyDisabled(ctx context.Context, owner, name string, isDisable
 	})
 }
 
-// SetKey gives the user's key of the name spec.Name the limit, the policies, the expiry and the disabled state of spec.
-// The key keeps its access key and its secret. SetKey fails with NotFound if there is no such key.
+// SetKey changes the user's key with the name spec.Name. It copies the limit, the policies, the expiry and the disabled
+// state from spec. The key keeps its access key and its secret. SetKey fails with NotFound if there is no such key.
 func (u Users) SetKey(ctx context.Context, user string, spec KeySpec) error {
 	if err := CheckName(user); err != nil {
 		return err
@@ -227,7 +227,7 @@ func (u Users) applySpec(ctx context.Context, k *storedKey, spec KeySpec) error 
 	return err
 }
 
-// editKey atomically changes one key. It may call change several times.
+// editKey atomically changes one key. It may call the change function several times.
 func (u Users) editKey(ctx context.Context, owner, name string, change func(*storedKey) error) error {
 	return u.changeKeys(ctx, owner, func(ring *keyring, _ *User) error {
 		i := slices.IndexFunc(ring.Keys, func(k storedKey) bool { return k.Name == name })
@@ -251,7 +251,8 @@ func (u Users) RemoveKeysOfProvider(ctx context.Context, provider string) error 
 	return u.removeHistories(ctx, provider)
 }
 
-// changeKeys atomically changes an owner's keys. It may call change several times. The user is nil for a person.
+// changeKeys atomically changes an owner's keys. It may call the change function several times. The user is nil for a
+// person.
 func (u Users) changeKeys(ctx context.Context, owner string, change func(*keyring, *User) error) error {
 	if err := auth.CheckClientName(owner); err != nil {
 		return err
@@ -288,7 +289,7 @@ func (u Users) ownedKeyring(ctx context.Context, owner string) (*keyring, error)
 }
 
 // findOwner returns the user who owns a keyring, or nil for a person. It empties the keyring of a removed user of the
-// same name. If stale is true, the caller must read the keyring again.
+// same name. If the stale result is true, the caller must read the keyring again.
 func (u Users) findOwner(ctx context.Context, owner string, ring *keyring) (user *User, stale bool, err error) {
 	if IsPerson(owner) {
 		return nil, false, nil

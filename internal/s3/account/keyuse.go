@@ -14,7 +14,7 @@ import (
 const (
 	// UseInterval is how often a server records the use of one named key.
 	UseInterval = 5 * time.Minute
-	// maxPendingUses limits the owners whose uses wait to be recorded.
+	// maxPendingUses limits the number of owners with key uses that have not been recorded yet.
 	maxPendingUses = 1024
 	saveUseTimeout = 30 * time.Second
 )
@@ -30,10 +30,11 @@ func (b *Directory) NoteUse(c *Client, now time.Time) {
 	}
 }
 
-// useRecorder stores the uses of keys, one owner at a time. A use that cannot be stored is dropped.
+// useRecorder stores the times at which keys were last used, one owner at a time. A use that cannot be stored is
+// dropped.
 type useRecorder struct {
 	save  func(ctx context.Context, owner string, u uses) error
-	noted *ttlcache.Map[struct{}] // noted holds the IDs of the keys whose use was accepted recently.
+	noted *ttlcache.Map[struct{}] // noted holds the IDs of the keys for which a use was queued recently.
 
 	mu      sync.Mutex
 	pending map[string]uses // pending is indexed by the owner; guarded by mu

@@ -2,11 +2,11 @@ package account
 
 import "strings"
 
-// A grant lasts for the shortest maximum duration that its role has had since the grant. Otherwise a longer duration
-// would bring back sessions, logins and keys that have ended.
+// A grant lasts for the shortest maximum duration that its role has had since the grant. Otherwise raising the duration
+// would revive sessions, logins and keys that have ended.
 //
 // A role therefore gets a new ID whenever a duration rises, and keeps the former ID with the former durations. This
-// needs no clock. If a former ID is lost, its grants end.
+// needs no clock. If a former ID is dropped, the grants that were made under it end.
 
 // formerID is an ID that a role had before its maximum duration was raised.
 type formerID struct {
@@ -17,8 +17,8 @@ type formerID struct {
 // maxFormerIDs limits the former IDs of a role. The oldest ID is dropped first.
 const maxFormerIDs = 32
 
-// keepFormerIDs records the IDs of old, the previous state of the role, in r. Grants made under those IDs then stay
-// valid, with their original durations.
+// keepFormerIDs records in r the IDs of the role's previous state, which is the old argument. Grants made under those
+// IDs then stay valid, with their original durations.
 func (r *Role) keepFormerIDs(old *Role) {
 	keep := func(id string, d durations) formerID { return formerID{id, d.stored(d.key != d.session)} }
 	r.former = []formerID{keep(old.ID, old.durations())}

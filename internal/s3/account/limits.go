@@ -8,7 +8,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/reserved"
 )
 
-// RoleLimits, followed by a role's name, is the key of that role's rate limit. It cannot clash with a user, whose name has no slash.
+// RoleLimits, followed by a role's name, is the key of that role's rate limit. It cannot clash with a user's name,
+// which never has a slash.
 const RoleLimits = reserved.UserLimits + rolePrefix
 
 // dropLimit removes the rate limit of a user or a role, so that a successor of the same name does not inherit the

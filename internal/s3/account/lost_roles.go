@@ -14,11 +14,12 @@ import (
 	"github.com/foci-store/foci/internal/remote/table"
 )
 
-// When a person's claims show that the person has lost a role, the access from earlier logins loses the role too:
+// When a person's claims show that the person has lost a role, the credentials from the person's earlier logins lose
+// the role too:
 //
-//  1. The person's keys lose the proof of the role. This also applies to their sessions.
-//  2. The person's history records the time of the loss. This applies to the logins, sessions
-//     and links, which are not stored, and to the keys that an earlier login creates afterwards.
+//  1. The role's proof is removed from the person's keys. The sessions of those keys thereby lose the role too.
+//  2. The person's history records the time of the loss. That record revokes the role for logins, sessions and links,
+//     which are not stored. It also revokes the role for keys that an earlier login creates afterwards.
 //  3. A login whose roles are not in the history keeps the role, but creates nothing that outlives the login; see
 //     [Directory.ResolveLogin].
 
@@ -43,9 +44,9 @@ func (u Users) readHistory(ctx context.Context, owner string) (history, error) {
 
 // observation is what a login or a token has shown about a person's roles.
 type observation struct {
-	id     Identity // id has the roles that the person has got.
+	id     Identity // id has the roles that the person was granted.
 	person *openid.Person
-	// late reports whether a later login may have been stored first.
+	// late is true if the observation of a later login might have been stored before this one.
 	late bool
 }
 
@@ -54,8 +55,9 @@ func (o observation) asOf() int64 {
 	return min(o.person.AsOf.Unix(), o.id.Since) // The provider's clock may be ahead.
 }
 
-// isNewLoss reports whether the observation shows that the person has lost a role that is listed in Held. A token
-// counts only once for each role, because the role stays in Held, and every later token would show the same loss.
+// isNewLoss reports whether the observation shows that the person has lost a role that is listed in Held. The loss of a
+// role counts as new only for the first token that shows it. The role stays in Held, so every later token would
+// otherwise report the same loss again.
 func (h *history) isNewLoss(o observation) bool {
 	return slices.ContainsFunc(h.Held, func(role string) bool {
 		at, isKnown := h.Lost[role]
@@ -118,7 +120,8 @@ func (r *keyring) dropRoles(o observation) (changed bool) {
 // observationTimeout limits one attempt to store an observation.
 const observationTimeout = 10 * time.Second
 
-// storeObservation updates a person's keys and history. It reports whether it has found a lost role, even if it fails.
+// storeObservation updates a person's keys and history. It reports whether it has found a lost role. That result is
+// valid even together with an error.
 func (u Users) storeObservation(ctx context.Context, o observation) (lost bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, observationTimeout)
 	defer cancel()
@@ -133,9 +136,9 @@ func (u Users) storeObservation(ctx context.Context, o observation) (lost bool, 
 	return lost || isNewLoss, errors.Join(err, historyErr)
 }
 
-// updateHistory stores an observation in the person's history. It reports whether the observation shows a new loss,
-// even if it fails. Only such a write may use the space that full disks reserve for revocations, because a person can
-// trigger any number of writes that show no new loss.
+// updateHistory stores an observation in the person's history. It reports whether the observation shows a new loss, and
+// that result is valid even together with an error. Only the write of a new loss may use the space that full disks
+// reserve for revocations, because a person can trigger any number of writes that show no new loss.
 func (u Users) updateHistory(ctx context.Context, o observation) (isNewLoss bool, err error) {
 	note := func(h *history, _ foci.Version) (table.Action, error) {
 		found := h.noteLosses(o)
@@ -161,9 +164,9 @@ func (u Users) updateHistory(ctx context.Context, o observation) (isNewLoss bool
 var ErrLossNotStored = errors.New("the person has lost a role, and the cluster cannot take that role from the person's earlier keys and sessions")
 
 // noteLostRoles removes the roles that a person has lost from the person's earlier keys, logins and sessions. After a
-// failure, the server keeps trying in the background. A server that restarts forgets those attempts, so a login that
-// has found a lost role also fails, and the person must log in again. Other logins succeed, because they must work on
-// full disks.
+// failure, the server keeps trying in the background. Those retries are lost if the server restarts. If the failed
+// write was for a lost role, the login therefore fails too, and the person must log in again. Other logins succeed
+// despite a failed write, because they must work on full disks.
 func (b *Directory) noteLostRoles(ctx context.Context, o observation) error {
 	if !o.person.Login && len(o.person.Lacks) == 0 {
 		return nil

@@ -16,7 +16,8 @@ func (r *Role) admits(user *User) bool {
 	return slices.Contains(r.Users, user.Name) && (len(r.Policies) == 0 || user.hasOrigin(r.origins[user.Name]))
 }
 
-// dropFormerUsers removes the names that do not belong to the role's users any more. It does not store the role.
+// dropFormerUsers removes each listed name whose user was removed or was replaced by another user of the same name. It
+// does not store the role.
 func (s Roles) dropFormerUsers(ctx context.Context, r *Role) error {
 	if len(r.Policies) == 0 {
 		return nil
@@ -38,8 +39,8 @@ func (s Roles) dropFormerUsers(ctx context.Context, r *Role) error {
 	return nil
 }
 
-// userOrigins returns the origins to store when the role r replaces the role old. It fails with NotFound if a newly listed
-// user does not exist.
+// userOrigins returns the origins to store when the role r replaces the role in the old argument. It fails with
+// NotFound if a newly listed user does not exist.
 func (s Roles) userOrigins(ctx context.Context, r, old *Role) (map[string]string, error) {
 	origins, needed := map[string]string{}, len(r.Policies) > 0
 	for _, name := range r.Users {

@@ -17,7 +17,7 @@ func (user *User) origin() string {
 	return fingerprint(user.Secrets[len(user.Secrets)-1].Sealed)
 }
 
-// hasOrigin reports whether this is the user for whom [User.origin] has returned origin.
+// hasOrigin reports whether this is the user for whom [User.origin] returned the given value.
 func (user *User) hasOrigin(origin string) bool {
 	return origin != "" && (user.Origin == origin || slices.Contains(user.fingerprints(), origin))
 }
@@ -38,7 +38,8 @@ func (u Users) Origin(ctx context.Context, id Identity) (string, error) {
 	return user.origin(), nil
 }
 
-// RequireOrigin fails with Denied unless a name still belongs to the user for whom [Users.Origin] has returned origin.
+// RequireOrigin fails with Denied unless a name still belongs to the user for whom [Users.Origin] returned the given
+// value.
 func (u Users) RequireOrigin(ctx context.Context, name, origin string) error {
 	user, _, err := u.read(ctx, name)
 	switch {

@@ -31,8 +31,8 @@ func CheckName(name string) error {
 	return auth.CheckClientName(name)
 }
 
-// CheckNewName is like [CheckName] for a client that is about to be created. It also refuses the name under which the cluster
-// key connects, because revocations do not apply to that name.
+// CheckNewName is like [CheckName] for a client that is about to be created. It also refuses the name that is used for
+// connections with the cluster key, because revocations do not apply to that name.
 func CheckNewName(name string) error {
 	if err := CheckName(name); err != nil {
 		return err

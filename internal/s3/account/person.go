@@ -124,7 +124,7 @@ func (b *Directory) FinishLogin(ctx context.Context, login openid.Login, query u
 	return b.admit(ctx, person, now)
 }
 
-// admit grants a person the existing roles of the matching rules.
+// admit grants a person the roles that the provider's matching rules name, if those roles exist.
 func (b *Directory) admit(ctx context.Context, person *openid.Person, now time.Time) (*Client, error) {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q", person.Issuer, person.Subject))
 	id := Identity{

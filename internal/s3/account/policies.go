@@ -228,8 +228,8 @@ func (s Policies) HoldersWith(ctx context.Context, cache *UserCache) (map[string
 	return holders, err
 }
 
-// checkAttached validates the policies that a holder is to have, and returns them sorted. The policies that
-// are already attached need not exist, so that a missing policy does not prevent other changes.
+// checkAttached validates the new list of policies for a user, user group, role or key, and returns them sorted. The
+// policies that are already attached need not exist, so that a missing policy does not prevent other changes.
 func (s Policies) checkAttached(ctx context.Context, names, attached []string) ([]string, error) {
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	if len(names) > MaxAttached {

@@ -12,11 +12,12 @@ import (
 	"github.com/foci-store/foci/internal/remote/openid"
 )
 
-// Policies, ACLs, destinations and the rules of providers identify users and roles by name, and outlive them. No search
-// can find all such grants, because a policy variable or the ACL of any object can hold a grant. The cluster therefore
-// remembers every removed name, and gives the name to a new user or role only if an administrator takes it over.
+// Policies, ACLs, destinations and the rules of providers refer to users and roles by name, and remain after the user
+// or role is removed. No search can find all such grants, because a policy variable or the ACL of any object can hold a
+// grant. The cluster therefore remembers every removed name, and gives the name to a new user or role only if an
+// administrator explicitly asks for that, which is called taking over the name.
 
-// ErrRemovedName is the cause of a refusal to create a user or a role whose name belonged to a removed one.
+// ErrRemovedName is the cause of a refusal to create a user or a role whose name belonged to a removed user or role.
 var ErrRemovedName = errors.New("the name was removed")
 
 // errRemovedName returns the refusal for a name. The noun is "user" or "role".
@@ -61,7 +62,8 @@ func (s Roles) Providers(ctx context.Context, role string) (names []string, err 
 	return names, err
 }
 
-// markRemoved records that a role has had a name. The marker stays forever, and has no effect while a role has the name.
+// markRemoved records that a name has been used by a role. The marker stays forever, and has no effect while a role has
+// the name.
 func (s Roles) markRemoved(ctx context.Context, name string) error {
 	_, err := s.Session.Put(ctx, reserved.Name(reserved.RemovedRoles, name), strings.NewReader(""), 0, client.PutOptions{})
 	return err

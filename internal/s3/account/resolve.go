@@ -50,8 +50,8 @@ func (b *Directory) Resolve(ctx context.Context, id Identity, now time.Time) (*C
 	return c, nil
 }
 
-// resolve computes a client from cached records. It confirms a denial with the stored records, because another server
-// may have granted the access after this server has cached a record.
+// resolve computes a client from cached records. If the cached records deny access, it checks again with the stored
+// records, because another server may have granted the access after this server has cached a record.
 func (b *Directory) resolve(ctx context.Context, id Identity, now time.Time) (*Client, error) {
 	c, err := resolver{Directory: b, now: now}.resolve(ctx, id)
 	if errors.Is(err, ErrRevoked) {
@@ -202,9 +202,9 @@ func (r resolver) resolvePerson(ctx context.Context, c *Client) error {
 	})
 }
 
-// applyRoles gives a client the rights of those of its roles that exist, are still granted, and have not ended. It
-// also sets the client's expiry if it fails with [ErrExpired]. The function lifetime returns how long a grant
-// lasts, or zero if the grant was withdrawn.
+// applyRoles gives a client the rights of each role that exists, is still granted, and has not ended. It sets the
+// client's expiry even when it fails with [ErrExpired]. The function lifetime returns how long a grant lasts, or zero
+// if the grant was withdrawn.
 func (r resolver) applyRoles(ctx context.Context, c *Client, lifetime func(RoleGrant, *Role) durations) error {
 	id, since := &c.Identity, time.Unix(c.Identity.Since, 0).UTC()
 	var current []RoleGrant

@@ -166,8 +166,8 @@ func (s Roles) add(ctx context.Context, r Role, takeOver bool) error {
 	return err
 }
 
-// Update changes a role. It calls change with the current role, and again whenever another request has changed the
-// record first.
+// Update changes a role. It calls the change function with the current role, and again whenever another request has
+// changed the record first.
 func (s Roles) Update(ctx context.Context, name string, change func(*Role) error) error {
 	if err := CheckRoleName(name); err != nil {
 		return err
@@ -190,7 +190,7 @@ func (s Roles) Update(ctx context.Context, name string, change func(*Role) error
 	})
 }
 
-// newRecord validates r as the successor of old, and returns its stored form.
+// newRecord validates r as the replacement for the role in the old argument, and returns its stored form.
 func (s Roles) newRecord(ctx context.Context, r Role, old *Role) (record roleRecord, err error) {
 	parsed, err := rights.Parse(r.Rights)
 	if err != nil {

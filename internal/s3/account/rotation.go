@@ -9,17 +9,18 @@ import (
 // DefaultGrace is how long a replaced secret stays valid, unless the administrator chooses another period.
 const DefaultGrace = 24 * time.Hour
 
-// implicitGrace is how long a previous secret stays valid after its rotation if the record has no expiry for that
-// secret. Releases up to 0.8.0 wrote such records. The period counts from the rotation, so that a restore cannot start
-// it again.
+// implicitGrace applies if a record has no expiry for its previous secret. It is how long that secret stays valid after
+// the rotation. Releases up to 0.8.0 wrote such records. The period counts from the rotation, so that a restore cannot
+// start it again.
 const implicitGrace = 30 * 24 * time.Hour
 
-// Rotation says what happens to a user's existing keys when the user gets a new secret. The zero value ends the
+// Rotation says what happens to a user's existing keys when the user gets a new secret. The zero value invalidates the
 // replaced secret at once, and keeps the named keys.
 type Rotation struct {
-	// PreviousEnd is the time until which the replaced secret stays valid. An even older secret ends at once.
+	// PreviousEnd is the time until which the replaced secret stays valid. Any even older secret becomes invalid at
+	// once.
 	PreviousEnd time.Time
-	// RevokeAll ends the replaced secret at once, whatever PreviousEnd says, and removes the user's named keys.
+	// RevokeAll invalidates the replaced secret at once, regardless of PreviousEnd, and removes the user's named keys.
 	RevokeAll bool
 }
 
@@ -77,8 +78,8 @@ func (user *User) PreviousUntil(now time.Time) time.Time {
 	return end
 }
 
-// ValidSecrets returns the secrets that authenticate the user at the given time, newest first. A secret that has ended
-// stays in the record, because keyrings and jobs may recognize their user by its fingerprint.
+// ValidSecrets returns the secrets that authenticate the user at the given time, newest first. An expired secret stays
+// in the record, because keyrings and jobs may recognize their user by its fingerprint.
 func (user *User) ValidSecrets(now time.Time) []Secret {
 	if len(user.Secrets) > 1 && user.PreviousUntil(now).IsZero() {
 		return user.Secrets[:1]

@@ -37,7 +37,7 @@ func (b *Directory) userClient(ctx context.Context, user *User, now time.Time) (
 	return c, resolver{Directory: b, now: now, fresh: true}.restrict(ctx, c, user)
 }
 
-// decrypt returns those of the sealed secrets that the server can open, and fails if it can open none.
+// decrypt returns the secrets that the server can decrypt, and fails if it can decrypt none.
 func (b *Directory) decrypt(ctx context.Context, owner, purpose string, sealed []Secret, now time.Time) (_ []plainSecret, err error) {
 	b.mu.Lock()
 	pairs := b.pairs

@@ -39,7 +39,7 @@ type Session struct {
 	compiled any
 }
 
-// Compiled returns the result of compile for the session's policy. It calls compile only once.
+// Compiled returns the result of the compile function for the session's policy. It calls that function only once.
 func (s *Session) Compiled(compile func(policy []byte) any) any {
 	s.once.Do(func() { s.compiled = compile(s.Policy) })
 	return s.compiled
@@ -67,8 +67,9 @@ type Credentials struct {
 // Issue returns temporary credentials for an authenticated client, and stores nothing. The credentials end at the
 // parent's [Client.SessionLimit] at the latest. The caller must check the deny list.
 //
-// Only a user with its own secret can assume a role that it does not have yet. Issue fails with Denied if the role does
-// not exist or is not permitted, and with Invalid or TooLarge if the request is malformed.
+// To assume a role that it does not have yet, a client must be a user who has authenticated with the user's own secret.
+// Issue fails with Denied if the role does not exist or is not permitted, and with Invalid or TooLarge if the request
+// is malformed.
 func (b *Directory) Issue(ctx context.Context, parent *Client, q SessionRequest, now time.Time) (*Credentials, error) {
 	switch {
 	case parent.Identity.Owner() == "":

@@ -32,9 +32,9 @@ func (user *User) access() (Access, error) {
 
 var errDisabled = refuse(ErrRevoked, "the user is disabled")
 
-// Change changes a user's access, and keeps the user's secrets and keys. It calls change with the current settings, and
-// again whenever another request has changed the record first. It fails with NotFound if the user, a newly attached
-// policy or a new user group does not exist.
+// Change changes a user's access, and keeps the user's secrets and keys. It calls the change function with the current
+// settings, and again whenever another request has changed the record first. It fails with NotFound if the user, a
+// newly attached policy or a new user group does not exist.
 func (u Users) Change(ctx context.Context, name string, change func(*Access)) error {
 	for {
 		user, version, err := u.existing(ctx, name)

@@ -18,8 +18,8 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// A user's record names the user's user groups, and a user group's record holds no members. A reader therefore knows every
-// user group that it needs, and denies everything if one of them is missing or damaged. The membership also ends with the
+// Membership is stored in the user's record, and not in the user group's record. A reader therefore knows every user
+// group that it needs, and denies everything if one of them is missing or damaged. The membership also ends with the
 // user, so a later user of the same name cannot inherit it.
 
 // MaxUserGroups limits the user groups of one user.
@@ -47,8 +47,8 @@ func (g *UserGroup) holder() string { return "user group " + g.Name }
 // missing policy denies everything.
 const unreadablePolicy = "(unreadable)"
 
-// damagedUserGroup returns the stand-in for a record that cannot be read. The lost policies may have had a Deny, so the
-// denial survives every change that does not replace the policies.
+// damagedUserGroup returns the stand-in for a record that cannot be read. The stand-in denies everything, because the
+// lost policies may have had a Deny. That denial stays until a change replaces the policies.
 func damagedUserGroup(name string) *UserGroup {
 	return &UserGroup{Name: name, Policies: []string{unreadablePolicy}, Damaged: true}
 }
@@ -133,7 +133,7 @@ func (s UserGroups) Members(ctx context.Context, cache *UserCache) (map[string][
 	return members, nil
 }
 
-// Policies returns the names of the policies of the named user groups, whether those are enabled or not.
+// Policies returns the names of the policies of the named user groups, including the disabled user groups.
 func (s UserGroups) Policies(ctx context.Context, names []string) (policies []string, err error) {
 	groups, err := Users{Session: s.Session}.lister().userGroups(ctx, names)
 	for _, g := range groups {
@@ -155,9 +155,9 @@ func (s UserGroups) Add(ctx context.Context, g UserGroup) error {
 	return err
 }
 
-// Change changes the policies or the disabled state of a user group. It calls change with the stored user group, and again
-// whenever another request has changed the record first. If change fails, Change returns that error. Change fails with
-// NotFound if the user group or a newly attached policy does not exist.
+// Change changes the policies or the disabled state of a user group. It passes the stored user group to the callback,
+// and calls it again whenever another request has changed the record first. If the callback fails, Change returns that
+// error. Change fails with NotFound if the user group or a newly attached policy does not exist.
 func (s UserGroups) Change(ctx context.Context, name string, change func(*UserGroup) error) error {
 	return s.update(ctx, name, func(g *UserGroup) error {
 		g.Import.noteChange()
@@ -181,7 +181,8 @@ func (s UserGroups) update(ctx context.Context, name string, change func(*UserGr
 	}
 }
 
-// write stores a user group if the record still has g.Version. attached holds the policies of that version.
+// write stores a user group if the record still has g.Version. The attached argument holds the policies of that
+// version.
 func (s UserGroups) write(ctx context.Context, g *UserGroup, attached []string) (err error) {
 	if g.Version.IsZero() { // A new user group revokes nothing, so it must not use the space that a full disk reserves for revocations.
 		s.Session = peer.With(s.Session, peer.Options{Ordinary: true})
@@ -214,8 +215,8 @@ func (s UserGroups) Remove(ctx context.Context, name string) error {
 	return s.table().Delete(ctx, name)
 }
 
-// checkJoined validates the user groups that a user is to have, and returns them sorted. The user's present user groups
-// need not exist, so that a missing user group does not prevent other changes.
+// checkJoined validates a user's new list of user groups, and returns them sorted. The user's present user groups need
+// not exist, so that a missing user group does not prevent other changes.
 func (s UserGroups) checkJoined(ctx context.Context, names, joined []string) ([]string, error) {
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	if len(names) > MaxUserGroups {
@@ -243,7 +244,7 @@ func HeldUserGroup(content []byte) ([]byte, error) {
 	return json.Marshal(g)
 }
 
-// Release clears [UserGroup.Held]. With disable, the user group still grants nothing.
+// Release clears [UserGroup.Held]. If the disable argument is set, the user group still grants nothing.
 func (s UserGroups) Release(ctx context.Context, name string, disable bool) error {
 	return s.update(ctx, name, func(g *UserGroup) error {
 		g.Held, g.Disabled = false, g.Disabled || disable

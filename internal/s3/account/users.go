@@ -35,7 +35,7 @@ type User struct {
 	Secrets []Secret `json:"secrets"` // Secrets holds the current secret, and then any previous secrets. It is empty if the user was removed.
 	// PreviousEnd is when all previous secrets expire. Use [User.ValidSecrets] to authenticate.
 	PreviousEnd time.Time `json:"previous_end,omitzero"`
-	// Origin keeps the result of [Users.Origin] when a secret is replaced.
+	// Origin preserves the result of [Users.Origin] when a secret is replaced.
 	Origin string `json:"origin,omitempty"`
 	// TakenOver reports that the name belonged to a removed user before; see [Users.TakeOver].
 	TakenOver bool `json:"taken_over,omitempty"`
@@ -49,7 +49,7 @@ type User struct {
 	Held bool `json:"held,omitempty"`
 
 	Import Import `json:"import,omitzero"`
-	// Claim is set in a record without secrets whose name is the chosen access key of a named key.
+	// Claim is set if the record's name is the chosen access key of a named key. Such a record has no secrets.
 	Claim *claim `json:"claim,omitempty"`
 
 	Version foci.Version `json:"-"` // Version is the version of the record that was read.
@@ -99,8 +99,9 @@ func (u Users) Create(ctx context.Context, name string, a Access, secret string)
 	return u.create(ctx, name, a, secret, false, Import{})
 }
 
-// TakeOver is like [Users.Create], but also accepts the name of a removed user. The new user gets everything that
-// policies, ACLs and destinations still grant to the name, but not the removed user's keys, roles or notification rules.
+// TakeOver is like [Users.Create], but also accepts the name of a removed user. The new user gets all access that
+// policies, ACLs and destinations still grant to the name. The new user does not get the removed user's keys, roles or
+// notification rules.
 func (u Users) TakeOver(ctx context.Context, name string, a Access, secret string) error {
 	return u.create(ctx, name, a, secret, true, Import{})
 }
@@ -234,7 +235,7 @@ func (u Users) Remove(ctx context.Context, name string) error {
 // All yields the users in the order of their names.
 func (u Users) All(ctx context.Context) iter.Seq2[*User, error] { return u.After(ctx, "") }
 
-// After yields the users whose names sort after name, in order.
+// After yields the users whose names sort after the given name, in order.
 func (u Users) After(ctx context.Context, name string) iter.Seq2[*User, error] {
 	return u.after(ctx, name, nil)
 }
@@ -292,7 +293,8 @@ func (u Users) write(ctx context.Context, user *User, version foci.Version) erro
 	return err
 }
 
-// LockedOut returns the users whose newest secret needs a cluster key that no responding node is known to have.
+// LockedOut returns the users whose newest secret may be impossible to decrypt, because no responding node is known to
+// have the required cluster key.
 func (u Users) LockedOut(ctx context.Context, nodes []inspect.NodeStatus) (names []string, err error) {
 	lost, err := sealing.LostKeys(ctx, u.Session, nodes)
 	if err != nil || len(lost) == 0 {

@@ -47,9 +47,9 @@ type Creation struct {
 	Lock       *client.BucketLock // Lock, unless it is nil, enables object lock and versioning.
 }
 
-// Create creates a bucket, and then sets its default encryption and its object lock. It first checks that
-// the nodes support these settings, so that a refusal does not leave an unprotected bucket behind. A bucket
-// without a placement or settings of its own changes no layout.
+// Create creates a bucket, and then sets its default encryption and its object lock. It first checks that the nodes
+// support these settings, so that a refusal does not leave an unprotected bucket behind. If the bucket has no placement
+// or settings of its own, creating it does not change the layout.
 func Create(ctx context.Context, cl *client.Client, name string, c *Creation) error {
 	if c.isOrdinary(peer.Of(cl).Layout(), name) {
 		return createOrdinary(ctx, cl, name, c.BucketOptions)
@@ -91,8 +91,8 @@ func (c *Creation) isOrdinary(l *layout.Snapshot, name string) bool {
 	return !hasEntry && !hasPlacement && !hasSettings && !l.IsDefaultOutdated() && !rights.IsReserved(name)
 }
 
-// OmitDefaults clears the placement and the compression if they only repeat the cluster's defaults, so that the bucket needs no
-// entry. It is for a form that is filled in with the defaults.
+// OmitDefaults clears the placement and the compression if they only repeat the cluster's defaults, so that the bucket
+// needs no layout entry. Use it for input from a form that is prefilled with the defaults.
 func (c *Creation) OmitDefaults(l *layout.Snapshot, name string) {
 	plain, p := *c, l.NewPlacement()
 	plain.Groups, plain.Erasure, plain.Compression = nil, "", ""
@@ -136,7 +136,7 @@ func errExists(name string) error {
 func Remove(ctx context.Context, cl *client.Client, name string, o client.BucketOptions) error {
 	uploads := upload.Store{Session: cl.Session(client.SessionOptions{})}
 	aborted, err := uploads.RemoveBucket(ctx, name, o)
-	_ = uploads.DiscardAll(ctx, aborted) // If this fails, the nodes free the parts by age.
+	_ = uploads.DiscardAll(ctx, aborted) // If this fails, the nodes free the parts when they expire.
 	if err == nil || foci.KindOf(err) != foci.Invalid || cl.Bucket(name).ObjectLock == nil {
 		return err
 	}

@@ -19,9 +19,10 @@ import (
 )
 
 // A removed bucket keeps its groups and its code while tombstones remain under its name, and a new bucket of that name
-// starts with them. Such a bucket is converted before its creation returns, so that it has the redundancy that was asked for.
+// starts with them. The new bucket is therefore converted to the requested redundancy before its creation returns.
 
-// createOrConvert calls [client.Client.CreateBucket], and converts a bucket that cannot be created with its placement.
+// createOrConvert calls [client.Client.CreateBucket], and converts the bucket if it cannot be created directly with the
+// requested placement.
 func createOrConvert(ctx context.Context, cl *client.Client, name string, o client.BucketOptions) error {
 	l := peer.Of(cl).Layout()
 	if l.InheritsPlacement(name) || o.Erasure == client.ErasureOff && l.Buckets[name].Removed {
@@ -64,7 +65,7 @@ func UndoCreation(ctx context.Context, cl *client.Client, name, why string, caus
 	return fmt.Errorf("bucket %s cannot get its redundancy; try again, or use another name: %w", name, cause)
 }
 
-// useDefaultPlacement makes the options name the cluster's default redundancy, unless they name another.
+// useDefaultPlacement sets the options to the cluster's default redundancy, unless they already specify a redundancy.
 func useDefaultPlacement(l *layout.Snapshot, o *client.BucketOptions) {
 	switch d := l.DefaultErasure; {
 	case len(o.Groups) > 0, o.Replicas != 0, o.Erasure != "" && o.Erasure != client.ErasureOff:
@@ -77,13 +78,14 @@ func useDefaultPlacement(l *layout.Snapshot, o *client.BucketOptions) {
 	}
 }
 
-// ApplyDefaults gives the cluster's default redundancy to a bucket that [client.Session.RegisterBucket] has just created. That
-// needs a layout change only if the name has an entry with another placement, or if the default is outdated. ApplyDefaults
-// reports whether it tried such a change. S3 clients create many buckets at once, so it retries while the layout is busy, until ctx ends.
+// ApplyDefaults gives the cluster's default redundancy to a bucket that [client.Session.RegisterBucket] has just
+// created. That needs a layout change only if the layout has an entry with a different placement for the bucket's name,
+// or if the default is outdated. ApplyDefaults reports whether it tried such a change. S3 clients create many buckets
+// at once, so it retries while the layout is busy, until ctx ends.
 func ApplyDefaults(ctx context.Context, cl *client.Client, name, why string) (tried bool, err error) {
 	l, o := peer.Of(cl).Layout(), client.BucketOptions{Why: why, AcceptLowerRedundancy: true}
 	_, isListed := l.Buckets[name]
-	mayLoseEntry := !isListed || slices.Contains(l.Dropping, name) // The marker keeps the entry from being dropped later, but a drop in progress may have missed the marker.
+	mayLoseEntry := !isListed || slices.Contains(l.Dropping, name) // The bucket's marker keeps the layout entry from being dropped later, but a drop in progress may have missed the marker.
 	if !l.InheritsPlacement(name) && !(l.IsDefaultOutdated() && mayLoseEntry) {
 		return false, nil
 	}

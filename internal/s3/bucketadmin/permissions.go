@@ -22,7 +22,8 @@ type AuthorizeFunc func(ctx context.Context, operation string) error
 // the bucket does not exist.
 //
 // A change takes the version that the caller has read, and fails with PreconditionFailed if the setting has another
-// version. The zero version stands for a missing setting. A nil version replaces the setting in any state, as S3 does.
+// version. The zero version stands for a missing setting. A nil version replaces the setting unconditionally, as S3
+// does.
 type Permissions struct {
 	catalog   *catalog.Catalog
 	bucket    string

@@ -186,7 +186,7 @@ func (f *PublicFolders) save(ctx context.Context, statements []json.RawMessage) 
 	next := f.policy
 	next.Statement = statements
 	var text bytes.Buffer
-	for _, indent := range []string{"  ", ""} { // A policy that is too large with indentation may fit without.
+	for _, indent := range []string{"  ", ""} { // A policy that is too large with indentation may fit without indentation.
 		text.Reset()
 		e := json.NewEncoder(&text)
 		e.SetEscapeHTML(false)

@@ -53,7 +53,7 @@ func (h Handlers) GetLocation() error {
 	return h.Req.SendXML(http.StatusOK, &s3xml.Location{})
 }
 
-// maxRemovals limits the attempts to remove a bucket whose protections keep changing.
+// maxRemovals limits the attempts to remove a bucket whose protective settings are being changed concurrently.
 const maxRemovals = 3
 
 // Delete handles DeleteBucket.

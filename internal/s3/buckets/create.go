@@ -178,8 +178,8 @@ func (h Handlers) storeSettings(tags url.Values, owns string, acl iam.ACL) (err 
 // erasureTimeout limits how long a new bucket waits for the default erasure code.
 const erasureTimeout = 30 * time.Second
 
-// changeLayout gives a new bucket the settings that the layout holds: object lock, and the default redundancy if the
-// bucket would not get it otherwise.
+// changeLayout applies the settings of a new bucket that are stored in the layout. One such setting is object lock. The
+// other is the default redundancy, if the bucket would not get that otherwise.
 func (h Handlers) changeLayout() error {
 	cl, why := h.Session.Client(), "S3 CreateBucket "+h.Req.Bucket
 	ctx, cancel := context.WithTimeout(h.Req.Context(), erasureTimeout)

@@ -24,8 +24,8 @@ func (h Settings) GetEncryption() error {
 	return h.Req.SendXML(http.StatusOK, &s3xml.Encryption{Rule: rule})
 }
 
-// PutEncryption handles PutBucketEncryption. A rule without a default keeps the bucket's default,
-// because in S3 such a rule does not turn encryption off either.
+// PutEncryption handles PutBucketEncryption. If the rule specifies no default encryption, the bucket keeps its current
+// default, because in S3 such a rule does not turn encryption off either.
 func (h Settings) PutEncryption() error {
 	text, err := h.receiveSetting()
 	if err != nil {
@@ -45,7 +45,7 @@ func (h Settings) PutEncryption() error {
 	return nil
 }
 
-// replaceEncryption stores a rule, whose XML form is text.
+// replaceEncryption stores a rule. The text argument is the rule's XML form.
 func (h Settings) replaceEncryption(rule s3xml.EncryptionRule, text []byte) error {
 	ctx, bucket := h.Req.Context(), h.Req.Bucket
 	edit := h.edit(catalog.Encryption, text)
@@ -70,8 +70,8 @@ func (h Settings) masterKey(d *s3xml.DefaultEncryption) (string, error) {
 	return key, h.Catalog.RequireMasterKey(h.Req.Context(), key, d.SSEAlgorithm == s3xml.KMS)
 }
 
-// checkRestricted fails if the client is a restricted key, unless the rule adds the bucket's first default encryption
-// or repeats the bucket's current rule.
+// checkRestricted fails if the client is a restricted key. There are two exceptions: such a key may add the bucket's
+// first default encryption, and it may repeat the bucket's current rule.
 func (h Settings) checkRestricted(rule s3xml.EncryptionRule) error {
 	if !h.Req.Client.Restricted() {
 		return nil

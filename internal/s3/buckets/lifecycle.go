@@ -6,7 +6,8 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// Foci has no transitions, so it reports the default minimum size for them and accepts no other.
+// Foci has no lifecycle transitions. It reports the default minimum object size for transitions, and accepts no other
+// value.
 const (
 	transitionSizeHeader  = "X-Amz-Transition-Default-Minimum-Object-Size"
 	defaultTransitionSize = "all_storage_classes_128K"

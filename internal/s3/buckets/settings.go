@@ -42,8 +42,8 @@ func (h Settings) edit(d *catalog.Document, text []byte) catalog.Edit {
 	return catalog.Edit{By: h.Editor, Operation: h.Req.Op.Name, Bucket: h.Req.Bucket, Document: d, Text: text}
 }
 
-// putSetting stores the request's body as a setting. If check is not nil, the setting is stored only if check
-// accepts it.
+// putSetting stores the request's body as a setting. If the check function is not nil, it must accept the setting
+// before the setting is stored.
 func (h Settings) putSetting(d *catalog.Document, check func(parsed any) error) error {
 	text, err := h.receiveSetting()
 	var parsed any

@@ -8,14 +8,15 @@ import (
 	"github.com/foci-store/foci/internal/protocol/reserved"
 )
 
-// Bound returns a setting like d that a later bucket of the same name does not inherit, even if release 0.5.0 removed the bucket.
+// Bound returns a variant of d that is tied to one bucket. A later bucket of the same name does not inherit the
+// setting, even if release 0.5.0 removed the first bucket.
 func Bound(d Document) *Document {
 	d.bound = true
 	return &d
 }
 
 // markerVersion returns the version with which a bucket's marker was written, or zero if the bucket has no marker. The
-// version from Stat would also change when a compare-and-set only confirms the marker.
+// version from Stat would also change when a compare-and-set stores the marker again without changing it.
 func (c *Catalog) markerVersion(ctx context.Context, bucket string) (foci.Version, error) {
 	o, err := c.session.StatChange(ctx, reserved.Bucket, client.Change{Key: bucketPrefix + bucket})
 	if err != nil || !o.Exists {
@@ -24,8 +25,9 @@ func (c *Catalog) markerVersion(ctx context.Context, bucket string) (foci.Versio
 	return o.Newest, nil
 }
 
-// isLeftover reports whether the record of a bound setting belongs to a removed bucket, because it does not name the
-// present marker. A restore that gives a bucket a new marker must therefore store the bucket's settings again.
+// isLeftover reports whether the record of a bound setting belongs to a removed bucket. That is the case if the record
+// does not refer to the bucket's present marker. A restore that gives a bucket a new marker must therefore store the
+// bucket's settings again.
 func (c *Catalog) isLeftover(ctx context.Context, bucket string, record *client.Info) (bool, error) {
 	marker, err := c.Marker(ctx, bucket)
 	return marker == "" || string(record.Meta) != marker, err

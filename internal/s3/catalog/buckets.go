@@ -45,7 +45,7 @@ func (c *Catalog) Exists(ctx context.Context, name string) bool {
 }
 
 // HasBucket reports whether a bucket exists. If the bucket has no marker, it tries a key that this server has recently
-// written, which saves a listing. The marker comes first, because only the marker has a witness.
+// written, which saves a listing. It checks the marker first, because only the marker has a witness.
 func (c *Catalog) HasBucket(ctx context.Context, name string) (bool, error) {
 	if key, known := c.seen.Get(name, c.now()); known && !c.session.Client().HasBucket(name) {
 		for _, n := range []foci.Name{bucketRecord(name), {Bucket: name, Key: key}} {

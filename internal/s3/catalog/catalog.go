@@ -55,8 +55,8 @@ func New(session *client.Session, now func() time.Time) *Catalog {
 	}
 }
 
-// SkipReads makes a new catalog report a setting as absent, without a read, if lacks returns true for the setting's key prefix
-// and bucket. It is for a short-lived catalog whose user has just listed the settings.
+// SkipReads makes a new catalog report a setting as absent, without a read, if the lacks function returns true for the
+// setting's key prefix and bucket. It is for a short-lived catalog whose user has just listed the settings.
 func (c *Catalog) SkipReads(lacks func(prefix, bucket string) bool) { c.lacks = lacks }
 
 // withWitnesses returns a catalog whose reads may use witnesses, for filling the caches of c. It shares the caches

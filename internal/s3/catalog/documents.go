@@ -22,17 +22,17 @@ type Document struct {
 	Status    int          // Status is the HTTP status of a successful put.
 	MediaType string       // MediaType is the content type; empty means XML.
 
-	// parseStored, if not nil, is used instead of the Parse field to parse a stored setting, because
-	// an earlier release may have accepted the setting with fewer checks.
-	// meta is the record's metadata; see [iam.Author.Meta].
+	// parseStored, if not nil, replaces the Parse field for a stored setting. An earlier release may have accepted that
+	// setting with fewer checks. meta is the record's metadata; see [iam.Author.Meta].
 	parseStored func(bucket string, text []byte, meta string) (any, error)
 	// weakening is nil unless the setting can protect a bucket. It describes how replacing one parsed setting with another
 	// weakens the bucket, or returns "". A nil argument is a missing setting.
 	weakening func(old, next any) string
 	// dialect is stored in the metadata of the setting's record.
 	dialect string
-	// bound marks a setting that release 0.5.0 left behind when it removed a bucket. Instead of a dialect, the record's
-	// metadata holds the version of the bucket's marker, so that a later bucket of that name does not inherit the setting.
+	// bound is true for the types of setting that release 0.5.0 did not delete when it removed a bucket. Instead of a
+	// dialect, the record's metadata holds the version of the bucket's marker, so that a later bucket of that name does
+	// not inherit the setting.
 	bound bool
 	// Trim, unless nil, normalizes a valid text before it is stored.
 	Trim func(text []byte) []byte
@@ -86,8 +86,8 @@ var PublicAccessBlock = &Document{Prefix: reserved.PublicAccessBlock, Status: ht
 	return s3xml.ReadPublicAccessBlock(bytes.NewReader(text))
 }, weakening: weakensIf("turn off a setting of the public access block", iam.PublicAccessBlock.DropsPartOf)}
 
-// Encryption holds the rule of the last PutBucketEncryption. The layout alone determines the
-// default key, which the foci command can change too. The document adds what only S3 clients see.
+// Encryption holds the rule of the last PutBucketEncryption. The layout alone determines the default key, which the
+// foci command can change too. The document holds the remaining parts of the rule, which only S3 clients see.
 var Encryption = &Document{Prefix: reserved.Encryption, Parse: func(_ string, text []byte) (any, error) {
 	return s3xml.ReadEncryption(bytes.NewReader(text))
 }, weakening: weakensIf("unblock SSE-C", func(next, old s3xml.EncryptionRule) bool {

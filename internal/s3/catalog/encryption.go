@@ -41,7 +41,8 @@ func (c *Catalog) EncryptionRule(ctx context.Context, bucket string, fallback cl
 	return ruleFor(fallback.Key, stored), err
 }
 
-// ruleFor returns a stored rule with a default that describes the given master key, or none if key is "".
+// ruleFor returns a stored rule with its default encryption set to the given master key. If the key is "", the result
+// has no default encryption.
 func ruleFor(key string, rule s3xml.EncryptionRule) s3xml.EncryptionRule {
 	switch {
 	case key == "":

@@ -13,8 +13,8 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// ReadExportsWith makes the catalog read the files of exports. Call it before any other method. Otherwise the catalog's
-// reads of an export fail, as those of a session do.
+// ReadExportsWith makes the catalog read the files of exports. Call it before any other method. Without this call,
+// reading an export fails, as it does through a session.
 func (c *Catalog) ReadExportsWith(pool *fsexport.Pool) { c.exports = pool }
 
 // IsExport reports whether a bucket is the export of a file system, in the newest layout that the gateway has seen.
@@ -30,8 +30,8 @@ func (c *Catalog) IsFileSystem(bucket string) bool {
 }
 
 // Route calls the exported callback if the bucket is an export, and the stored callback otherwise. Either callback may
-// update the layout. If the bucket's export definition has then changed, Route starts again, unless the stored callback
-// has succeeded.
+// update the layout. If the bucket's export definition has changed as a result, Route starts again. It does not start
+// again after a successful call of the stored callback.
 func (c *Catalog) Route(bucket string, stored func() error, exported func(client.Export) error) (err error) {
 	if c.exports == nil {
 		return stored()

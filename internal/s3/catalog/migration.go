@@ -16,9 +16,10 @@ const (
 	migrationPoll    = 250 * time.Millisecond
 )
 
-// RequireBucketMigrated waits until the nodes have migrated the versions that release 0.3.0 stored in a bucket; see package
-// oldversions. It fails with ServiceUnavailable if that takes too long. Call it before a write, which would replace a
-// current version without keeping it, and before a read of a specific version or of a list of versions.
+// RequireBucketMigrated waits until the nodes have migrated the versions that release 0.3.0 stored in a bucket; see
+// package oldversions. It fails with ServiceUnavailable if that takes too long. Call it before a write, which would
+// otherwise replace a current version without keeping it. Also call it before reading a specific version or listing
+// versions.
 func (c *Catalog) RequireBucketMigrated(ctx context.Context, bucket string) error {
 	if pending, err := c.needsMigration(ctx, bucket); err != nil || !pending {
 		return err

@@ -43,7 +43,8 @@ func (c *Catalog) BucketACL(ctx context.Context, bucket string) (iam.ACL, error)
 	return c.inForce(ctx, bucket, acl)
 }
 
-// ObjectACL returns the ACL that is in force for an object: its own, or else the inherited one.
+// ObjectACL returns the ACL that is in force for an object: its own ACL, or else the ACL that it inherits from the
+// bucket.
 func (c *Catalog) ObjectACL(ctx context.Context, bucket string, a *objmeta.Attributes) (iam.ACL, error) {
 	if a.ACL != "" {
 		return c.inForce(ctx, bucket, iam.DecodeACL(a.ACL))

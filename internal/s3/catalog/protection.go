@@ -31,10 +31,11 @@ type Editor interface {
 	IsRestricted() bool
 	// User returns the name of the user or person behind the client, or "" for an anonymous client.
 	User() string
-	// MayWeaken fails with AccessDenied unless the admin right or an administrator's policy allows the operation. The argument
-	// change completes the phrase "A user cannot".
+	// MayWeaken fails with AccessDenied unless the admin right or an administrator's policy allows the operation. The
+	// argument named change completes the phrase "A user cannot".
 	MayWeaken(operation, change string) error
-	// MayWeakenAll reports whether the client may weaken every protection and lock of the bucket, and so may let others do so.
+	// MayWeakenAll reports whether the client may weaken every protection and lock of the bucket. Such a client may
+	// also grant that ability to others.
 	MayWeakenAll() bool
 }
 
@@ -45,8 +46,8 @@ type Administrator struct{ Editor }
 func (Administrator) IsAdmin() bool { return true }
 
 // Permit fails unless an editor may weaken a protection. The argument setBy names the user who has set the protection.
-// The argument privilege is the result of [Editor.MayWeaken]. Permit reports whether the editor may make the change
-// only because the editor has set the protection itself.
+// The argument privilege is the result of [Editor.MayWeaken]. The boolean result is true if the only reason for
+// allowing the change is that the editor set the protection itself.
 func (c *Catalog) Permit(ctx context.Context, e Editor, bucket, setBy string, privilege error) (isOwn bool, err error) {
 	if !errors.Is(privilege, s3err.AccessDenied) || !owns(e, setBy) {
 		return false, privilege
@@ -155,7 +156,7 @@ func (c *Catalog) Apply(ctx context.Context, e Edit) error {
 	if e.By.IsAdmin() || e.Document.weakening == nil {
 		return c.write(ctx, e, iam.Author{}, e.Was)
 	}
-	for { // Each repetition means that another client's write has succeeded.
+	for { // Each retry means that another client's write has succeeded.
 		author, checked, err := c.check(ctx, e)
 		if err != nil {
 			return err
@@ -232,7 +233,7 @@ func (c *Catalog) readProtection(ctx context.Context, bucket string, d *Document
 	return p, err
 }
 
-// write performs an edit. Unless was is nil, the setting must have that version.
+// write performs an edit. Unless the was argument is nil, the setting must have that version.
 func (c *Catalog) write(ctx context.Context, e Edit, author iam.Author, was *foci.Version) error {
 	switch {
 	case e.Text == nil && was == nil:

@@ -47,7 +47,7 @@ func (c *Catalog) CheckWitnesses(ctx context.Context) error {
 	return nil
 }
 
-// addWitnesses raises the witness of each record with the given prefix to that record's version, and deletes those
+// addWitnesses updates the witness of each record with the given key prefix to that record's version, and deletes those
 // witnesses from the listed map.
 func (c *Catalog) addWitnesses(ctx context.Context, prefix string, listed map[string]foci.Version) error {
 	p := peer.Of(c.session.Client())

@@ -14,7 +14,7 @@ type Digest struct {
 	from *md5batch.Reader
 	kind Algorithm
 	sum  hash.Hash // sum computes the requested checksum. It is nil if none was requested.
-	kept hash.Hash // kept computes the Default checksum. It is nil unless Keep has enabled it.
+	kept hash.Hash // kept is the hash that computes the Default checksum. It is nil unless Keep has enabled it.
 	Size int64     // bytes that were read
 }
 

@@ -1,9 +1,9 @@
 package checksum
 
-// shift returns the CRC that results from appending size zero bytes to content with the CRC sum. It
-// ignores the initial and final inversions, which cancel out when the CRC of the following bytes is
-// added. Appending one zero bit is a linear function of the CRC, so shift computes the needed power
-// of that function by repeated squaring.
+// shift returns the CRC that results from appending zero bytes to some content. The size argument is the number of zero
+// bytes, and the sum argument is the content's CRC. It ignores the initial and final inversions, which cancel out when
+// the CRC of the following bytes is added. Appending one zero bit is a linear function of the CRC, so shift computes
+// the needed power of that function by repeated squaring.
 func shift(sum, poly uint64, bits int, size int64) uint64 {
 	var step matrix // one zero bit
 	step[0] = poly

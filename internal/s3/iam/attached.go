@@ -34,7 +34,8 @@ func (a *Attached) policy() *Policy {
 	return a.Policy
 }
 
-// forIdentity returns the request as identity policies see it: a user keeps the user's name in a role.
+// forIdentity returns the request as identity policies see it: a user who has assumed a role still has the user's own
+// name.
 func (r *Request) forIdentity() *Request {
 	if r.AsUser != nil {
 		return r.AsUser
@@ -172,8 +173,9 @@ func (p pattern) bucketPattern() string {
 	return bucket
 }
 
-// find returns the first matching Deny if deny is set, and otherwise the first matching Allow. If every is set, the
-// statement must match every request of the target. Otherwise it is enough that the statement could match some request.
+// find returns the first matching Deny if the deny argument is set, and otherwise the first matching Allow. If the
+// every argument is set, the statement must match every request of the target. Otherwise it is enough that the
+// statement could match some request.
 func (all Attachments) find(r *Request, t Target, deny, every bool) (Match, bool) {
 	r = r.forIdentity()
 	action := strings.ToLower(t.Action)
@@ -188,8 +190,8 @@ func (all Attachments) find(r *Request, t Target, deny, every bool) (Match, bool
 	return Match{}, false
 }
 
-// conditionsHold evaluates the conditions that are the same for all requests of a [Target], and assumes the given result
-// for the others.
+// conditionsHold evaluates the conditions that are the same for all requests of a [Target], and assumes the given
+// result for all other conditions.
 func (s *statement) conditionsHold(r *Request, assumed bool) bool {
 	for i := range s.conditions {
 		c, holds := &s.conditions[i], assumed
@@ -203,8 +205,8 @@ func (s *statement) conditionsHold(r *Request, assumed bool) bool {
 	return true
 }
 
-// describesClient reports whether a condition key describes the client or its connection, and r has the key's value. Any
-// other request that the client sent instead of r would have the same value.
+// describesClient reports whether a condition key describes the client or its connection, and whether r has a value for
+// the key. Any other request that the client sent instead of r would have the same value.
 func (r *Request) describesClient(key string) bool {
 	switch key {
 	case viaService:

@@ -18,7 +18,7 @@ type condition struct {
 	hasVariables bool
 	// tests has one test for each value. The condition matches if any test passes.
 	tests []test
-	// restricts reports whether the condition limits a statement to known users or networks.
+	// restricts is true if the condition limits a statement to known users or networks.
 	restricts bool
 	// variables lists the variables in the values of an identity policy's condition.
 	variables []token
@@ -26,8 +26,8 @@ type condition struct {
 	prefixes []pattern
 }
 
-// holds evaluates the condition for an Allow or a Deny. If the request lacks the key, the condition is true
-// only for ForAllValues, for an operator with IfExists, and for a negated operator without ForAnyValue.
+// holds evaluates the condition for an Allow or a Deny. If the request lacks the key, the condition is true in only
+// three cases: for ForAllValues, for an operator with IfExists, and for a negated operator without ForAnyValue.
 func (c *condition) holds(r *Request, deny bool) bool {
 	values, pending := r.values(c.key)
 	switch {

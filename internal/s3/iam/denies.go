@@ -36,7 +36,7 @@ func statementsOf(text []byte) (policy object, statements []object, ok bool) {
 
 func isAllow(s object) bool { return !new(parser).denies(s.get("Effect")) }
 
-// with returns a copy of the object that has the given member in place of the named members.
+// with returns a copy of the JSON object in which the given member replaces the named members.
 func (o object) with(name string, value any, replaces ...string) object {
 	kept := slices.DeleteFunc(slices.Clone(o), func(m member) bool {
 		return slices.ContainsFunc(append(replaces, name), func(name string) bool { return strings.EqualFold(m.name, name) })
@@ -94,7 +94,7 @@ type Copy struct {
 // AddBucketPolicy adds the Deny statements of a policy of the bucket From.
 func (c *Copy) AddBucketPolicy(text []byte) { c.add(text, nil) }
 
-// AddIdentityPolicy adds those Deny statements of an identity policy that cover the originals but not the copies.
+// AddIdentityPolicy adds the Deny statements of an identity policy that cover the source objects but not their copies.
 // The principals are the policy's holders.
 func (c *Copy) AddIdentityPolicy(text []byte, principals []string) {
 	if len(principals) > 0 {
@@ -161,7 +161,7 @@ func (c *Copy) translate(s object, isIdentity bool) (object, bool) {
 	return s.with("Resource", slices.Compact(resources), "NotResource"), resources != nil
 }
 
-// resources returns the resources that cover the copies of the objects that one resource covers.
+// resources translates one resource, which covers some source objects, to the resources that cover their copies.
 func (c *Copy) resources(resource string, isIdentity bool) []string {
 	r := strings.TrimPrefix(resource, resourcePrefix)
 	if key, ok := strings.CutPrefix(r, c.From+"/"); ok {
@@ -249,7 +249,8 @@ func (p *Policy) DropsReadDenyOf(old *Policy) bool {
 	})
 }
 
-// includesResource reports whether one of the statement's resources certainly matches all that a pattern matches.
+// includesResource reports whether one of the statement's resources is certain to match everything that a pattern
+// matches.
 func (s *statement) includesResource(r pattern) bool {
 	return slices.ContainsFunc(s.resources, func(p pattern) bool {
 		isPrefix := len(p) == 2 && p[0].kind == literal && p[1].kind == anyText

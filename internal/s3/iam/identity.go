@@ -30,8 +30,8 @@ func CleanText(text []byte) []byte {
 }
 
 // ParseIdentityPolicy validates an identity policy before it is stored. Its error is a [Problem]. The warnings name the
-// parts that have no effect, and each Deny that covers an action on objects but not the same action on versions. Store
-// the text together with [SupportedActions].
+// parts that have no effect. They also name each Deny that covers an action on objects but not the same action on
+// versions. Store the text together with [SupportedActions].
 func ParseIdentityPolicy(text []byte) (policy *Policy, warnings []Problem, err error) {
 	p := parser{session: true, identity: true, warns: true, text: CleanText(text)}
 	if err := p.checkSyntax(); err != nil {
@@ -46,8 +46,9 @@ func ParseIdentityPolicy(text []byte) (policy *Policy, warnings []Problem, err e
 
 // LoadIdentityPolicy parses a stored identity policy. Like [LoadPolicy], it fails closed instead of returning an error.
 //
-// actions is the result of [SupportedActions] in the release that stored the policy. The policy allows none of the actions
-// that were added later, whether it names them or matches them with a wildcard. A Deny applies to all actions.
+// The actions argument is the result of [SupportedActions] in the release that stored the policy. The policy allows
+// none of the actions that were added later, whether it names them or matches them with a wildcard. A Deny applies to
+// all actions.
 func LoadIdentityPolicy(text []byte, actions []string) *Policy {
 	p := parser{session: true, identity: true}
 	policy := p.policy(text)
@@ -104,9 +105,9 @@ func unknownIdentityAction(s *statement, action string) error {
 	switch {
 	case !anyAction.MatchString(name):
 		return malformed("The action %.100q is malformed: write an action such as s3:GetObject", action)
-	case s.notAction && !strings.HasPrefix(name, "s3:"): // An exception for another service changes nothing.
+	case s.notAction && !strings.HasPrefix(name, "s3:"): // Excluding an action of another service has no effect.
 		return nil
-	case name == "admin:createuser": // MinIO's "readonly" policy has this Deny. Foci honors it, because every Deny suspends the admin right.
+	case name == "admin:createuser": // MinIO's "readonly" policy has this Deny. Foci honors it, because a client with any Deny statement loses the admin right.
 		return nil
 	case s.notAction:
 		return malformed("The action %.100q in NotAction is not known: remove it or correct its name", action)
@@ -124,8 +125,8 @@ func isClaim(key string) bool {
 // namesClient reports whether a key has the same value in all requests of a client.
 func namesClient(key string) bool { return key == "aws:username" || key == UserID || isClaim(key) }
 
-// isSegment reports whether a value can be the name of one folder. With an empty value or a slash, a pattern could
-// match another user's folder.
+// isSegment reports whether a value can be the name of one folder. If the value were empty or contained a slash, a
+// pattern could match another user's folder.
 func isSegment(value string) bool { return value != "" && !strings.Contains(value, "/") }
 
 // variablesIn returns the variables in a valid value of a condition.

@@ -48,7 +48,8 @@ func parseObject(text []byte) (object, bool) {
 	return o, true
 }
 
-// original maps a copied value back to a slice of text. It returns the last occurrence of value in text.
+// original maps a copied value back to a subslice of the text argument. It returns the value's last occurrence in that
+// text.
 func original(text, value []byte) []byte {
 	start := bytes.LastIndex(text, value)
 	return text[start : start+len(value)]

@@ -25,9 +25,10 @@ type keyInfo struct {
 	types dataType
 	// actions are the actions that define the key. Nil means all actions.
 	actions []string
-	// set reports whether a request can have several values.
+	// set is true if a request can have several values for the key.
 	set bool
-	// values lists the possible values of the key. The value "" stands for a request without the key. Nil means any value.
+	// values lists the possible values of the key. The value "" represents a request without the key. Nil means any
+	// value.
 	values []string
 }
 

@@ -5,9 +5,9 @@ import "strings"
 // kmsKeyID is the condition key for the SSE-KMS key ID of a write.
 const kmsKeyID = "s3:x-amz-server-side-encryption-aws-kms-key-id"
 
-// MasterKeyName returns the name of the master key that a KMS key ID refers to. The ID may be
-// alias/NAME, or a KMS ARN of any region and account that ends in key/NAME or alias/NAME. The alias of
-// the AWS managed key refers to the default key. Any other ID is returned unchanged.
+// MasterKeyName returns the name of the master key that a KMS key ID refers to. The ID may be alias/NAME, or a KMS ARN
+// of any region and account that ends in key/NAME or alias/NAME. The alias of the AWS-managed key refers to Foci's
+// default key. Any other ID is returned unchanged.
 func MasterKeyName(id string) string {
 	resource := id
 	fields := strings.SplitN(id, ":", arnFields)

@@ -24,7 +24,7 @@ type operator struct {
 	name     string
 	compares dataType
 	compile  compiler
-	// not marks a negated operator, which holds when no value matches.
+	// not is true for a negated operator, which holds when no value matches.
 	not bool
 	// ifExists reports whether the operator holds when the request lacks the key.
 	ifExists bool

@@ -34,8 +34,8 @@ func ParsePolicy(bucket string, text []byte) (*Policy, error) {
 // the element matches no request, and in a Deny statement it matches every request that it could
 // refer to.
 //
-// meta is the [Author.Meta] that was stored with the policy. If its dialect is not [Dialect], the elements that
-// [Dialect] adds count as unsupported, so an upgrade cannot activate an Allow or narrow a Deny.
+// meta is the [Author.Meta] that was stored with the policy. If the policy was stored under another dialect, the
+// elements that [Dialect] adds count as unsupported. An upgrade therefore cannot activate an Allow or narrow a Deny.
 func LoadPolicy(bucket string, text []byte, meta string) *Policy {
 	dialect, author := SplitMeta(meta)
 	p := parser{bucket: bucket, basic: dialect != Dialect}
@@ -48,8 +48,8 @@ func LoadPolicy(bucket string, text []byte, meta string) *Policy {
 // NotPrincipal, NotAction, NotResource, the set operators, roles, [UserID] and extendedKeys to the basic dialect,
 // whose name is empty.
 //
-// An element that earlier releases refuse to store needs no new dialect, because no stored policy of this dialect can
-// contain the element by accident.
+// Adding support for an element needs no new dialect if earlier releases refuse to store that element. No stored policy
+// of this dialect can then contain the element by accident.
 const Dialect = "2"
 
 // TrimPolicy removes a byte order mark and white space from the start of a policy.
@@ -67,19 +67,19 @@ func invalid(message, value string) error {
 	return malformed("%s", message).About("Detail", foci.Clip(value))
 }
 
-// A parser records the first error and continues with a fail-closed substitute, so that
-// ParsePolicy and LoadPolicy share one reading of the text.
+// A parser records the first error and continues with a fail-closed substitute, so that ParsePolicy and LoadPolicy
+// interpret the text in the same way.
 type parser struct {
 	bucket    string
 	basic     bool // basic reports whether the policy was stored without [Dialect].
-	session   bool // session reports whether the policy, like a session policy, has no principal and no bucket.
-	identity  bool // identity reports whether the text is an identity policy. It implies session.
+	session   bool // session is true if the policy has the form of a session policy, which has no principal and no bucket.
+	identity  bool // identity reports whether the text is an identity policy. If it is set, the session field is set too.
 	variables variableMode
 	err       error
 	warns     bool // warns reports whether the parser collects warnings.
 	warnings  []Problem
 
-	// The following fields locate errors and warnings. Each of their values is a slice of text.
+	// The following fields locate errors and warnings. Each of their values is a subslice of the text field.
 	text    []byte
 	current []byte            // current is the statement that is being parsed, or the policy.
 	listed  map[string][]byte // listed holds the actions and resources of the current statement.
@@ -352,8 +352,8 @@ func (p *parser) resource(text string) (pattern, error) {
 	return compile(r, true, p.variables)
 }
 
-// widenResource returns a pattern that covers whatever a refused resource could mean:
-// everything below the text that precedes its first variable.
+// widenResource returns a pattern that covers whatever a refused resource could mean: everything that starts with the
+// text before the resource's first variable.
 func (p *parser) widenResource(text string) pattern {
 	if key, ok := strings.CutPrefix(text, resourcePrefix+p.bucket+"/"); ok {
 		fixed, _, _ := strings.Cut(key, "${")

@@ -51,7 +51,7 @@ func glob(text string) pattern {
 	return p
 }
 
-// compile splits text into tokens. Unless wildcards is set, "*" and "?" are literal text.
+// compile splits text into tokens. Unless the wildcards argument is set, "*" and "?" are literal text.
 func compile(text string, wildcards bool, mode variableMode) (pattern, error) {
 	var p pattern
 	for text != "" {
@@ -124,8 +124,8 @@ func (p pattern) resolve(r *Request) (pattern, bool) {
 	return p, true
 }
 
-// value returns the value of a variable, or else its default. In an identity policy, a name or a claim that could make
-// the pattern match another user's folder has no value, and the default does not replace it.
+// value returns the value of a variable, or else its default. In an identity policy, a name or a claim counts as having
+// no value if it could make the pattern match another user's folder. The default is not used in that case.
 func (t token) value(r *Request) (string, bool) {
 	value, ok := r.lookup(t.key)
 	if !ok {

@@ -56,9 +56,9 @@ type Request struct {
 	// Value returns the value of a condition key, which is given in lower case, and reports
 	// whether the request has the key.
 	Value func(key string) (string, bool)
-	// Values is like Value for the keys in extendedKeys. It reports pending if the values are not
-	// known yet. Conditions on such a key permit the request, so the caller must decide again
-	// when it knows the values.
+	// Values is like Value for the keys in extendedKeys. Its pending result is true if the values are not known yet. A
+	// condition on a pending key is evaluated in the request's favor, so the caller must decide again when it knows the
+	// values.
 	Values func(key string) (values []string, pending bool)
 	// Claims maps the names of a person's claims, in lower case, to their values. Only identity policies can use them.
 	Claims map[string]string
@@ -71,7 +71,7 @@ func (r *Request) isFrom(name string) bool {
 	return name != "" && (name == r.Principal || slices.Contains(r.Aliases, name))
 }
 
-// values is like lookup for a key of either dialect.
+// values is like the lookup method for a key of either dialect.
 func (r *Request) values(key string) (values []string, pending bool) {
 	if isVariable(key) || isClaim(key) {
 		if value, ok := r.lookup(key); ok {
@@ -170,7 +170,7 @@ func (s *statement) resolve(p pattern, r *Request) (pattern, bool) {
 	switch {
 	case ok:
 		return resolved, true
-	case s.notResource && !s.deny: // An exception with an unresolved variable must not widen an Allow.
+	case s.notResource && !s.deny: // A NotResource entry with an unresolved variable must not widen an Allow.
 		return anything, true
 	case s.strict && s.deny && !s.notResource:
 		return p.withWildcards(), true

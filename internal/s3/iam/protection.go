@@ -34,8 +34,9 @@ func SplitMeta(meta string) (dialect string, a Author) {
 	return dialect, Author{User: user, IsLimited: mark != ""}
 }
 
-// DropsDenyOf reports whether some Deny statement of an older policy has no counterpart in p that is at least as wide. It
-// compares the elements of single statements, so it also reports a Deny that was split or reworded. A nil policy has no statements.
+// DropsDenyOf reports whether p drops or narrows a Deny statement of an older policy. A statement counts as kept if p
+// has a counterpart that is at least as wide. It compares the elements of single statements, so it also reports a Deny
+// that was split or reworded. A nil policy has no statements.
 func (p *Policy) DropsDenyOf(old *Policy) bool {
 	return old != nil && slices.ContainsFunc(old.statements, func(was statement) bool {
 		return was.deny && (p == nil || !slices.ContainsFunc(p.statements, func(s statement) bool { return s.deny && s.includes(&was) }))
@@ -51,8 +52,8 @@ func (s *statement) includes(o *statement) bool {
 		isWider(s.conditions, o.conditions, true, func(a, b condition) bool { return a.text == b.text && a.hasVariables == b.hasVariables })
 }
 
-// isWider reports whether list a has all the items of list b. If narrows is true, each item narrows a statement, so isWider
-// swaps the lists.
+// isWider reports whether list a has all the items of list b. If the narrows argument is true, each item narrows a
+// statement, so isWider swaps the lists.
 func isWider[T any](a, b []T, narrows bool, equal func(T, T) bool) bool {
 	if narrows {
 		a, b = b, a
@@ -71,8 +72,8 @@ func (p *Policy) NamesBypass() bool {
 	})
 }
 
-// MayDeny is like [Attachments.MayDeny] for a bucket policy. With onlySelective, it skips the statements that treat all clients alike,
-// which a client cannot evade by granting access to another client.
+// MayDeny is like [Attachments.MayDeny] for a bucket policy. If onlySelective is set, it skips the statements that
+// treat all clients alike, because a client cannot evade those statements by granting access to another client.
 func (p *Policy) MayDeny(r *Request, t Target, onlySelective bool) bool {
 	action := strings.ToLower(t.Action)
 	return slices.ContainsFunc(p.statements, func(s statement) bool {
@@ -96,7 +97,7 @@ func (s *statement) isSelective() bool {
 		slices.ContainsFunc(s.conditions, func(c condition) bool { return namesClient(c.key) || c.hasVariables })
 }
 
-// DropsPartOf reports whether b lacks a restriction of an older block.
+// DropsPartOf reports whether b lacks a restriction that an older public access block has.
 func (b PublicAccessBlock) DropsPartOf(old PublicAccessBlock) bool {
 	return old.BlockPublicAcls && !b.BlockPublicAcls || old.IgnorePublicAcls && !b.IgnorePublicAcls ||
 		old.BlockPublicPolicy && !b.BlockPublicPolicy || old.RestrictPublicBuckets && !b.RestrictPublicBuckets

@@ -16,12 +16,12 @@ const (
 	MaxSessionPolicies = 4096 // MaxSessionPolicies limits the encoded policies of one session.
 )
 
-// SessionPolicies holds the policies of a session: its own, and those of the sessions from which it was
-// obtained. Each policy must allow a request, and the request must also pass the usual access checks.
+// SessionPolicies holds the policies of a session: its own policy, and the policies of its parent sessions. Each policy
+// must allow a request, and the request must also pass the usual access checks.
 type SessionPolicies []*Policy
 
-// AddSessionPolicy validates a session policy and appends it to the encoded policies of a session, which may be
-// empty. The encoding has one line of JSON for each policy. AddSessionPolicy does not modify encoded.
+// AddSessionPolicy validates a session policy and appends it to the encoded policies of a session, which may be empty.
+// The encoding has one line of JSON for each policy. AddSessionPolicy does not modify the encoded argument.
 func AddSessionPolicy(encoded, text []byte) ([]byte, error) {
 	var line bytes.Buffer
 	if err := json.Compact(&line, TrimPolicy(text)); err != nil {
@@ -94,8 +94,8 @@ func (all SessionPolicies) Decide(r *Request) Decision {
 // anyAction matches a well-formed action of any AWS service, in lower case.
 var anyAction = regexp.MustCompile(`^[a-z0-9-]+:[a-z0-9*?]+$`)
 
-// isUnknownAction reports whether an action is well-formed, but names no operation of Foci. Catalogs and other programs
-// allow such actions in their session policies, for example those of KMS. Foci has nothing to grant for them.
+// isUnknownAction reports whether an action is well-formed, but names no operation of Foci. Data catalogs and other
+// programs allow such actions in their session policies, for example those of KMS. Foci has nothing to grant for them.
 func (p *parser) isUnknownAction(action string) bool {
 	if p.identity {
 		return p.warnIfUnsupported(action)
@@ -104,7 +104,7 @@ func (p *parser) isUnknownAction(action string) bool {
 	return anyAction.MatchString(name) && actionAliases[name] == "" && p.checkAction(action, nil) != nil
 }
 
-// isForeignResource reports whether a resource is the ARN of another service than S3.
+// isForeignResource reports whether a resource is the ARN of a service other than S3.
 func isForeignResource(resource string) bool {
 	fields := strings.SplitN(resource, ":", 6)
 	return len(fields) == 6 && fields[0] == "arn" && fields[2] != "s3" && !strings.ContainsAny(fields[2], "*?")

@@ -48,8 +48,8 @@ func (p *parser) finishWarnings(policy *Policy) []Problem {
 	return p.warnings
 }
 
-// unlistedBucket returns a bucket on whose objects an Allow of an identity policy grants s3:*, while no statement
-// allows listing that bucket. It returns "" if there is no such bucket.
+// unlistedBucket finds a bucket whose objects an identity policy allows with s3:*, although no statement allows listing
+// the bucket. It returns "" if there is no such bucket.
 func (p *parser) unlistedBucket(policy *Policy, s *statement) string {
 	const list = "s3:listbucket"
 	if !p.identity || s.deny || s.notAction || s.notResource || !anyIncludes(s.actions, glob("s3:*")) {
@@ -67,9 +67,9 @@ func (p *parser) unlistedBucket(policy *Policy, s *statement) string {
 	return ""
 }
 
-// missedVersions returns the actions on versions, such as s3:GetObjectVersion, that the policy does not deny although s
-// denies the matching action on objects. The version ID "null" names the object in a bucket without versioning, so a
-// client can evade such a Deny for every object.
+// missedVersions finds the cases in which s denies an action on objects, but the policy does not deny the matching
+// action on versions. It returns those actions on versions, such as s3:GetObjectVersion. The version ID "null" names
+// the object in a bucket without versioning, so a client can evade such a Deny for every object.
 func (p *parser) missedVersions(policy *Policy, s *statement) (missed []string) {
 	if !s.deny || !p.reaches(s, objectResource) {
 		return nil
@@ -211,7 +211,8 @@ func (p *parser) all(kind resourceKind) pattern {
 	return glob([...]string{serviceResource: "", bucketResource: buckets, objectResource: buckets + "/*"}[kind])
 }
 
-// impossibleKey returns a key whose conditions no request for an action can meet, or "".
+// impossibleKey returns a condition key if no request for the action can satisfy the conditions on that key. Otherwise
+// it returns "".
 func (s *statement) impossibleKey(action string) string {
 	r := &Request{Value: func(string) (string, bool) { return "", false }}
 	for i := range s.conditions {
@@ -289,8 +290,8 @@ func (p *parser) warnIfIdle(s *statement, actions, resources []string) {
 	}
 }
 
-// whyIdle explains why the statement matches none of the actions, or returns "" if it can match one. reached holds the
-// results of [parser.reaches] for each kind.
+// whyIdle explains why the statement matches none of the actions, or returns "" if it can match one. The reached
+// argument holds the results of [parser.reaches] for each kind.
 func (s *statement) whyIdle(actions []string, reached [3]bool) string {
 	var ofResources, ofConditions string
 	for _, action := range actions {
@@ -312,7 +313,7 @@ func (s *statement) whyIdle(actions []string, reached [3]bool) string {
 }
 
 // warnOfUnusedResources warns about each resource that fits no action. Policies commonly list BUCKET beside BUCKET/*
-// whatever their actions, so a resource gets no warning if another resource for its bucket fits.
+// regardless of their actions, so a resource gets no warning if another resource for the same bucket fits an action.
 func (p *parser) warnOfUnusedResources(s *statement, resources []string) {
 	var acts [3]bool
 	for _, action := range p.knownActions(s.coversAction) {

@@ -42,9 +42,10 @@ var errWithdrawn = errors.New("the rule was changed or deleted")
 
 // cursor is an action's position among the keys of its bucket.
 type cursor struct {
-	// after is the key after which the action begins.
+	// after holds a key. The action begins with the keys that sort after it.
 	after string
-	// reached reports that the action is complete for all keys up to key. If reached fails, the action returns that error.
+	// reached is called when the action is complete for all keys up to the given key. If the call fails, the action
+	// returns that error.
 	reached func(key string) error
 }
 
