@@ -60,8 +60,8 @@ func checkHeadroom(b *store.Backend, m *wire.Store) error {
 }
 
 // spread serves a request to store a chunk in all groups. The replicas enforce the quota when they store the shards.
-// The replicas cannot compare a shard with the content of a locked version, so this node runs the admission checks on
-// the complete chunk first.
+// The replicas cannot compare a shard with the content of a locked version, so this node first checks that object lock
+// allows the complete chunk.
 func (rs *replicaService) spread(in *mesh.Incoming, m *wire.Store) {
 	id := &m.Record.ID
 	if !m.Backend.IsZero() { // The node's own gateway names a local backend, which need not own the chunk.

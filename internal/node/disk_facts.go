@@ -57,7 +57,7 @@ func newBirth() foci.Birth {
 // siteOf returns what the node knows about a backend's directory. The caller holds mu.
 func (bs *backendSet) siteOf(id foci.BackendID, dir string) diskwatch.Site {
 	disk, holder := bs.id.Disks[id], bs.id.Backends[bs.cfg.storedPath(dir)]
-	if holder != id { // A new backend must not fill the mount point of its predecessor's disk either.
+	if holder != id { // A new backend also must not write into the empty mount point of its predecessor's disk.
 		disk.Mount = bs.id.Disks[holder].Mount
 	}
 	if datadir.IsExtra(dir) { // The main backend knows the mount.
@@ -93,7 +93,7 @@ func (o *opening) inspect() {
 
 // statusPollCache holds the latest status poll of the nodes, which all disks of this node share.
 type statusPollCache struct {
-	asking wait.Mutex // asking is held during a status poll.
+	asking wait.Mutex // The asking lock is held during a status poll.
 	latest atomic.Pointer[timedStatusPoll]
 }
 

@@ -24,10 +24,10 @@ var diskStates = map[disklife.State]string{
 	disklife.Returned: report.DiskReturned, disklife.Kept: report.DiskKept, disklife.Emptied: report.DiskEmptied,
 }
 
-// because returns a cause that attaches a code to a refusal without changing the refusal's text.
+// The function because returns a cause that attaches a code to a refusal without changing the refusal's text.
 func because(code string) error { return foci.Cause(health.Cause(code)) }
 
-// explain returns the reason for the state that the inspection has led to.
+// explain says why the inspection has left the disk in its present state.
 func (o *opening) explain() error {
 	id, v, f := o.id, &o.view, o.life.Seen.Finding
 	why := &foci.Error{Kind: foci.NotReady, Where: o.dir}

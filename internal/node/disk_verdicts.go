@@ -83,8 +83,9 @@ func (bs *backendSet) closeWrongCopy(b servedBackend, v diskgen.Verdict) error {
 	return nil
 }
 
-// claim returns the layout that refills an open directory. If an operator claims a directory that has not been renewed,
-// that directory could be mistaken for its own predecessor, so the predecessor is not allowed to return.
+// claim returns the layout that refills an open directory. An operator may claim a directory that has not received a
+// new disk generation. That directory could be mistaken for its own predecessor, so in that case the predecessor is not
+// allowed to return.
 func claim(l *layout.Snapshot, id foci.BackendID, d diskgen.Decision, acceptLoss bool) (*layout.Layout, error) {
 	switch {
 	case d.Action == diskgen.Forfeit:

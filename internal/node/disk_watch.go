@@ -27,7 +27,8 @@ var errExamining error = &foci.Error{Kind: foci.Busy, Msg: "the node is still ex
 // checkInterval returns the time between two checks of a disk.
 func (e *env) checkInterval() time.Duration { return max(e.hungAfter()/5, time.Millisecond) }
 
-// diskWatcher drives the machine of each disk, periodically and for a refill command. It performs the actions that may block.
+// diskWatcher drives the state machine of each disk, both periodically and when a refill command arrives. It performs
+// the actions that may block.
 type diskWatcher struct {
 	*env
 	backends    *backendSet
@@ -69,7 +70,8 @@ func vacantOf(l *layout.Snapshot, node foci.NodeID) (all []*layout.Backend) {
 	return all
 }
 
-// checkDisk closes, reopens or creates a backend as the state of its disk requires. The caller has the disk's turn.
+// checkDisk closes, reopens or creates a backend as the state of its disk requires. The caller holds the disk's turn
+// lock.
 func (w *diskWatcher) checkDisk(ctx context.Context, id foci.BackendID) {
 	if b := w.backends.find(id); b.Backend != nil {
 		w.checkServed(ctx, b)
@@ -133,8 +135,8 @@ func (bs *backendSet) closeServed(b servedBackend, cause disklife.Cause, err err
 	bs.tasks.Go(b.disk.Close)
 }
 
-// withdraw replaces a served backend by a refusal, and closes the backend. The caller holds joining and mu, so the
-// backend's last writes either end before the node adopts another layout, or count as late.
+// withdraw replaces a served backend by a refusal, and closes the backend. The caller holds the joining lock and mu.
+// Each of the backend's last writes therefore either ends before the node adopts another layout, or fails with errLate.
 func (bs *backendSet) withdraw(b servedBackend, r refusedBackend) {
 	bs.setRefusal(b.ID(), r)
 	bs.remove(b.ID())
@@ -146,8 +148,8 @@ func (bs *backendSet) withdraw(b servedBackend, r refusedBackend) {
 	})
 }
 
-// advance steps the machine of a backend that is not open, until the machine waits, the backend is being opened, or an
-// action fails. The caller has the disk's turn.
+// advance steps the state machine of a backend that is not open. It stops when the state machine waits, when an open
+// begins, or when an action fails. The caller holds the disk's turn lock.
 func (w *diskWatcher) advance(ctx context.Context, id foci.BackendID, order disklife.Order) error {
 	for range maxSteps {
 		o, err := w.backends.examine(ctx, id, order)
@@ -235,8 +237,8 @@ func (bs *backendSet) awaitInspection(ctx context.Context, o *opening) bool {
 	}
 }
 
-// decide steps the machine, publishes its state, and performs the actions that change the node's own state. It returns
-// false if the facts are out of date.
+// decide steps the state machine, publishes its state, and performs the actions that change the node's own state. It
+// returns false if the facts are out of date.
 func (bs *backendSet) decide(o *opening, statusPolls *statusPollCache) (isDecided bool, err error) {
 	bs.mu.Lock()
 	defer bs.mu.Unlock()

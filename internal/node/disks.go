@@ -52,8 +52,8 @@ func (e *env) newSharedDisk() *store.Disk {
 	return d
 }
 
-// diskOf returns a backend's disk. For a backend that has just been retired, and so fails every
-// call, it returns the disk of the node's directory.
+// diskOf returns a backend's disk. If the backend has just been retired, diskOf returns the disk of the node's
+// directory. Such a backend fails every call anyway.
 func (bs *backendSet) diskOf(b *store.Backend) *diskwatch.Disk {
 	return cmp.Or(bs.find(b.ID()).disk, bs.nodeDir)
 }
@@ -61,8 +61,8 @@ func (bs *backendSet) diskOf(b *store.Backend) *diskwatch.Disk {
 // pendingWrite is a write that a backend has not completed.
 type pendingWrite struct {
 	disk  *diskwatch.Disk
-	hangs uint64 // hangs is the result of disk.Hangs when the write began.
-	late  bool   // late reports whether the disk was already hung when the write began.
+	hangs uint64 // The hangs field is the result of disk.Hangs when the write began.
+	late  bool   // The late field reports whether the disk was already hung when the write began.
 }
 
 func (bs *backendSet) beginWrite(b *store.Backend) pendingWrite {

@@ -23,7 +23,7 @@
 //   - [quotaGuard] checks writes against the quotas of their buckets (quota.go).
 //   - [keyFile] keeps the key ring in sync with the master key file (key_file.go).
 //   - [outlook] watches the node's directory and the growth of the backends, on one goroutine (outlook.go).
-//   - [readiness] decides whether the node can stand in for another node (readiness.go).
+//   - [readiness] decides whether the node can take another node's place in quorums (readiness.go).
 //   - [slowRequests] runs and limits the requests that may wait for a disk (slow.go).
 //
 // The file start.go determines the node's identity, and hosts.go implements most of the interfaces through
@@ -42,7 +42,7 @@
 //   - the refresh of the layout's copies on the disks, which also starts one goroutine for each write (layout_copies.go);
 //   - the checks of the clock, the readiness, the disks and the index devices;
 //   - the maintenance of the layout's members, the placement of keepers, and the reservations of disks;
-//   - the storing of the deny file's clients in the layout (revocations.go).
+//   - copying the clients of the deny file into the layout (revocations.go).
 //
 // The goroutines that change data or the layout start only when the layout is migrated.
 // Close cancels these goroutines and waits for them through env.tasks. Each backend is opened on a goroutine

@@ -20,10 +20,9 @@ const (
 	searchRetry   = 50 * time.Millisecond // retry delay suggested when all slots are taken
 )
 
-// evidenceFinder runs a node's evidence searches. When a record's timestamp is ahead of the node's
-// clock, the node asks the object's other owners for evidence that the timestamp is legitimate. A
-// search holds a slot from the store's rejection until the search ends. Each principal may use only a
-// share of the slots.
+// evidenceFinder runs a node's evidence searches. When a record's timestamp is ahead of the node's clock, the node asks
+// the object's other owners for evidence that the timestamp is legitimate. A search holds a slot from the moment when
+// the store rejects the record until the search ends. Each principal may use only a share of the slots.
 type evidenceFinder struct {
 	*env
 	queue chan evidenceSearch // queue holds new searches. A send never blocks, because the capacity equals the number of slots.
@@ -90,8 +89,8 @@ func initialEvidence(who *mesh.Identity) version.Evidence {
 	return version.Evidence{Unproved: who.Principal == "" && who.Role == foci.RoleTransport}
 }
 
-// needsEvidence reports whether the store rejected a record for a timestamp that evidence from
-// another owner could justify.
+// needsEvidence reports whether the store rejected a record because of its timestamp, and evidence from another owner
+// could justify that timestamp.
 func (q *evidenceFinder) needsEvidence(m *wire.Store, err error) bool {
 	return err != nil && foci.KindOf(err) == foci.ClockAhead && m.Evidence.Held == 0 &&
 		!version.Unprovable(m.Record.Version.Time, m.Evidence, q.cfg.Now())

@@ -31,7 +31,7 @@ func diskIDOf(l *layout.Snapshot, id foci.BackendID) foci.BackendID {
 type mainBackend struct {
 	served servedBackend
 	state  disklife.Main
-	why    error // why is nil if the backend is served.
+	why    error // The why field is nil if the backend is served.
 }
 
 // mainOf describes the main backend of a disk. The caller holds mu.
@@ -73,7 +73,8 @@ type sweepKey struct {
 	epoch foci.Epoch
 }
 
-// sweepExtras deletes the former extra backends of a served main backend. The caller has the main backend's turn.
+// sweepExtras deletes the former extra backends of a served main backend. The caller holds the main backend's turn
+// lock.
 func (w *diskWatcher) sweepExtras(ctx context.Context, b servedBackend) {
 	l, s := w.layout.Load(), w.backends.stateOf(b.ID())
 	mark := sweepKey{b.Directory().Birth(), l.Epoch}
@@ -100,8 +101,9 @@ func (w *diskWatcher) sweepExtras(ctx context.Context, b servedBackend) {
 
 var errExtrasWait = errors.New("a former backend of the disk cannot be deleted yet")
 
-// deleteExtras deletes the extra backends in a main backend's directory that layout l does not list, unless they may be
-// needed. It fails with [errExtrasWait] if such a backend is still open, or if mayErase returns false.
+// deleteExtras deletes former extra backends from a main backend's directory. It deletes the backends that layout l
+// does not list, unless their data may be needed. It fails with [errExtrasWait] if such a backend is still open, or if
+// mayErase returns false.
 func (bs *backendSet) deleteExtras(
 	fsys vfs.FS, l *layout.Snapshot, disk foci.BackendID, mainDir string, mayErase func(*disklife.Leftover) bool,
 ) error {

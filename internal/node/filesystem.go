@@ -39,7 +39,8 @@ func (ls *layoutService) createFileSystem(ctx context.Context, q *status.ChangeR
 // quota or use the disk's reserve.
 func checkAccess(s *layout.Snapshot, m *wire.Store) error {
 	bucket := m.Record.Name.Bucket
-	// A read of a revoked user may have to copy the revocation to another replica. A witness is always sent as a repair.
+	// A read of a revoked user's record may have to copy the revocation to another replica. A witness is always sent as
+	// a repair.
 	isCopy := m.Access == wire.AccessCopy && m.Repair && !strings.HasPrefix(m.Record.Name.Key, reserved.Witnesses)
 	switch {
 	case (isCopy || m.Access == wire.AccessRevocation) && reserved.MayRevoke(m.Record.Name):

@@ -49,8 +49,8 @@ func (rs *replicaService) memberBackend(in *mesh.Incoming, t *wire.Target, s *wi
 }
 
 // refusesObject applies [replicaService.refusesBucket] to the bucket of an object. If neither the request nor the
-// backend knows the bucket, the request is served: the backend has no record that could spread to other replicas, and
-// it refuses to store the records that it lacks.
+// backend knows the bucket, the request is served: the backend has no record of the object that could spread to other
+// replicas, and it would refuse to store any record that it is sent.
 func (rs *replicaService) refusesObject(in *mesh.Incoming, b *store.Backend, t *wire.Target, s *wire.Scope, id *foci.ID) bool {
 	l := rs.layout.Load()
 	if l.Regrouped == 0 || l.StoresAllBuckets(t.Group) {

@@ -10,13 +10,15 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// ChangeGateways commits the result of change as the settings of the S3 gateways. If other settings are committed first, a
-// storage node calls change again, and a member outside the layout fails with PreconditionFailed.
+// ChangeGateways calls the change function, and commits the result as the settings of the S3 gateways. If other
+// settings are committed first, a storage node calls the function again, whereas a member outside the layout fails with
+// PreconditionFailed.
 func (n *Node) ChangeGateways(ctx context.Context, why string, change func(layout.Gateways) (layout.Gateways, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	why = "node " + n.nameOf(n.self) + " " + why
-	// Once a bucket has object lock, the keepers refuse a member outside the layout, so a storage node must make its change.
+	// Once a bucket has object lock, the keepers refuse a member outside the layout, so a storage node must make the
+	// change for that member.
 	if l := n.layout.Load(); l != nil && l.Node(n.self) == nil {
 		next, err := change(l.Gateways)
 		if err != nil {
@@ -63,7 +65,8 @@ func (ls *layoutService) setGateways(ctx context.Context, q *status.ChangeReques
 	return &status.Change{Epoch: next.Epoch}, nil
 }
 
-// dropS3Authority serves an administrator's request to discard the authority of the S3 gateways, which then create another.
+// dropS3Authority serves an administrator's request to discard the authority of the S3 gateways, which then create a
+// new authority.
 func (ls *layoutService) dropS3Authority(ctx context.Context, q *status.ChangeRequest, commit bool) (*status.Change, error) {
 	if !reflect.DeepEqual(*q, status.ChangeRequest{DropS3Authority: true, Why: q.Why}) {
 		return nil, foci.Errorf(foci.Invalid, "the replacement of the S3 authority cannot be combined with other changes")

@@ -51,8 +51,8 @@ func (rs *replicaService) query(in *mesh.Incoming, m *wire.Query) {
 // queryReplySize is the usual size of an encoded query response, without its metadata.
 const queryReplySize = 192
 
-// lookUp reads the data that a query needs from the store. The record is valid until the request's
-// response is sent. inherited is the encryption label for an append.
+// lookUp reads the data that a query needs from the store. The record is valid until the request's response is sent.
+// The inherited result is the encryption label for an append.
 func lookUp(in *mesh.Incoming, b *store.Backend, id foci.ID, m *wire.Query) (state record.ReplicaState, rec *record.Record, inherited record.Encryption, err error) {
 	switch {
 	case m.For == wire.ForStat:

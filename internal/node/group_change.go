@@ -41,7 +41,8 @@ func (ls *layoutService) changeGroups(ctx context.Context, q *status.ChangeReque
 		case next == nil:
 			return nil, errGroupsUnchanged
 		}
-		// Other changes of groups may use the reserved room, because they can be needed to remove hardware.
+		// Other changes of groups may use the reserved room in the layout, because they can be needed to remove
+		// hardware.
 		if name := q.Groups.Bucket; l.SchemeOf(name) == nil && next.SchemeOf(name) != nil || plan.Unchanged {
 			if err := l.CheckRoom(next, name); err != nil {
 				return nil, err
@@ -93,8 +94,8 @@ func (ls *layoutService) withGroups(ctx context.Context, l *layout.Snapshot, p l
 	return healplan.WithGroups(l, seen, p)
 }
 
-// awaitOpenBackends gives the nodes of the given groups a moment to open the backends that have just been added.
-// It does not wait for nodes that are down or for backends that have failed. The plan reports those.
+// awaitOpenBackends gives the nodes of the given groups a moment to open the backends that have just been added. It
+// does not wait for nodes that are down or for backends that have failed. The plan reports those nodes and backends.
 func (ls *layoutService) awaitOpenBackends(ctx context.Context, l *layout.Snapshot, groups []foci.Group) {
 	const limit, pollEvery = 8 * time.Second, 50 * time.Millisecond
 	ctx, cancel := context.WithTimeout(ctx, limit)

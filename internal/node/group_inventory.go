@@ -172,7 +172,8 @@ func inventoryEntry(l *layout.Snapshot, b servedBackend, subject string, minSize
 	if f := formsOfSubject; l.SchemeOf(subject) != nil {
 		s.Coded = min(s.Bytes, uint64(max(0, f.ShardSize+f.MissingSize+f.UnwrittenSize)))
 		s.Forms, s.ShardBytes = uint64(max(0, f.Shards+f.Missing+f.Unwritten)), uint64(max(0, f.ShardBytes))
-		// The backend does not count its history by bucket, so the subject is charged in proportion to its size.
+		// The backend does not count its history by bucket, so the buckets that would move get a share of the history
+		// in proportion to their size.
 		kept := max(0, float64(b.stats().GarbageBytes)-float64(b.ReclaimableBytes()))
 		s.History = uint64(kept * float64(s.Bytes) / float64(max(1, ofAll)))
 	}

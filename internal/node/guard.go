@@ -19,7 +19,8 @@ type quorumGuard struct {
 	*env
 	skew     atomic.Pointer[version.ClockSkew] // non-nil while the clock is skewed
 	diverged atomic.Pointer[diverged]          // non-nil while the layout may have diverged from the cluster's
-	// diskEpoch is the highest epoch that a backend had already used when it was given an older layout.
+	// diskEpoch is set when a backend is given a layout that is older than an epoch that the backend has used. It is
+	// the highest such used epoch.
 	diskEpoch atomic.Uint64
 }
 
@@ -82,9 +83,9 @@ type diverged struct {
 
 // divergence returns why this node's layout may have diverged from the cluster's, or nil.
 //
-// A layout that is older than the one that the disks have used counts too. Changes to such a layout would reuse the
-// lost epochs. The disks would eventually accept a layout that does not describe them, and would drop the data that it
-// does not assign to them.
+// The node's layout also counts as diverged if the disks have used a newer layout. Changes to such a layout would reuse
+// the lost epochs. The disks would eventually accept a layout that does not describe them, and would drop the data that
+// it does not assign to them.
 func (qg *quorumGuard) divergence() error {
 	if p := qg.diverged.Load(); p != nil {
 		return p.err
@@ -111,7 +112,7 @@ func (qg *quorumGuard) missingEpoch() foci.Epoch {
 }
 
 // noteDiskEpoch keeps the node out of quorum until it has a layout of at least the epoch that a backend has used. The
-// argument given is the epoch of the layout that the backend is about to adopt.
+// argument named given is the epoch of the layout that the backend is about to adopt.
 func (qg *quorumGuard) noteDiskEpoch(used, given foci.Epoch) {
 	for known := qg.diskEpoch.Load(); used > given && uint64(used) > known; known = qg.diskEpoch.Load() {
 		if qg.diskEpoch.CompareAndSwap(known, uint64(used)) {

@@ -86,7 +86,7 @@ func (ad *adminService) describeDisks() *status.Disks {
 			if device := b.IndexDevice(); device != d.Device {
 				d.IndexDevice = device
 			}
-			// A failing disk that can still be read is a source for its own retirement.
+			// If a failing disk can still be read, the moves that retire it can copy from it.
 			isBroken = !r.Hung && (b.IsBroken() && !d.IsFailing || ad.backends.lost(r.ID) != nil)
 		}
 		d.State = diskStateOf(r, isBroken, trouble != "")

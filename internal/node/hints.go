@@ -138,8 +138,8 @@ func newHintBudget() *hintBudget {
 	return &hintBudget{budget: share.Budget{Rate: comparedRate, Burst: comparedRate}}
 }
 
-// postpones reports whether hint k must wait for the budget. oldest is the oldest version that the
-// hint covers. A hint with at most comparedFree transactions to compare never waits.
+// postpones reports whether hint k must wait for the budget. The oldest argument is the oldest version that the hint
+// covers. A hint with at most comparedFree transactions to compare never waits.
 func (h *hintBudget) postpones(b *store.Backend, k store.GivenHint, oldest foci.Version, now time.Duration) bool {
 	h.mu.Lock()
 	overdrawn := h.budget.Overdrawn(k.By, now)
@@ -191,8 +191,8 @@ func (hd *hintDelivery) target(k store.Hint) foci.BackendID {
 }
 
 // nextHints returns the next page that begins with a hint for a reachable owner. It seeks past the token ranges of
-// unreachable owners, which can accumulate very many hints over a long time. It does not skip the hints
-// that must be dropped because their group has no bucket in common with ownGroup, or because b has given up their range.
+// unreachable owners, which can accumulate very many hints over a long time. It does not skip hints that must be
+// dropped. A hint must be dropped if its group has no bucket in common with ownGroup, or if b has given up its range.
 func (hd *hintDelivery) nextHints(b *store.Backend, ownGroup foci.Group, cursor store.Hint) ([]store.GivenHint, error) {
 	l, p := hd.layout.Load(), hd.peer.Load()
 	for {
@@ -269,10 +269,10 @@ func isObsolete(l *layout.Snapshot, b *store.Backend, ownGroup foci.Group, k sto
 	return !usesGroup(l, name.Bucket, ownGroup) || !usesGroup(l, name.Bucket, k.Group)
 }
 
-// sendRecord is the fast path of hint delivery. If this backend has exactly one small record of the
-// object at or after the given version, sendRecord sends that record as the original writer would
-// have. Most hints are for one missed put, and comparing the replicas first would take three more
-// requests. After an error, the caller must compare the replicas.
+// sendRecord is the fast path of hint delivery. It applies if this backend has exactly one record of the object at or
+// after the given version, and that record is small. It sends the record in the same way as the original writer would
+// have. Most hints are for one missed put, and comparing the replicas first would take three more requests. After an
+// error, the caller must compare the replicas.
 //
 // The request carries no watermark. A group that has destroyed tombstones up to a newer version
 // therefore rejects the record, which may belong to a deleted object.

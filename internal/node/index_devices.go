@@ -59,8 +59,9 @@ func (o *opening) indexPlace() store.IndexPlace {
 	return p
 }
 
-// checkIndexMount returns an error if root lies in the empty mount point of the device that held a backend's index. The
-// backend's directory records that mount point too, but a new disk has no such record.
+// checkIndexMount returns an error if the device that held a backend's index is not mounted, and the root argument lies
+// in that device's empty mount point. The backend's directory records that mount point too, but a new disk has no such
+// record.
 func checkIndexMount(fs vfs.FS, root, point string) error {
 	if point == "" || !mounts.Contains(point, root) || vfs.Mounts().Has(point) {
 		return nil
@@ -131,7 +132,8 @@ func (bs *backendSet) reopen(b servedBackend, failure error) {
 	bs.followOpenings()
 }
 
-// sweepIndexes deletes the external indexes of backends that have left the layout, and reports whether none is left.
+// sweepIndexes deletes the external indexes of backends that have left the layout, and reports whether all such indexes
+// are gone.
 func (w *indexWatcher) sweepIndexes() (isDone bool) {
 	if w.backends.guard.divergence() != nil {
 		return false

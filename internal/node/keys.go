@@ -44,7 +44,7 @@ type keyCheck struct {
 	reports []peer.KeyReport
 }
 
-// agreed returns the newest generation of a master key if all nodes have it.
+// The agreed method returns the newest generation of a master key if all nodes have it.
 func (c *keyCheck) agreed(name string) (keyring.Master, error) {
 	if err := keyring.CheckName(name); err != nil {
 		return keyring.Master{}, err
@@ -68,8 +68,8 @@ func (c *keyCheck) firstKey(name string) ([]keyring.DataKey, error) {
 	return []keyring.DataKey{d}, err
 }
 
-// rotated rewraps the data keys of a name with the newest generation of the master key. It also adds a new
-// current data key, so that the former master key, together with an old layout, cannot open later records.
+// rotated rewraps the data keys of a name with the newest generation of the master key. It also adds a new current data
+// key, so that the former master key, together with an old layout, cannot decrypt later records.
 func (c *keyCheck) rotated(name string) (keys []keyring.DataKey, err error) {
 	master, err := c.agreed(name)
 	if err != nil || !slices.ContainsFunc(c.layout.DataKeys, func(d keyring.DataKey) bool { return d.Name == name && d.Master != master.Fingerprint }) {

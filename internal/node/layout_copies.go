@@ -23,10 +23,11 @@ import (
 // A node with [identity.Identity.CopiesLayout] keeps a copy of its layout on each disk, so that the disks are usable
 // without the node's own directory. An outdated layout points at token ranges that are gone, so these rules apply:
 //
-//  1. The node uses a layout only after it has stored the layout on a majority of the disks that hold data under the
-//     previous layout, and on a majority of those under the new layout.
-//  2. A reader takes the newest copy that it finds, and needs a majority of the disks that hold data under that copy. By
-//     rule 1, one of these disks would have any successor that the node has used.
+//  1. The node uses a new layout only after it has stored that layout on two majorities. One is a majority of the disks
+//     that hold data under the previous layout. The other is a majority of the disks that hold data under the new
+//     layout.
+//  2. A reader takes the newest copy that it finds, and needs a majority of the disks that hold data under that copy.
+//     If the node had used a later layout, rule 1 guarantees that one of these disks would have a newer copy.
 //
 // Rule 1 is enforced only while the node is the cluster's only node. Otherwise the other nodes have the layout, and a
 // node whose only disk has died must still adopt the layout that accepts the replacement.
@@ -39,7 +40,7 @@ type layoutCopies struct {
 	backends *backendSet
 	isOn     bool // isOn is set before the node serves.
 
-	wanted atomic.Pointer[layoutCopy] // wanted is the newest copy. It changes only while backendSet.joining is held.
+	wanted atomic.Pointer[layoutCopy] // The wanted field is the newest copy. It changes only while backendSet.joining is held.
 }
 
 // CheckLayout returns an error if the node's layout is older than its disks, or may have diverged from the cluster's.
@@ -71,9 +72,9 @@ type layoutCopy struct {
 
 // copySlot is the copy on one open backend.
 type copySlot struct {
-	writing wait.Mutex // writing is held during a write, so that a slow write cannot replace a newer copy.
+	writing wait.Mutex // The writing lock is held during a write, so that a slow write cannot replace a newer copy.
 	stored  atomic.Pointer[layoutCopy]
-	failure string // failure is the last logged error. It is guarded by writing.
+	failure string // failure is the last logged error. It is guarded by the writing lock.
 }
 
 // store writes a layout to the disks, and fails if rule 1 forbids its use. The caller holds backendSet.joining.
@@ -140,7 +141,8 @@ type copyResult struct {
 	isStored bool
 }
 
-// writeAll starts a write on each open disk. The channel gets count results, and needs no reader.
+// writeAll starts a write on each open disk. The count result is the number of values that the returned channel will
+// receive. The caller need not read them.
 func (lc *layoutCopies) writeAll() (_ <-chan copyResult, count int) {
 	all := lc.backends.list()
 	results := make(chan copyResult, len(all))

@@ -43,7 +43,7 @@ func (ls *layoutService) checkDiskChange(ctx context.Context, dc *groupcheck.Dis
 	return impact, err
 }
 
-// observeDisks omits the new disks that their nodes are still creating, so that those count as working.
+// observeDisks omits the new disks that their nodes are still creating, so that those disks count as working.
 func (ls *layoutService) observeDisks(ctx context.Context, l *layout.Snapshot) *healplan.Observation {
 	seen := healer.Observe(ctx, ls.observer, l, nil)
 	for _, b := range l.Backends {
@@ -128,7 +128,8 @@ func (ls *layoutService) measureLimit(ctx context.Context, dc *groupcheck.DiskCh
 	dc.Expected.Disks[id] = limited(d, space, limit, stored)
 }
 
-// limited returns a disk's report with the space that a limit leaves of its file system. Free is negative above the limit.
+// limited returns a disk's report with its space reduced to what a limit allows. The Free field is negative if the disk
+// uses more than the limit.
 func limited(d healing.Disk, space status.DirSpace, limit, stored int64) healing.Disk {
 	d.Total, d.Free, d.Device = space.Total, space.Free, space.Device
 	if limit != 0 {

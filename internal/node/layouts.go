@@ -52,7 +52,7 @@ type layoutService struct {
 	turn      chan struct{} // capacity 1; see takeTurn
 	keyFailed keyFailure    // guarded by turn
 
-	searches sync.Map // searches maps a bucket's name to its *complianceSearch.
+	searches sync.Map // The searches field maps a bucket's name to its *complianceSearch.
 }
 
 // startKeeper starts this node's keeper, which takes part in the consensus on layout changes.
@@ -289,7 +289,7 @@ func (ls *layoutService) buildLayout(ctx context.Context, l *layout.Snapshot, q 
 			return nil, err
 		}
 		change := q.Change
-		change.AcceptLower = false // The disks get that permission only if they need it; see groupcheck.DiskChange.
+		change.AcceptLower = false // The disks get the permission to lower a tolerance only if they need it; see groupcheck.DiskChange.
 		next, err := l.EditMembers().Change(&change, rand.Reader)
 		if err == nil {
 			err = cmp.Or(ls.backends.checkNewDirs(next), ls.backends.checkReservations(next), ls.checkDisks(l, next))
@@ -342,8 +342,8 @@ func (ls *layoutService) applyChange(ctx context.Context, commit bool, why strin
 	}
 }
 
-// propose asks the keepers to commit the successor of a layout. It records why in the history, unless why is empty.
-// For insists, see [keeper.Keeper.Insist].
+// propose asks the keepers to commit the successor of a layout. It records the why argument in the history, unless that
+// argument is empty. For the insists argument, see [keeper.Keeper.Insist].
 func (ls *layoutService) propose(ctx context.Context, base *layout.Snapshot, next *layout.Layout, why string, insists bool) error {
 	if why != "" {
 		next.Record(time.Now(), why)

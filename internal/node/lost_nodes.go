@@ -56,8 +56,8 @@ func (ls *layoutService) checkLostNodes(ctx context.Context, nodes []foci.NodeID
 	return nil
 }
 
-// ReplaceLost gives the slots of a lost node, or else those of [Config.LostDisks], to the remaining disks at once. It
-// accepts the loss of the data that only the lost hardware held.
+// ReplaceLost reassigns the slots of a lost node to the remaining disks at once. If no node is lost, it reassigns the
+// slots of [Config.LostDisks]. It accepts the loss of the data that only the lost hardware held.
 //
 // A request could not make this change under compliance retention, because the copies end up on one machine. The caller runs
 // this node, and thus controls its disks anyway.
@@ -76,8 +76,8 @@ func (n *Node) ReplaceLost(ctx context.Context, node foci.NodeID, why string) er
 	return err
 }
 
-// checkTakeoverCanFinish refuses to give up a backend if too few of the other groups respond. The moves
-// from that backend could then neither finish nor be canceled.
+// checkTakeoverCanFinish refuses to give up a backend if too few of the other groups respond. Otherwise the moves from
+// that backend could neither finish nor be canceled.
 func (ls *layoutService) checkTakeoverCanFinish(ctx context.Context, id foci.BackendID) error {
 	now := ls.layout.Load()
 	if id.IsZero() || now == nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// admitAndStore stores a complete record and responds. A manifest record must first be admitted, which waits for
-// other nodes and therefore runs on its own goroutine.
+// admitAndStore stores a complete record and responds. For a manifest record, the collector must first check that the
+// chunks have not been freed. That check waits for other nodes, so it runs on its own goroutine.
 func (rs *replicaService) admitAndStore(in *mesh.Incoming, m *wire.Store) {
 	if rs.lacksWitness(in, m) {
 		rs.witnessAndStore(in, m)
@@ -56,8 +56,8 @@ func (rs *replicaService) referenced(in *mesh.Incoming, m *wire.Referenced) {
 	in.Reply(reply.Append(nil), nil)
 }
 
-// collect returns the state of the latest requested collection. If the start argument is true, it first
-// starts the collection that text describes.
+// collect returns the state of the latest requested collection. If the start argument is true, it first starts the
+// collection that the text argument describes.
 func (ad *adminService) collect(text string, start bool) (any, error) {
 	if start {
 		q, err := status.ParseCollectRequest(text)

@@ -135,7 +135,7 @@ func (n *Node) createParts() {
 func maxHeld() int64 { return memory.Size(160<<20, 1<<30) + 2*memory.Surplus() }
 
 // minServedBytes is the minimum memory for requests. One client's share must hold the two chunks that admission control
-// admits, plus the first bytes of the queued chunks. With less memory, the node would refuse admitted chunks.
+// lets through, plus the first bytes of the queued chunks. With less memory, the node would refuse admitted chunks.
 const minServedBytes = 96 << 20
 
 // serve joins the mesh and starts the background goroutines.

@@ -36,10 +36,10 @@ func isStorageNode(l *layout.Snapshot, from *mesh.Identity) bool {
 	return from.Role == foci.RoleData && l.Node(from.Node) != nil
 }
 
-// guardAndStore stores a complete record and responds. In a bucket with object lock the record must first
-// be admitted, which waits for other nodes. A node's own gateway has the node's identity, so that identity alone
-// exempts no write. Storage nodes mark the exempt writes: repairs, the shards of a chunk that [replicaService.spread] has
-// admitted, and the records for which they vouch.
+// guardAndStore stores a complete record and responds. In a bucket with object lock, the node first checks that the
+// locks allow the record. That check waits for other nodes. A node's own gateway has the node's identity, so that
+// identity alone does not exempt a write from the check. Storage nodes mark the exempt writes: repairs, the shards of a
+// chunk that [replicaService.spread] has checked, and the records for which the sending node vouches.
 func (rs *replicaService) guardAndStore(in *mesh.Incoming, m *wire.Store) {
 	l, r := rs.layout.Load(), &m.Record
 	m.Vouched = objectlock.IsVouched(m, m.Vouched && isStorageNode(l, &in.From))
@@ -154,8 +154,8 @@ func (rs *replicaService) maxRetention(bucket string) objectlock.Maximum {
 	return objectlock.Maximum(rs.layout.Load().PrefixQuotas.MaxRetentionDays(bucket))
 }
 
-// checkRoom refuses a new version that the quota or the disk would refuse, before the version gets a lock
-// record. Lock records stay for days or until their locks end, and may use the space that is reserved for deletions.
+// checkRoom fails if the quota or the disk would refuse a new version. It runs before the version gets a lock record.
+// Lock records stay for days or until their locks end, and may use the space that is reserved for deletions.
 func (rs *replicaService) checkRoom(b *store.Backend, m *wire.Store) error {
 	r := &m.Record
 	if m.Repair || r.Op != record.OpVersion || m.Effect() != record.Adds {

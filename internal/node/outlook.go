@@ -31,7 +31,8 @@ type ExpirySource interface {
 const (
 	growthFile    = "growth.json"
 	maxGrowthFile = 16 << 20
-	// writeTestFile is a new file each time, because overwriting a file succeeds even without free blocks or inodes.
+	// writeTestFile is created anew for each test, because overwriting a file succeeds even without free blocks or
+	// inodes.
 	writeTestFile = "WRITABLE"
 	// checksPerWrite is the number of checks of the node's directory from a successful test write to the next write.
 	checksPerWrite = 15
@@ -39,8 +40,8 @@ const (
 	storedExpiriesTimeout = 5 * time.Second
 )
 
-// outlook collects the facts about the things that expire or fill up. Only [outlook.run] touches the disk, so a hung
-// directory delays no status request.
+// outlook collects the facts about credentials that expire and disks that fill up. Only [outlook.run] touches the disk,
+// so a hung directory delays no status request.
 type outlook struct {
 	*env
 	admin *adminService
@@ -178,7 +179,8 @@ func (o *outlook) updateRates() {
 }
 
 // growthOf returns the daily growth of a backend's group. The planner can give the node a group that it has never
-// observed. A group with the same buckets then stands in, so that the disk's forecast does not omit the new backend.
+// observed. The growth of a group with the same buckets is then used instead, so that the disk's forecast does not omit
+// the new backend.
 func (o *outlook) growthOf(l *layout.Snapshot, b *layout.Backend) (perDay float64, known bool) {
 	own := o.histories[b.Group]
 	if perDay, known = own.PerDay(); known || !l.IsPlanned(b) {

@@ -24,11 +24,11 @@ const (
 // a read may choose a replica whose page was never cached.
 //
 // An entry serves every replica whose index shows the same content, so the cache needs no invalidation. A hit reads no
-// log, so only a scrub finds the damage of such a record. The zero value is empty, and safe for concurrent use.
+// log, so only a scrub finds damage in a cached record. The zero value is empty, and safe for concurrent use.
 type polledRecords struct {
 	mu      sync.Mutex
 	entries map[polledKey]polledRecord // guarded by mu
-	added   int                        // added counts the bytes since entries was last cleared. It is guarded by mu.
+	added   int                        // The added field counts the bytes that were added since the entries map was last cleared. It is guarded by mu.
 }
 
 type polledKey struct {

@@ -70,7 +70,8 @@ func (rs *replicaService) prefillBackend(in *mesh.Incoming, t *wire.Target, rang
 	return b
 }
 
-// source returns the source that serves backend b of group from to a receiver in group to, which is zero for a backup.
+// source returns a source that reads from backend b. The "from" argument is b's group. The "to" argument is the
+// receiver's group, or zero for a backup.
 func (rs *replicaService) source(b *store.Backend, from, to foci.Group) *rebalance.Source {
 	return rebalance.NewSource(rs.layout.Load(), b, to, func(r *record.Record) (bool, error) {
 		return rs.coder.ForPull(rs.running, from, to, r)

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// idlePrefixes is the maximum number of idle prefixes with outdated usage that one poll queues for a refresh.
+	// idlePrefixes limits how many idle prefixes one poll queues for a refresh because their usage is outdated.
 	idlePrefixes = 200
 	// maxPartListings limits the concurrent calls of a [PartCounter].
 	maxPartListings = 16
@@ -34,19 +34,20 @@ func (n *Node) CountPartsWith(f PartCounter) { n.replicas.quotas.prefixes.countP
 
 // prefixGuard keeps the [quota.Account] of each prefix with a quota. Two goroutines keep the accounts fresh:
 //
-//   - Once per second, [prefixGuard.poll] asks all nodes for the prefixes with recent writes, and confirms the other accounts.
+//   - Once per second, [prefixGuard.poll] asks all nodes for the prefixes with recent writes, and marks the accounts of
+//     all other prefixes as still current.
 //   - [prefixGuard.run] refreshes the accounts that a poll or a waiting write has requested.
 type prefixGuard struct {
 	*env
 	call       bucketusage.Call
 	countParts atomic.Pointer[PartCounter]
-	began      time.Time // began is the zero of the accounts' clock.
+	began      time.Time // The began field is the zero of the accounts' clock.
 	queue      *refreshQueue
 	listings   *semaphore.Weighted
 
 	mu       sync.Mutex // mu guards the fields below.
 	accounts map[string]*quota.Account
-	written  map[string]time.Time // written holds the time of this node's last write to each recently used prefix.
+	written  map[string]time.Time // The written field holds the time of this node's last write to each recently used prefix.
 }
 
 func newPrefixGuard(e *env, call bucketusage.Call) *prefixGuard {
@@ -128,7 +129,7 @@ func (g *prefixGuard) limitFor(bucket string) quota.Limit {
 	}
 }
 
-// poll confirms the idle accounts and requests a refresh of the others, until ctx ends.
+// poll marks the idle accounts as still current and requests a refresh of the other accounts, until ctx ends.
 func (g *prefixGuard) poll(ctx context.Context) {
 	hasWork := func(l *layout.Snapshot) bool { return len(l.PrefixQuotas) > 0 && len(l.BackendsOf(g.self)) > 0 }
 	for g.layout.Await(ctx, hasWork) && wait.For(ctx, quotaRefresh) {
@@ -155,7 +156,7 @@ func (g *prefixGuard) review(l *layout.Snapshot, polled time.Duration, written m
 		switch a := g.account(prefix); {
 		case written[prefix]:
 			due = append(due, prefix)
-		case !isComplete: // A silent node may have seen a write, so the prefix's next write waits for a refresh.
+		case !isComplete: // A node that has not responded may have seen a write, so the prefix's next write waits for a refresh.
 		case a.IsFresh(polled):
 			a.Confirm(polled)
 		case idle > 0:

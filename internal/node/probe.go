@@ -6,7 +6,8 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// probe reports of which objects and prefixes a backend has records. It has the same conditions as a listing.
+// probe reports which of the requested objects and prefixes have records on a backend. The backend must meet the same
+// conditions as for a listing.
 func (rs *replicaService) probe(in *mesh.Incoming, m *wire.Probe) {
 	rs.traceArrival(in, &m.Target)
 	find := rs.quorumBackend

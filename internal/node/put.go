@@ -18,9 +18,9 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// put is the replica's side of a put, append or remove. A large body first waits for admission.
-// Once the complete record has arrived, put validates it, appends it to the log, and acknowledges
-// it when it is fsynced and visible. A duplicate of a stored record is acknowledged too.
+// put is the replica's side of a put, append or remove. A large body first waits for admission control. Once the
+// complete record has arrived, put validates it, appends it to the log, and acknowledges it when it is fsynced and
+// visible. A duplicate of a stored record is acknowledged too.
 func (rs *replicaService) put(in *mesh.Incoming, m *wire.Store) {
 	rs.traceArrival(in, &m.Target)
 	if int64(m.Record.Length) != in.BodyLen() {
@@ -55,7 +55,7 @@ func (rs *replicaService) put(in *mesh.Incoming, m *wire.Store) {
 			return
 		}
 		m.Evidence = initialEvidence(&in.From)
-		if m.Recode { // The write cannot add a record, so neither object lock nor the collector has to admit it.
+		if m.Recode { // The write cannot add a record, so it needs neither the check of object lock nor the collector's check.
 			rs.storeRecord(in, m, func() {})
 			return
 		}
@@ -72,14 +72,14 @@ const backendQueueBytes = 128 << 20
 // Frame checksums are reused as the log's block checksums, so both block sizes must be equal.
 var _ *[segment.Block]byte = (*[frame.MaxFragment]byte)(nil)
 
-// storeRecord stores a complete record and responds. If the record's timestamp is ahead of this node's
-// clock and another owner provides evidence for it, storeRecord runs again. It calls end when the record
-// is visible or has failed.
+// storeRecord stores a complete record and responds. If the record's timestamp is ahead of this node's clock and
+// another owner provides evidence for it, storeRecord runs again. It calls the end callback when the record is visible
+// or has failed.
 func (rs *replicaService) storeRecord(in *mesh.Incoming, m *wire.Store, end func()) {
 	rs.storeWithin(in, m, admission{}, end)
 }
 
-// storeWithin is [replicaService.storeRecord] with a choice of the admission.
+// storeWithin is [replicaService.storeRecord] with an argument that says how the quota check treats the record.
 func (rs *replicaService) storeWithin(in *mesh.Incoming, m *wire.Store, how admission, end func()) {
 	// Look the backend up again. The layout may have changed while the body arrived, and an
 	// acknowledgement must be valid under the layout at the time it is sent.
@@ -211,8 +211,7 @@ func invalidIfCorrupt(err error) error {
 	return err
 }
 
-// have reports whether a record has arrived, so that the sender need not send its
-// body again.
+// The have handler reports whether a record has arrived, so that the sender need not send its body again.
 func (rs *replicaService) have(in *mesh.Incoming, m *wire.Have) {
 	rs.traceArrival(in, &m.Target)
 	b := rs.memberBackend(in, &m.Target, &m.Scope, &m.ID)

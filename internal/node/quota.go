@@ -32,7 +32,7 @@ const (
 // bucket's usage as the sum of:
 //
 //  1. its own counters, which are always current,
-//  2. the writes that it has admitted but not stored yet, and
+//  2. the writes that it has accepted but not stored yet, and
 //  3. the counters of the group's other backends at the last refresh.
 //
 // One goroutine refreshes the other backends' counters for the buckets that a [quota.Schedule] chooses, and for the
@@ -43,7 +43,7 @@ type quotaGuard struct {
 	prefixes *prefixGuard
 	queue    *refreshQueue
 	deletes  pendingDeletes
-	planned  foci.Epoch // planned is the epoch of the schedule's buckets. Only the refreshing goroutine uses it.
+	planned  foci.Epoch // The planned field is the epoch of the layout from which the schedule got its buckets. Only the refreshing goroutine uses it.
 	// hasBuckets reports whether the schedule has any bucket. Only the refreshing goroutine uses it.
 	hasBuckets bool
 
@@ -93,7 +93,7 @@ func (t quotaTicket) end() {
 // admission says how [quotaGuard.admit] treats a record.
 type admission struct {
 	hasWaited bool // hasWaited reports that the caller has called [quotaGuard.await] for this record.
-	isTrial   bool // isTrial reports that the record will be admitted again before it is stored.
+	isTrial   bool // isTrial reports that the record will be checked again before it is stored.
 }
 
 // admit checks a valid record against the quotas of its bucket and of the bucket's prefixes. It fails with TooLarge and the cause
@@ -190,7 +190,7 @@ func (g *quotaGuard) reserve(b *store.Backend, limit quota.Limit, w quota.Write)
 // run refreshes the counters of the other backends until ctx ends.
 func (g *quotaGuard) run(ctx context.Context) {
 	scheduled := time.After(0)
-	var changed <-chan struct{} // While no bucket needs a refresh, the loop waits on changed instead of scheduled.
+	var changed <-chan struct{} // While no bucket needs a refresh, the loop waits on the "changed" channel instead of the "scheduled" channel.
 	for {
 		select {
 		case <-ctx.Done():

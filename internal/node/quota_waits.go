@@ -19,9 +19,9 @@ type refreshQueue struct {
 	woken chan struct{} // woken starts a round of refreshes.
 
 	mu sync.Mutex // mu guards the fields below.
-	// due holds the names that wait for a refresh. Each channel is closed when its refresh has ended.
+	// The due field holds the names that wait for a refresh. Each channel is closed when its refresh has ended.
 	due map[string]chan struct{}
-	// running holds the names whose refresh is running. Their next refresh must not begin yet.
+	// The running field holds the names whose refresh is running. Their next refresh must not begin yet.
 	running map[string]chan struct{}
 }
 
@@ -84,7 +84,7 @@ type pendingDeletes struct {
 	all map[chan struct{}]foci.BackendID // Each channel is closed when its delete has succeeded or failed.
 }
 
-// begin notes a delete. Call the result once, when the delete has succeeded or failed.
+// begin notes a delete. Call the returned function once, when the delete has succeeded or failed.
 func (p *pendingDeletes) begin(b foci.BackendID) (end func()) {
 	ended := make(chan struct{})
 	p.mu.Lock()
@@ -101,7 +101,7 @@ func (p *pendingDeletes) begin(b foci.BackendID) (end func()) {
 	}
 }
 
-// of returns a channel for each delete that a backend has received so far, and has not finished.
+// The of method returns a channel for each unfinished delete that a backend has received so far.
 func (p *pendingDeletes) of(b foci.BackendID) []chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -16,8 +16,8 @@ import (
 
 // A node is ready if it serves requests and can take the place of another node in quorums. These rules apply:
 //
-//  1. A node that has lost data is unready from its start until its refill has left the layout. A refill ends only
-//     after the shards are rebuilt, or after an administrator has accepted the loss.
+//  1. A node that has lost data is unready from its start until its refill has ended and has been removed from the
+//     layout. A refill ends only after the shards are rebuilt, or after an administrator has accepted the loss.
 //  2. Readiness never depends on whether the cluster can spare the node. One failure would otherwise make all
 //     survivors unready.
 //  3. A full disk leaves the node ready. All disks tend to fill together, and the node must serve the deletions.
@@ -42,10 +42,10 @@ type readiness struct {
 
 	// firstQuorum and lastQuorum are the times at which the node first and last reached a quorum, or nil.
 	firstQuorum, lastQuorum atomic.Pointer[time.Time]
-	// compared is set when the other nodes have had their chance to report a rollback.
+	// The compared field is set when the other nodes have had their chance to report a rollback.
 	compared atomic.Bool
-	// rejoined is set when the node has first been ready under a layout that the keepers have committed. A later
-	// appointment as a keeper does not make the node unready.
+	// The rejoined field is set the first time that the node is ready under a layout that the keepers have committed. A
+	// later appointment as a keeper does not make the node unready.
 	rejoined atomic.Bool
 }
 
@@ -53,8 +53,8 @@ type readiness struct {
 // the node is ready. It sends no requests.
 func (n *Node) Unready() string { return n.readiness.unready(n.Status) }
 
-// unready reads the responses to the rollback detector, then the report, and then the layout. In that order, a loss
-// is visible in the report or in the layout at every moment.
+// unready reads the responses to the rollback detector, then the report, and then the layout. Reading them in that
+// order guarantees that a loss shows up in either the report or the layout.
 func (r *readiness) unready(describe func() report.NodeReport) string {
 	if r.layout.Load() == nil {
 		return "no layout yet"
@@ -191,7 +191,7 @@ func hasQuorum(l *layout.Snapshot, reaches func(foci.NodeID) bool) bool {
 }
 
 // watchQuorum records when the node reaches a quorum, until ctx ends. It sends requests only while the direct links
-// are too few.
+// alone do not reach a quorum.
 func (r *readiness) watchQuorum(ctx context.Context) {
 	for wait.For(ctx, reachEvery) {
 		if l := r.layout.Load(); l != nil && (hasQuorum(l, r.layouts.isUp) || r.hasRelayedQuorum(ctx, l)) {

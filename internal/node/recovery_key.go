@@ -108,13 +108,14 @@ func (ls *layoutService) repositoryKeys(q *recoverykey.Request, keys []auth.Key)
 	return r, err
 }
 
-// followClusterKeys encrypts the recovery key's secrets for each new cluster key, until ctx ends. It remembers the
-// cluster keys that were removed from the key file until the layout has a copy of the secrets for the new keys.
+// followClusterKeys encrypts the recovery key's secrets for each new cluster key, until ctx ends. If a cluster key is
+// removed from the key file, followClusterKeys remembers that key until the layout has a copy of the secrets for the
+// new keys.
 func (ls *layoutService) followClusterKeys(ctx context.Context) {
 	if ls.cfg.Auth.Keys() == nil {
 		return
 	}
-	var settled []auth.Key // settled holds the cluster keys that the entry in checked already covers.
+	var settled []auth.Key // The variable settled holds the cluster keys for which the layout entry in the variable checked already has a copy.
 	var checked *layout.Recovery
 	for ok := true; ok; ok = wait.For(ctx, auth.ReloadInterval) {
 		l, keys := ls.layout.Load(), ls.cfg.Auth.Keys().All(time.Now())

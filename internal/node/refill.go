@@ -61,8 +61,8 @@ func (w *diskWatcher) awaitReopening(ctx context.Context, id foci.BackendID) {
 	}
 }
 
-// lifeForRefill returns the machine of a backend. A refill closes a backend whose log is damaged, so such a backend
-// counts as closed.
+// lifeForRefill returns the disk state machine of a backend. A refill closes a backend whose log is damaged, so such a
+// backend counts as closed.
 func lifeForRefill(b servedBackend, r refusedBackend) disklife.Machine {
 	switch {
 	case b.hasDamagedLog():
@@ -118,8 +118,8 @@ func claimNewGeneration(l *layout.Snapshot, id foci.BackendID, accept bool) (*la
 	return l.EditMoves().Claim(id, birth, accept)
 }
 
-// takeBack returns the layout that gives a vacant backend its share again. The moves are the operator's, so they do not
-// depend on the healing policy.
+// takeBack returns the layout that gives a vacant backend its share again. The moves count as an operator's moves, so
+// they do not depend on the healing policy.
 func takeBack(l *layout.Snapshot, id foci.BackendID, birth foci.Birth) (*layout.Layout, error) {
 	next, err := l.EditHealing().TakeBack([]layout.Return{{ID: id, Birth: birth}})
 	if errors.Is(err, layout.ErrTargetsBusy) {
@@ -140,8 +140,8 @@ func takeBack(l *layout.Snapshot, id foci.BackendID, birth foci.Birth) (*layout.
 }
 
 // reinitialize prepares a directory for a requested refill, and reports whether it has created the backend. The backend
-// stays out of quorum until the layout names the new directory and the refill has finished. reinitialize changes nothing
-// if the layout would reject a new directory. The caller has the disk's turn.
+// stays out of quorum until the layout names the new directory and the refill has finished. reinitialize changes
+// nothing if the layout would reject a new directory. The caller holds the disk's turn lock.
 func (w *diskWatcher) reinitialize(ctx context.Context, id foci.BackendID, accept bool) (begun bool, err error) {
 	b := w.backends.find(id)
 	order := lifeForRefill(b, w.backends.refusal(id)).RefillOrder(accept)
@@ -170,7 +170,7 @@ func (w *diskWatcher) reinitialize(ctx context.Context, id foci.BackendID, accep
 	return b.Backend != nil && b.Directory().IsNew(), nil
 }
 
-// merge serves a refill that keeps the records of an outdated directory. The caller has the disk's turn.
+// merge serves a refill that keeps the records of an outdated directory. The caller holds the disk's turn lock.
 func (ls *layoutService) merge(ctx context.Context, q *status.ChangeRequest, commit bool) (*status.Change, error) {
 	bs, id := ls.backends, q.Refill
 	l := ls.layout.Load()

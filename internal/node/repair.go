@@ -86,7 +86,7 @@ func (rs *replicaService) readRepair(in *mesh.Incoming, b *store.Backend, m *wir
 	job := repair.Job{ID: m.ID, From: replicaState.Base, One: m.Group, Other: m.Missed, ForRead: true}
 	rs.joinReadRepair(b, job, func(err error) {
 		pool.release(slot)
-		if err != nil && foci.KindOf(err) != foci.Outbid { // Outbid: a quorum agrees, and the reader will query it
+		if err != nil && foci.KindOf(err) != foci.Outbid { // after Outbid, a quorum agrees on the content, and the reader will query that quorum
 			in.Fail(err)
 			return
 		}
@@ -102,7 +102,8 @@ type readRepairKey struct {
 	missed  foci.Group
 }
 
-// joinReadRepair starts a read repair unless the same repair is running, and calls done when that repair ends.
+// joinReadRepair starts a read repair unless the same repair is running, and calls the done callback when that repair
+// ends.
 func (rs *replicaService) joinReadRepair(b *store.Backend, job repair.Job, done func(error)) {
 	key := readRepairKey{b, job.ID, job.Other}
 	rs.joining.Lock()
@@ -240,7 +241,7 @@ func rangesOf(ids []foci.ID) []ring.TokenRange {
 	return ranges
 }
 
-// unreferenced reports to a chunk owner which uploads no object on this replica references.
+// unreferenced tells a chunk's owner which of the given uploads are not referenced by any object on this replica.
 func (rs *replicaService) unreferenced(in *mesh.Incoming, m *wire.Uploads) {
 	if b := rs.completeBackend(in, &m.Target, allTokens); b != nil {
 		replyVerdicts(in)(rs.collector.Answer(b, m))

@@ -38,7 +38,7 @@ type replicaService struct {
 	repairer  *antientropy.Repairer
 
 	awaiting    *watchlist.List // requests of clients that wait for an object to change
-	interrupted atomic.Uint64   // interrupted is the epoch of the stage for which interruptAwaits last ended those requests.
+	interrupted atomic.Uint64   // The interrupted field is the epoch of the stage for which interruptAwaits last ended those requests.
 	readRepairs *slots          // one slot per read repair done for a reader
 	refRepairs  *slots          // refRepairs is like readRepairs, for reference records.
 	lockChecks  *slots          // one slot per operation on lock records
@@ -48,11 +48,11 @@ type replicaService struct {
 
 	polled polledRecords
 
-	// raising deduplicates concurrent writes of the same witness. All of the node's replicas of a record need that
-	// write at about the same time.
+	// The raising field deduplicates concurrent writes of the same witness. All of the node's replicas of a record need
+	// that write at about the same time.
 	raising singleflight.Group
 
-	joining sync.Mutex                   // joining is never held with another lock.
+	joining sync.Mutex                   // The joining lock is never held with another lock.
 	joined  repair.Joined[readRepairKey] // guarded by joining
 }
 
@@ -68,8 +68,9 @@ func (rs *replicaService) quorumBackend(in *mesh.Incoming, t *wire.Target, id *f
 	return b
 }
 
-// partialBackend is like [replicaService.quorumBackend], but lets a merging backend serve a request for the whole backend.
-// The requester knows which ranges are merging, because a request planned before those ranges changed owners is stale.
+// partialBackend is like [replicaService.quorumBackend], but lets a merging backend serve a request for the whole
+// backend. The requester must know which ranges are merging: if it had planned the request before those ranges changed
+// owners, the request would be rejected as stale.
 func (rs *replicaService) partialBackend(in *mesh.Incoming, t *wire.Target, id *foci.ID) *store.Backend {
 	if a := rs.guard.skew.Load(); a != nil {
 		in.Fail(a.Err())
@@ -86,7 +87,8 @@ func (rs *replicaService) partialBackend(in *mesh.Incoming, t *wire.Target, id *
 	return b
 }
 
-// admitsWrite records that a backend in quorum acknowledges a client's write. Otherwise it fails the request.
+// admitsWrite records that a backend is about to acknowledge a client's write. If the backend is out of quorum,
+// admitsWrite fails the request instead.
 func (rs *replicaService) admitsWrite(in *mesh.Incoming, b *store.Backend) bool {
 	err := rs.backends.detector.AdmitWrite(b.ID())
 	if err != nil {
@@ -128,7 +130,8 @@ func (rs *replicaService) completeBackend(in *mesh.Incoming, t *wire.Target, ran
 	return b
 }
 
-// backend returns the backend that serves a target. Otherwise it fails the request and returns nil.
+// backend returns the backend that serves a target. If no backend can serve the target, it fails the request and
+// returns nil.
 //
 // A request fails with StaleLayout if its ids have changed owners since its epoch; changes
 // elsewhere on the ring do not matter. A request from a newer epoch fails with Busy, and the node
@@ -188,8 +191,8 @@ func (rs *replicaService) usableBackend(in *mesh.Incoming, which foci.BackendID,
 	}
 	if e := max(b.Epoch(), foci.Epoch(rs.guard.diskEpoch.Load())); e > s.Epoch {
 		// The node is adopting a newer layout, or it adopted one earlier and has since lost it. The epochs of the
-		// node's other disks count too, because this disk may have left the lost layout, and would then return outdated
-		// objects.
+		// node's other disks count too, because the lost layout may have removed this disk, which would then return
+		// outdated objects.
 		rs.fetchLayout()
 		err := olderLayoutError(foci.Busy, s.Epoch, e)
 		err.Where, err.RetryAfter = "backend "+which.Short(), adoptionRetry

@@ -138,8 +138,9 @@ func (bs *backendSet) emptyDrained(r *layout.Reservation) error {
 	return datadir.Delete(bs.cfg.FS, bs.cfg.resolve("backend-"+r.Old.Short()), r.Old)
 }
 
-// releaseDrained removes a reservation's old backend from the identity file. It fails if the recorded directory does not
-// hold that backend, because the new backend would otherwise fill the file system below a disk that is not mounted.
+// releaseDrained removes a reservation's old backend from the identity file. It fails if the recorded directory does
+// not hold that backend, because the disk may then be unmounted, and the new backend would fill the file system that
+// holds the mount point.
 func (bs *backendSet) releaseDrained(r *layout.Reservation) error {
 	bs.mu.Lock()
 	recorded := maps.Clone(bs.id.Backends)

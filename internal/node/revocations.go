@@ -101,8 +101,8 @@ func (ls *layoutService) lift(l *layout.Layout, r *status.RevocationRequest) (*l
 	return l.Lift(slices.Collect(maps.Keys(r.Lift))...)
 }
 
-// storeDenyFile adds the clients in the node's deny file to the cluster's revocations, until ctx ends. The file is lost
-// with the system disk, and other nodes may lack its lines.
+// storeDenyFile adds the clients in the node's deny file to the cluster's revocations, until ctx ends. The file alone
+// is not enough: it is lost if the system disk fails, and the deny files of other nodes may lack its lines.
 func (e *env) storeDenyFile(ctx context.Context) {
 	if e.cfg.Auth == nil {
 		return

@@ -17,8 +17,8 @@ func usesGroup(s *layout.Snapshot, bucket string, g foci.Group) bool {
 	return slices.Contains(s.GroupsOf(bucket), g)
 }
 
-// errReferenceRecord refuses an unconditional write to a reference record. Without its record, an upload
-// would be freed together with its origin, although copies still use it.
+// errReferenceRecord refuses an unconditional write to a reference record. If an upload lost its reference record, its
+// chunks would be freed together with the object that created it, even though copies still use them.
 var errReferenceRecord = &foci.Error{
 	Kind: foci.Denied, Msg: "this bucket records which objects share content, and only the cluster may change it", Fix: "leave the bucket as it is",
 }
@@ -43,9 +43,9 @@ func (rs *replicaService) checkPlacement(m *wire.Store) error {
 // checkUploads returns an error if a manifest references an upload that began before its bucket was
 // created. Some of that upload's chunks are in the groups that the bucket used earlier.
 //
-// An upload that was restored from a backup lacks the bucket's stamp too, but its chunks are in the right
-// groups. The bucket was empty when it was created, so an upload that the object's content or one of its
-// versions already uses must have been restored.
+// An upload that was restored from a backup lacks the bucket's stamp too, but its chunks are in the right groups. The
+// bucket was empty when it was created. If the object's content or one of its versions already uses the upload, the
+// upload must therefore have been restored.
 func (rs *replicaService) checkUploads(b *store.Backend, m *wire.Store) error {
 	r := &m.Record
 	if !r.Manifest || m.Repair {

@@ -13,7 +13,7 @@ import (
 type slowRequests struct {
 	*env
 	reads   *slots // one slot per request
-	reports *slots // reports has separate slots for status requests, so blocked reads cannot starve them.
+	reports *slots // The reports field has separate slots for status requests, so blocked reads cannot starve them.
 
 	mu  sync.Mutex
 	all map[*mesh.Incoming]*slowRequest // guarded by mu
@@ -26,8 +26,9 @@ func newSlowRequests(e *env) *slowRequests {
 // start serves a slow request, such as a disk read, on its own goroutine. It rejects the request with
 // Busy if the limit of concurrent requests is reached.
 func (sr *slowRequests) start(in *mesh.Incoming, serve func(*mesh.Incoming)) {
-	// A bulk operation of this process, such as a DeleteObjects, sends hundreds of requests at once. Each takes its slot only
-	// when it runs, because the requests that merely wait for a CPU would fill the pool. The process limits its own operations.
+	// A bulk operation of this process, such as a DeleteObjects, sends hundreds of requests at once. Each takes its
+	// slot only when it runs, because otherwise the requests that merely wait for a CPU would fill the pool. The
+	// process limits its own operations.
 	if in.IsLocal() {
 		sr.tasks.Go(func() {
 			if free, ok := sr.takeSlot(in); ok {

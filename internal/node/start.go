@@ -164,11 +164,11 @@ func (n *Node) identify() error {
 // pickIncarnation picks a new incarnation for this start. Incarnations are in milliseconds, so two copies of
 // a directory almost never pick the same value, and peers can reject the older copy.
 //
-// A stored incarnation that is too far ahead of the clock is ignored, because other nodes would reject
-// it. That happens if the clock was far ahead at an earlier start, or is far behind at this start. The
-// new incarnation then comes from the clock, or exceeds the recent incarnations that are not too far
-// ahead. An incarnation is therefore reused only if the clock repeats a millisecond and none of the
-// last [route.MaxStarts] distinct starts was near that time.
+// A stored incarnation that is too far ahead of the clock is ignored, because other nodes would reject it. That happens
+// if the clock was far ahead at an earlier start, or is far behind at this start. The new incarnation then comes from
+// the clock, or is chosen to exceed those recent incarnations that are not too far ahead. An incarnation is therefore
+// reused only if the clock repeats a millisecond and none of the last [route.MaxStarts] distinct starts was near that
+// time.
 func (n *Node) pickIncarnation(id *identity.Identity) {
 	past := id.Earlier
 	if id.Incarnation != 0 {

@@ -75,7 +75,7 @@ func (rs *replicaService) reportUsage(in *mesh.Incoming, m *wire.Usage) {
 		return
 	}
 	// Space that a conversion frees counts first as the coder's backlog, then as garbage, and finally as free disk
-	// space. Measuring in the same order misses none of it.
+	// space. Reading the three figures in that order misses none of the space.
 	reply.Disk = b.DiskSpace()
 	reply.Disk.ID = rs.backends.find(b.ID()).spaceID(reply.Disk.ID)
 	in.Reply(reply.Append(nil), nil)

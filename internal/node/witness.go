@@ -55,7 +55,7 @@ func (rs *replicaService) witnessAndStore(in *mesh.Incoming, m *wire.Store) {
 func (rs *replicaService) raiseWitness(p *peer.Peer, m *wire.Store) error {
 	access := wire.AccessObject
 	if effect := m.Effect(); effect == record.Deletes || effect == record.Restates || m.Access >= wire.AccessAccepted {
-		access = max(wire.AccessCopy, m.Access) // A full disk accepts the record, so it must accept the witness too.
+		access = max(wire.AccessCopy, m.Access) // A full disk would accept this record, so it must accept the witness too.
 	}
 	name, _ := witness.Of(m.Record.Name)
 	_, err, _ := rs.raising.Do(fmt.Sprintf("%v %d %s", m.Record.Version, access, name.Key), func() (any, error) {

@@ -131,8 +131,7 @@ func (c *Repairer) resolveDamage(ctx context.Context, b *store.Backend, lb *layo
 	return stillListed
 }
 
-// triage is like [store.Integrity.Triage]. A record that turns out to be intact is treated like a record that is not on
-// the list.
+// triage is like [store.Integrity.Triage]. A record that turns out to be intact gets the result NeedAbsent.
 func (c *Repairer) triage(b *store.Backend, bad *damage.Record, rereads bool) (store.Need, error) {
 	var need store.Need
 	var triageErr error

@@ -25,7 +25,8 @@ var (
 	errManyManifests = &foci.Error{Kind: foci.Busy, Msg: "too many large objects are being completed on this node", RetryAfter: 50 * time.Millisecond}
 
 	// These refusals do not have the kind Busy, which would make the sender retry until its deadline. Retrying may be
-	// useless: the manifest record that is in flight may be the sender's own, or may have an outdated epoch.
+	// useless: the sender may itself be part of the admission that is in flight, or the sender may have an outdated
+	// epoch.
 	errInFlight = foci.Errorf(foci.Conflict, "an object that references the upload is being stored")
 	errMoving   = foci.Errorf(foci.Conflict, "the layout is changing, or the object is moving to another backend")
 )

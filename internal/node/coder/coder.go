@@ -61,9 +61,9 @@ type Backlog struct {
 	Scanning       bool  // Scanning reports that the other fields are incomplete.
 	Records, Bytes int64 // Records counts the full copies to shrink or the shards to convert, and Bytes is their size after compression.
 	Lost           int64 // Lost counts the records that are needed and cannot be decoded at the moment.
-	// Missing counts the missing stubs (the placeholders for missing shards) that the coder has to replace, including
-	// those of lost records. The backend may have further stubs that no reader needs, such as those of freed chunks,
-	// until compaction drops them.
+	// Missing counts the stubs that stand for missing shards and that the coder has to replace, including those of lost
+	// records. The backend may have further stubs that no reader needs, such as those of freed chunks, until compaction
+	// drops them.
 	Missing int64
 	// isPartial reports that Missing omits some stubs: those of a running move, or those with an unreadable header.
 	isPartial bool

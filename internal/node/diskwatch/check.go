@@ -40,7 +40,7 @@ func (d *Disk) Mount() mounts.Entry { return vfs.Mounts().WithID(d.pin.MountID()
 // IsDetached reports whether the attached file system is known to have been unmounted lazily. It touches no disk.
 func (d *Disk) IsDetached() bool {
 	id, table := d.pin.MountID(), vfs.Mounts()
-	// In a chroot, the table lacks the mount that holds the root directory.
+	// In a chroot, the mount table lacks the mount that holds the root directory.
 	return id != "" && table.Has("/") && table.WithID(id).ID == ""
 }
 

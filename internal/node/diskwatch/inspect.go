@@ -83,7 +83,8 @@ func (d *Disk) readContent(site *Site, v *View) diskhealth.Content {
 	return diskhealth.OwnData
 }
 
-// listContent is like readContent for a directory whose identity file has failed with labelErr.
+// listContent is like readContent for a directory whose identity file could not be read. The labelErr argument is the
+// error of that read.
 func (d *Disk) listContent(labelErr error, v *View) diskhealth.Content {
 	names, err := d.fs.List(d.cfg.Dir)
 	code, _ := errors.AsType[syscall.Errno](labelErr)

@@ -68,8 +68,8 @@ func nominalHealth(l *layout.Layout, h layout.Health) layout.Health {
 	return layout.Health{Disks: disks}
 }
 
-// harmOnTheWay describes the first set whose data survives fewer node or disk failures than floor requires, or
-// returns "".
+// harmOnTheWay describes the first set of groups whose data survives fewer node or disk failures than the floor
+// argument requires, or returns "".
 func harmOnTheWay(l *layout.Snapshot, floor layout.Tolerance, h layout.Health, sets ...[]foci.Group) string {
 	for _, groups := range sets {
 		if t := l.Tolerance(groups, h); t.DataNodes < floor.DataNodes || t.DataDisks < floor.DataDisks {
@@ -137,7 +137,7 @@ func checkRemoval(ctx context.Context, c Cluster, l *layout.Snapshot, next *layo
 	return nil
 }
 
-// lockedBuckets returns the buckets with object lock that a change of the subject's groups moves.
+// lockedBuckets returns the buckets that have object lock and that would move if the subject's groups changed.
 func lockedBuckets(l *layout.Snapshot, subject string) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(l.Buckets)), func(name string) bool { return !l.IsLocked(name) || !l.WouldMoveWith(name, subject) })
 }

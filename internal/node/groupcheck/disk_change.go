@@ -21,11 +21,13 @@ type DiskChange struct {
 	Base    *layout.Snapshot
 	// Next is the result of the request without AcceptLower. [DiskChange.Check] completes Next.
 	Next *layout.Layout
-	// Seen describes the disks now. Expected also has the new disks, and the sizes under the new limits.
+	// The Seen field describes the disks now. The Expected field also has the new disks, and the sizes under the new
+	// limits.
 	Seen, Expected *healplan.Observation
 
 	before, after *projection
-	// unchanged is the final placement without the request, or nil. Earlier changes and failures may already lower a tolerance.
+	// The unchanged field is the placement that the planner would reach without the request, or nil. Earlier changes
+	// and failures may already lower a tolerance.
 	unchanged *projection
 }
 
@@ -79,8 +81,8 @@ func (dc *DiskChange) Check(ctx context.Context, c Cluster) (*report.LayoutImpac
 	})
 }
 
-// recordLimitedSizes stores the sizes that the new limits give. A report from before the change would otherwise match the
-// layout, and healing would declare the placement final.
+// recordLimitedSizes stores the disk sizes that result from the new limits. A report from before the change would
+// otherwise match the layout, and healing would declare the placement final.
 func (dc *DiskChange) recordLimitedSizes() {
 	for i := range dc.Next.Backends {
 		b := &dc.Next.Backends[i]

@@ -89,7 +89,8 @@ func planMove(ctx context.Context, c Cluster, l *layout.Snapshot, q *status.Grou
 	return next, p, checkRedundancy(ctx, c, l, next, q, p, health)
 }
 
-// hasSameOutage reports whether a repeated request has found the failures that the running change already knows.
+// hasSameOutage reports whether a repeated request has found the same failures that the running change has already
+// recorded.
 func hasSameOutage(running, repeated *layout.Regroup, p *report.GroupPlan) bool {
 	return slices.Equal(running.Absent, p.Absent) && (len(running.Down) == 0 || repeated != nil && slices.Equal(running.Down, repeated.Down))
 }
@@ -139,7 +140,7 @@ func checkRedundancy(ctx context.Context, c Cluster, l *layout.Snapshot, next *l
 	if harm != "" {
 		return refuseUnderCompliance(ctx, c, l, lockedBuckets(l, p.Bucket), harm, fix)
 	}
-	if p.Running && !q.Cancel { // A stage ends at once if all of its workers are absent.
+	if p.Running && !q.Cancel { // A stage ends at once if all the backends that would work in it are absent.
 		return checkRemoval(ctx, c, l, next)
 	}
 	return nil
@@ -208,7 +209,7 @@ func apply(l *layout.Snapshot, q *status.GroupsRequest, want layout.Placement, p
 	next, err := convert(l, q, want, p.Absent, failed)
 	var blocked *foci.Error
 	if r != nil && errors.As(err, &blocked) && blocked.Kind == foci.NoQuorum {
-		blocked.Fix = replaceOrCancel // A running change cannot get other groups.
+		blocked.Fix = replaceOrCancel // The target groups of a running change cannot be replaced.
 	}
 	isRepeated := want.Equal(l.TargetOf(p.Bucket)) && !l.MayLeave(p.Bucket)
 	// A conversion that only shrinks copies can start while backends are down, and so can the reversal of a change of the code.

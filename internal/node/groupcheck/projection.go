@@ -22,9 +22,9 @@ type projection struct {
 	seen     *healplan.Observation
 	defaults layout.Placement
 
-	received []float64           // received holds the bytes that each disk receives on the way.
-	initial  []float64           // initial holds the bytes of each disk before the planner's moves.
-	moved    map[foci.Group]bool // moved holds the groups in which the planner moves slots.
+	received []float64           // The received field holds the bytes that each disk receives during the moves.
+	initial  []float64           // The initial field holds the bytes of each disk before the planner's moves.
+	moved    map[foci.Group]bool // The moved field holds the groups in which the planner moves slots.
 	obstacle error               // obstacle says why the placement stops short of its goal.
 }
 
@@ -111,8 +111,8 @@ func (p *projection) addReplicas(joining []foci.Group, bytes float64) error {
 	return nil
 }
 
-// project returns the final placement of a layout. Like healing, it first changes the number of default groups, as far
-// as the new replicas fit and lower no tolerance, and then makes all rounds of moves.
+// project returns the final placement of a layout. Like healing, it first changes the number of default groups, and
+// then makes all rounds of moves. It adds default groups only as long as the new replicas fit and lower no tolerance.
 func project(l *layout.Snapshot, seen *healplan.Observation) (*projection, error) {
 	present := l.TargetOf("")
 	p, err := newProjection(l, seen, present.Groups)

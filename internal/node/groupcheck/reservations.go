@@ -12,7 +12,8 @@ import (
 // A node deletes the old backend of a [layout.Reservation] as soon as that backend is not in the layout, so two rules apply:
 //
 //  1. A new reservation names a backend of its own node, which the same request removes.
-//  2. While the reservation exists, no request stops waiting for that backend, which may hold the only copy of some objects.
+//  2. While the reservation exists, no request may give up that backend, because the backend may hold the only copy of
+//     some objects.
 func CheckReservations(l *layout.Snapshot, next *layout.Layout, q *status.ChangeRequest) error {
 	for _, r := range next.Reservations() {
 		old := l.Backend(r.Old)

@@ -16,8 +16,8 @@ import (
 // recordOverhead approximates the bytes that a record needs for its header, name and index rows.
 const recordOverhead = 256
 
-// StoredBytes estimates the disk space of a bucket on one backend, from the backend's counters. The content of a
-// large object counts where its chunks are.
+// StoredBytes estimates the disk space of a bucket on one backend, from the backend's counters. The content of a large
+// object is counted on the backends that store its chunks.
 func StoredBytes(u record.Usage) uint64 {
 	return uint64(max(0, u.StoredBytes()+(u.Objects+u.Versions)*recordOverhead))
 }
@@ -85,8 +85,9 @@ func addCopies(l *layout.Snapshot, next *layout.Layout, p *report.GroupPlan, inv
 	p.Fits = fitCopies(p.Copies, inventory)
 }
 
-// RemainingGrowth returns the space that a backend of group g still needs for a bucket that is changing its code. The backend
-// has shards and stubs of the given content, and its shards take shardBytes.
+// RemainingGrowth returns the space that a backend of group g still needs for a bucket that is changing its code. The
+// arguments give the size of the content that the backend holds as shards and stubs, and the disk space of those shards
+// (shardBytes).
 func RemainingGrowth(s *erasure.Scheme, g foci.Group, content, shardBytes int64) int64 {
 	switch {
 	case !s.IsRecoding():
@@ -193,7 +194,8 @@ func spaceOf(l *layout.Snapshot, next *layout.Layout, subject string, inventory 
 	return space
 }
 
-// replicaSize returns the largest sum of size for any group. It extrapolates the data of failed backends.
+// replicaSize sums the results of the size function for each group, and returns the largest sum. It extrapolates the
+// data of failed backends.
 func replicaSize(l *layout.Snapshot, groups []foci.Group, inventory status.Inventory, size func(status.BackendInventory) uint64) (largest uint64) {
 	for _, g := range groups {
 		var bytes, covered float64

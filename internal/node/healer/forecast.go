@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// A forecast costs CPU time for each backend and bucket, so the result is cached longer for each of them.
+	// A forecast costs CPU time for each backend and bucket, so the cache time of the result grows with the number of
+	// backends and buckets.
 	reusePerBackend = 50 * time.Millisecond
 	reusePerBucket  = 5 * time.Millisecond
 	// forecastEvery is the age at which a keeper renews its forecast without a request.
@@ -22,11 +23,11 @@ const (
 
 // forecast is one run of a [healplan.Forecaster]. It has its own goroutine, so that it never delays a repair.
 type forecast struct {
-	former *[]status.HealingGap // former is the result of the previous run, or nil.
+	former *[]status.HealingGap // The former field is the result of the previous run, or nil.
 
 	done    chan struct{} // done is closed when the fields below are set.
 	gaps    []status.HealingGap
-	expires time.Time // expires is the time from which a request causes another run.
+	expires time.Time // The expires field is the time after which a request starts a new forecast.
 }
 
 // result returns the newest result, or nil if the first run has not finished.

@@ -26,8 +26,8 @@ type Host interface {
 	Disks(ctx context.Context, node foci.NodeID) (*status.Disks, error)
 	// SpeaksOtherProtocol reports whether the last attempt to connect to a node has failed because of the node's protocol.
 	SpeaksOtherProtocol(node foci.NodeID) bool
-	// Commit makes next the successor of base, and records why in the history unless why is empty. It fails with
-	// [foci.StaleLayout] if the layout has changed since base.
+	// Commit makes the next layout the successor of the base layout. It records the why argument in the history, unless
+	// that argument is empty. It fails with [foci.StaleLayout] if the layout has changed since base.
 	Commit(ctx context.Context, base *layout.Snapshot, next *layout.Layout, why string) error
 }
 
@@ -39,18 +39,18 @@ type Healer struct {
 	forecasting sync.WaitGroup
 
 	mu       sync.Mutex
-	latest   *status.Healing // latest is nil unless the node is a keeper and has finished a round. It is immutable.
-	forecast *forecast       // forecast is nil exactly if latest is nil.
-	asked    chan struct{}   // asked is closed when the next round has a result. It is nil if nobody waits.
+	latest   *status.Healing // The latest field is nil unless the node is a keeper and has finished a round. It is immutable.
+	forecast *forecast       // The forecast field is nil if and only if the latest field is nil.
+	asked    chan struct{}   // The asked channel is closed when the next round has a result. It is nil if nobody waits.
 	actions  map[healing.Kind]uint64
 }
 
 // watch is the state of a node's rounds while the node is a keeper. Only Run uses it.
 type watch struct {
 	decider  *healplan.Decider
-	began    time.Time // began is the origin of the decider's monotonic clock.
+	began    time.Time // The began field is the origin of the decider's monotonic clock.
 	observed *healplan.Observation
-	logged   map[waitKey]bool // logged holds the present waits that this leader has logged.
+	logged   map[waitKey]bool // The logged field holds the present waits that this leader has logged.
 	failure  string           // failure is the error of the last commit, or empty.
 	last     round
 
@@ -128,7 +128,7 @@ type waitKey struct {
 	text, fix string
 }
 
-// logWaits logs the waits that are not in the set logged, and returns the next set.
+// logWaits logs the waits that are not in the logged argument. It returns the set to pass in the next call.
 func (h *Healer) logWaits(waits []healing.Wait, logged map[waitKey]bool) map[waitKey]bool {
 	next := make(map[waitKey]bool, len(waits))
 	for _, w := range waits {
@@ -213,7 +213,7 @@ func (h *Healer) takeAsked() chan struct{} {
 	return asked
 }
 
-// publish stores the result of a round, and wakes the requests that wait on the channel asked, which may be nil.
+// publish stores the result of a round, and wakes the requests that wait on the given channel, which may be nil.
 func (h *Healer) publish(r *status.Healing, f *forecast, asked chan struct{}) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -226,9 +226,9 @@ func (h *Healer) publish(r *status.Healing, f *forecast, asked chan struct{}) {
 // freshWait is how long [Healer.Status] waits for a new round. A round takes longer only if a node hangs.
 const freshWait = 2 * time.Second
 
-// Status returns the result of a round. Unless another node is known to lead, it first starts a new round, so that
-// the result matches the reports that the requester has from the nodes. It fails with NotReady if the node is not a
-// keeper, or has not finished a round.
+// Status returns the result of a round. Unless another node is known to lead, it first starts a new round, so that the
+// result agrees with the status reports that the requester has just collected from the nodes. It fails with NotReady if
+// the node is not a keeper, or has not finished a round.
 func (h *Healer) Status(ctx context.Context) (*status.Healing, error) {
 	leader := h.host.Leader()
 	leads := leader == h.host.ID()

@@ -17,8 +17,9 @@ var states = map[status.DiskState]healing.State{
 	status.DiskEmptied: healing.Emptied, status.DiskBlank: healing.Blank, status.DiskKept: healing.Kept,
 }
 
-// Observe asks all nodes at once, so that many hung nodes delay a round no longer than one does. The places of the
-// nodes that are down, and the devices of the disks that have failed, come from the former observation, which may be nil.
+// Observe asks all nodes at once, so that many hung nodes delay a round no longer than a single hung node would. The
+// places of the nodes that are down, and the devices of the disks that have failed, come from the former observation,
+// which may be nil.
 func Observe(ctx context.Context, host Host, l *layout.Snapshot, former *healplan.Observation) *healplan.Observation {
 	if former == nil {
 		former = new(healplan.Observation)

@@ -17,7 +17,8 @@ const (
 	// minPause and pausePerNode limit the rate of rounds, and with it the rate of requests.
 	minPause     = 25 * time.Millisecond
 	pausePerNode = 2 * time.Millisecond
-	// roundsPerDelay is the least number of rounds that observe a failure before its delay has passed.
+	// roundsPerDelay is the minimum number of rounds that run between a failure and the end of healing's delay for that
+	// failure.
 	roundsPerDelay = 4
 )
 
@@ -35,8 +36,8 @@ type round struct {
 	isPlacing   bool
 }
 
-// isPlacing reports whether automatic placement has work that may soon be possible without a change of the layout, such as
-// when a node has opened a new disk, or when the keepers have elected a leader.
+// isPlacing reports whether automatic placement has blocked work that may soon become possible without a change of the
+// layout. For example, a node may open a new disk, or the keepers may elect a leader.
 func isPlacing(l *layout.Snapshot, d *healplan.Decision) bool {
 	return l.IsAutomatic() && (d.Action != nil || slices.ContainsFunc(d.Waits, func(w healing.Wait) bool {
 		return w.Node.IsZero() && (w.Reason == healing.Busy || w.Reason == healing.Settling)

@@ -27,7 +27,7 @@ const (
 // Copy is the part of a node's directory that the node also keeps on its data disks. It contains no secret.
 type Copy struct {
 	Node foci.NodeID `json:"node"`
-	// Written orders the copies of one layout that differ in their keys.
+	// The Written field shows which copy is newer if two copies have the same layout but different keys.
 	Written time.Time `json:"written"`
 	// KeyFingerprints identifies the cluster keys, with the key in use first; see [FingerprintKeys].
 	KeyFingerprints []string       `json:"key_marks"`
@@ -95,7 +95,8 @@ func DataDisks(l *layout.Layout, node foci.NodeID) (disks []foci.BackendID) {
 	return disks
 }
 
-// HasMajority reports whether has returns true for more than half of the disks, or whether there are no disks.
+// HasMajority reports whether the given function returns true for more than half of the disks. It also returns true if
+// there are no disks.
 func HasMajority(disks []foci.BackendID, has func(foci.BackendID) bool) bool {
 	lacking := slices.DeleteFunc(slices.Clone(disks), has)
 	return len(disks) == 0 || 2*len(lacking) < len(disks)

@@ -17,7 +17,7 @@ type JobSource interface {
 
 const jobsTimeout = 2 * time.Second
 
-// The label is not called job, because Prometheus uses that name for the scrape configuration.
+// The label is not called "job", because Prometheus uses that name for the scrape configuration.
 var (
 	jobsReadable = gauge("jobs_readable", "1 if this node could read the status of the cluster's mirrors and notification rules. While it is 0, the other job metrics are absent.")
 	jobInfo      = gauge("job_info", "Always 1. The labels describe a mirror or a notification rule. Every node reports all jobs of the cluster.", "name", "kind", "bucket", "destination")

@@ -17,7 +17,8 @@ type metric struct {
 	desc   *prometheus.Desc
 }
 
-// all lists a node's metric families, and ofMounts those of a mount, in the order of the documentation.
+// The variable all lists a node's metric families, and ofMounts lists a mount's families. Both follow the order of the
+// documentation.
 var all, ofMounts []*metric
 
 func family(kind prometheus.ValueType, name, help string, labels ...string) *metric {

@@ -97,7 +97,7 @@ type S3Call struct {
 var s3Calls = histogram("s3_seconds", "Latency of S3 requests until the response is written, by S3 operation name and HTTP status code.", "operation", "status")
 
 // backendLabels are the labels of a backend's series. Automatic placement puts several backends on one disk, and
-// operators know only the disk, so alerts and graphs aggregate by the label disk.
+// operators know only the disk, so alerts and graphs aggregate by the "disk" label.
 var backendLabels = []string{"backend", "group", "disk"}
 
 var (

@@ -21,8 +21,9 @@
 // of the differing objects in batches. Data that is already present therefore costs little, and an
 // interrupted pull resumes where it stopped. A move also resumes after a restart (docs/adr/0036).
 //
-// A pull seeks for each record. A stage that copies much therefore first runs prefills, which copy in the order of the old
-// owners' logs; see prefill.go. The pulls then find little to copy. A [Source] is the old owner's side of both.
+// A pull seeks for each record. A stage that copies a lot of data therefore first runs prefills, which copy in the
+// order of the old owners' logs; see prefill.go. The pulls then find little to copy. A [Source] is the old owner's side
+// of both pulls and prefills.
 //
 // If a source cannot read a record, the backend takes the record from another old owner. If no owner has an intact copy, the backend
 // stores a loss marker, whose reads fail like those of the damaged record.

@@ -14,9 +14,9 @@ import (
 // An erasure can be a ghost too. Suppose that the other replicas have destroyed the erasure, and a restore or an import has then
 // inserted the version again. Repair would spread the erasure from an old copy of the range, and so delete that version.
 
-// forgetGhostErasures destroys the local erasures that are not newer than the watermark, and that no old owner has. No
-// quorum has acknowledged such an erasure since the last destruction. Anti-entropy later copies the versions that the
-// erasure was hiding.
+// forgetGhostErasures destroys a local erasure if it is not newer than the watermark and no old owner has it. No quorum
+// has acknowledged such an erasure since the last destruction. Anti-entropy later copies the versions that the erasure
+// was hiding.
 func (p *puller) forgetGhostErasures(ctx context.Context, owners []ring.Member, s *suspect) error {
 	if !slices.ContainsFunc(s.others, func(oldest foci.Version) bool { return !oldest.IsZero() }) {
 		return nil // No owner has the object. A later insertion asks this backend for its erasures.
@@ -80,8 +80,8 @@ func (p *puller) forgetIfUnknown(ctx context.Context, owners []ring.Member, s *s
 	return err
 }
 
-// anyOwner reports whether the function has returns true for some old owner of a suspect. It fails if the result would rest on
-// too few responses.
+// anyOwner reports whether the given function returns true for some old owner of a suspect. It fails if too few old
+// owners respond to be sure of the result.
 func (p *puller) anyOwner(owners []ring.Member, s *suspect, has func(ring.Member) (bool, error)) (found bool, err error) {
 	denials, needed := 0, rangetransfer.Needed(len(s.groups))
 	ordered, linked := linkedFirst(p.cfg.Host, owners)

@@ -11,10 +11,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Some versions of an object can be ghosts while others are not. Suppose that all versions were deleted,
-// the tombstone was destroyed, and the key was written again. A backend with an old copy of the range
-// then has the deleted versions below the new versions. The same happens between two remaining versions, once the
-// erasures are destroyed. Each version is therefore checked separately.
+// Some versions of an object can be ghosts while its other versions are not. Suppose that all versions were deleted,
+// the tombstone was destroyed, and the key was written again. A backend with an old copy of the range then has the
+// deleted versions below the new versions. The same happens between two remaining versions, once the erasures are
+// destroyed. Each version is therefore checked separately.
 
 // versionedSuspect returns the suspect for a versioned object. ok is false if the object has no
 // record as old as the watermark.
@@ -29,8 +29,8 @@ func (p *puller) versionedSuspect(id foci.ID, state *record.ReplicaState) (s sus
 	return suspect{id: id, name: log.Name, content: log.Entries[0].Version, watermark: state.Watermark.Version, versioned: true}, true, nil
 }
 
-// eraseGhostVersions erases the versions that are not newer than the watermark and that no old owner
-// knows. It returns the number of erased versions.
+// eraseGhostVersions erases a version if it is not newer than the watermark and no old owner knows it. It returns the
+// number of erased versions.
 func (p *puller) eraseGhostVersions(ctx context.Context, owners []ring.Member, s *suspect) (erased int, err error) {
 	base, header, err := p.baseOf(s.id)
 	if err != nil {
@@ -93,9 +93,10 @@ func (p *puller) targetOf(o ring.Member) wire.Target {
 	return wire.Target{Epoch: p.epoch, Group: o.Group, Backend: o.Backend}
 }
 
-// keeps reports whether an old owner keeps a version. The argument at identifies the record in which the local backend
-// holds that version. The owner's version set does not list its current version, so keeps first looks for the record,
-// and then reads the set. If a newer version arrives between the two requests, it adds the version's row to the set.
+// keeps reports whether an old owner keeps a version. The "at" argument identifies the record in which the local
+// backend holds that version. The owner's version set does not list its current version, so this function first looks
+// for the record, and then reads the set. If a newer version arrives between the two requests, that write adds a row
+// for the checked version to the set.
 func (p *puller) keeps(ctx context.Context, o ring.Member, s *suspect, id, at foci.Version) (bool, error) {
 	f := wire.Fetch{Target: p.targetOf(o), ID: s.id, From: at, To: at, Limit: 1, Mode: wire.FetchStored, Scope: wire.ObjectScope(s.name)}
 	log, _, err := ask[wire.FetchReply](ctx, p, &f)

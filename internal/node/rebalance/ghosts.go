@@ -15,12 +15,11 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// deleteGhosts deletes ghosts from a backend at the end of its merge. A ghost is an object that all
-// other replicas have deleted, and whose tombstones they have destroyed; see [rangetransfer.IsGhost].
-// deleteGhosts writes a tombstone whose version directly follows the ghost's. That tombstone is later
-// destroyed like any other. The candidates are the objects that differ between this backend and one
-// old owner. Each candidate is checked against all old owners that have a link,
-// and against the others if those are too few.
+// deleteGhosts deletes ghosts from a backend at the end of its merge. A ghost is an object that all other replicas have
+// deleted, and whose tombstones they have destroyed; see [rangetransfer.IsGhost]. deleteGhosts writes a tombstone whose
+// version directly follows the ghost's. That tombstone is later destroyed like any other. The candidates are the
+// objects that differ between this backend and one old owner. Each candidate is checked against all old owners that
+// have a link, and also against the owners without a link if the linked owners are too few.
 func (f *Filler) deleteGhosts(ctx context.Context, w *filling, l *layout.Snapshot, m *layout.Move) error {
 	for _, fragment := range l.Fragments(m) {
 		if len(fragment.Owners) == 0 || w.to.Watermarks().Newest(fragment.TokenRanges).IsZero() {
@@ -193,7 +192,7 @@ func (p *puller) askOldest(ctx context.Context, o ring.Member, suspects []suspec
 	}
 	for len(q.IDs) > 0 {
 		reply, _, err := ask[wire.Pulled](ctx, p, &q)
-		if err != nil && foci.KindOf(err) == foci.Corrupt { // the first object is unreadable: count it as present and very old
+		if err != nil && foci.KindOf(err) == foci.Corrupt { // the first object is unreadable: treat it as present and very old
 			queried[0].others = append(queried[0].others, foci.Version{Nonce: 1})
 			queried, q.IDs = queried[1:], q.IDs[1:]
 			continue

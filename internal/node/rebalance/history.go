@@ -130,7 +130,8 @@ func (p *puller) outlines(ctx context.Context, ids []foci.ID) (int, error) {
 	return len(logs), p.pull(ctx, more)
 }
 
-// outlinesOf returns the source's logs of the first objects in ids, without payloads. The first log starts at version from.
+// outlinesOf returns the source's logs of the first objects in ids, without payloads. The first log starts at the
+// version in the "from" argument.
 func (p *puller) outlinesOf(ctx context.Context, ids []foci.ID, from foci.Version) ([]wire.FetchReply, error) {
 	q := wire.Pull{Target: p.target(), IDs: ids, From: from, Part: wire.PullOutline, For: p.group, LossMarkers: p.rescuer != nil}
 	reply, _, err := ask[wire.Pulled](ctx, p, &q)
@@ -149,9 +150,8 @@ func (p *puller) localOutline(f *wire.Fetch) (wire.FetchReply, error) {
 	return local.readOutline(f)
 }
 
-// lacks reports whether the source has a record that is missing locally. It ignores records that
-// compaction may drop, unless they void versions, belong to a versioned object or carry the fencing
-// tokens.
+// lacks reports whether the source has a record that is missing locally. It ignores records that compaction may drop.
+// The exceptions are records that void versions, that belong to a versioned object, or that carry the fencing tokens.
 func (p *puller) lacks(id foci.ID, theirs *wire.FetchReply) (bool, error) {
 	if theirs.More || len(theirs.Entries) == 0 {
 		return theirs.More, nil

@@ -29,8 +29,8 @@ import (
 //  1. The pulls that follow decide whether a transfer is complete. A prefill may skip any record.
 //  2. Each record was in the owner's index at some time during this stage, so a pull at that time could have stored it.
 //     No tombstone is destroyed during a transfer, so the pulls bring every later deletion.
-//  3. A record below the owner's base is stored only after that base or a newer one. An interrupted prefill therefore
-//     never leaves replaced or deleted content as the object's content.
+//  3. A record below the owner's base is stored only after that base or a newer base has been stored. An interrupted
+//     prefill therefore never leaves replaced or deleted content as the object's content.
 //
 // A prefill saves no position. After a restart, step 1 skips the records that the backend has.
 
@@ -92,9 +92,10 @@ func (f *Filler) prefill(ctx context.Context, w *filling, l *layout.Snapshot, at
 type prefillRound struct {
 	sources  []*prefiller
 	capacity int           // capacity is the size of each source's window.
-	expected atomic.Int64  // expected estimates the number of missing content records.
-	fetches  chan struct{} // fetches has an element for each request whose records have not reached the writer.
-	// advanced is called after each batch that has added records, with the share of the expected records that are stored.
+	expected atomic.Int64  // The expected field estimates the number of missing content records.
+	fetches  chan struct{} // The fetches field has an element for each request whose records have not reached the writer.
+	// The advanced callback is called after each batch that has added records, with the share of the expected records
+	// that are stored.
 	advanced func(copied float64)
 }
 
@@ -149,7 +150,7 @@ type prefiller struct {
 	err          error
 }
 
-// sweep sends the missing content or history to out, in the order of the source's log.
+// sweep sends the missing content or history to the out channel, in the order of the source's log.
 func (p *prefiller) sweep(ctx context.Context, w *rangetransfer.Window, history bool, out chan<- []fetchedRecord) (err error) {
 	q := wire.Places{Target: p.target(), Compared: p.compared(), Sets: p.sets, For: p.group, History: history}
 	if !history {
@@ -167,8 +168,8 @@ func (p *prefiller) sweep(ctx context.Context, w *rangetransfer.Window, history 
 	return err
 }
 
-// differingSets returns the group sets whose sums differ. Like every comparison, it adopts the source's watermark and its
-// rule for history, which must precede the first record.
+// differingSets returns the group sets whose sums differ. Like every comparison, it adopts the source's watermark and
+// the source's rule for history. The backend must have both before it stores the first record.
 func (p *prefiller) differingSets(ctx context.Context) (sets []uint32, err error) {
 	for _, p.set = range p.sets {
 		cells, _, err := p.descend(ctx, descentInto(p.ranges))
@@ -225,8 +226,8 @@ func (p *prefiller) addMissing(ctx context.Context, q *wire.Places, places []wir
 	return nil
 }
 
-// fetchAll sends the given records to out, in order. It keeps two requests in flight, so that the source reads the next
-// records while it sends the previous ones.
+// fetchAll sends the given records to the out channel, in order. It keeps two requests in flight, so that the source
+// reads the next records while it sends the previous ones.
 func (p *prefiller) fetchAll(ctx context.Context, missing []rangetransfer.Missing, out chan<- []fetchedRecord) error {
 	eg, ctx := errgroup.WithContext(ctx)
 	eg.SetLimit(2)

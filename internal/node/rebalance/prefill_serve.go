@@ -10,7 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// The time for which a source scans its index for one page, with and without clients.
+// These constants limit how long a source scans its index for one page. One applies while the disk serves clients, and
+// the other while it does not.
 const (
 	sharedScanTime = 5 * time.Millisecond
 	idleScanTime   = 50 * time.Millisecond

@@ -26,7 +26,7 @@ func (r *fetchedRecord) cost() int64 { return int64(len(r.store.Record.Payload))
 // batchWriter stores the records of concurrent prefills in large batches.
 type batchWriter struct {
 	*puller
-	advanced func(records int) // advanced receives the running total after each batch that has added records.
+	advanced func(records int) // The advanced callback receives the running total after each batch that has added records.
 	records  int               // records counts the added records.
 	moved    int               // moved counts the new objects.
 
@@ -63,7 +63,7 @@ func (w *batchWriter) nextBatch() (n int, isFull bool) {
 	return n, n == maxBatchRecords || room <= 0
 }
 
-// write stores a batch. It repeats the records that the backend has refused because its queue was full, or because its
+// write stores a batch. It retries a record if the backend has refused it because its queue was full, or because its
 // watermark has risen; see [puller.putBelowWatermark].
 func (w *batchWriter) write(ctx context.Context, batch []fetchedRecord) error {
 	for {

@@ -12,8 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// parts is the number of parts into which a move's ranges are split. The progress record has one
-// bit per part and old owner.
+// The constant parts is the number of parts into which a move's ranges are split. The progress record has one bit per
+// part and old owner.
 const parts = 256
 
 // stage is the work on one stage of a move.
@@ -77,10 +77,10 @@ func (f *Filler) resume(w *filling, at *stage) {
 // checkpoint saves a checkpoint of a stage. All records from the last pull are durable at this point. A
 // failure to save only causes more comparisons after a restart.
 //
-// A pull can bring records that an old owner from an earlier pull lacks. If that owner has made a
-// compare-and-set promise, those records are in doubt. Until the next checkpoint, only this process
-// knows which records are in doubt. The caller therefore saves a checkpoint with cautious set before
-// such a pull. After a crash, that checkpoint causes the earlier owners to be compared again.
+// A pull can bring records that an old owner from an earlier pull lacks. If that owner has made a compare-and-set
+// promise, those records are in doubt. Until the next checkpoint, only this process knows which records are in doubt.
+// The caller therefore saves a checkpoint with the cautious argument set before such a pull. After a crash, that
+// checkpoint causes the earlier owners to be compared again.
 func (f *Filler) checkpoint(w *filling, at *stage, cautious bool) {
 	p := progress{Of: at.of, Done: at.machine.Checkpoint(cautious)}
 	var err error

@@ -51,9 +51,8 @@ func (p *puller) finishHandoff(ctx context.Context) error {
 	return p.to.Promises().Inherit(state)
 }
 
-// recordDifferences records the objects that still differ, if the old owner has made compare-and-set
-// promises. After a complete pull, those are the objects of
-// which the local backend has records that the old owner lacks.
+// recordDifferences records the objects that still differ, if the old owner has made compare-and-set promises. After a
+// complete pull, an object differs only if the local backend has a record that the old owner lacks.
 func (p *puller) recordDifferences(ctx context.Context) error {
 	if p.promised.IsZero() {
 		return nil

@@ -52,11 +52,11 @@ type puller struct {
 	sets   []uint32      // group sets that contain both groups; see [layout.Snapshot.SharedSets]
 	set    uint32        // the set that is being compared
 	depth  int           // depth of the shallower digest tree, once known
-	// history makes the puller also fetch earlier versions, which digest sums do not cover.
+	// The history field makes the puller also fetch earlier versions, which digest sums do not cover.
 	history     bool
 	promises    *promiseTracker       // nil in the copy stage, while the old owner is still in quorum
 	promised    foci.Version          // the compare-and-set promise that the source reported in its first response
-	hasPromised bool                  // hasPromised reports whether promised has been set.
+	hasPromised bool                  // hasPromised reports whether the promised field has been set.
 	unreadable  atomic.Pointer[error] // error of the first object that the source cannot read, or nil
 	moved       atomic.Int64          // number of objects that received new records
 	count       *atomic.Int64
@@ -232,8 +232,8 @@ func (p *puller) pull(ctx context.Context, ids []foci.ID) error {
 	return p.pullLogs(ctx, ids, foci.Version{}, nil)
 }
 
-// pullLogs fetches and stores logs. The first log starts at version from. If until has a version for an object,
-// pullLogs skips the pages that start at or above that version.
+// pullLogs fetches and stores logs. The first log starts at the version in the "from" argument. If the "until" argument
+// has a version for an object, pullLogs skips the pages that start at or above that version.
 func (p *puller) pullLogs(ctx context.Context, ids []foci.ID, from foci.Version, until map[foci.ID]foci.Version) error {
 	q := wire.Pull{Target: p.target(), IDs: ids, From: from, For: p.group, LossMarkers: p.rescuer != nil}
 	for len(q.IDs) > 0 {

@@ -19,7 +19,7 @@ import (
 type merger struct {
 	*puller
 	layout  *layout.Snapshot
-	serving bool          // serving reports whether the backend is in quorum for the bucket.
+	serving bool          // The serving field reports whether the backend is in quorum for the bucket.
 	bytes   *atomic.Int64 // bytes counts the payload that was received.
 }
 
@@ -29,8 +29,8 @@ type gap struct {
 	newest  foci.Version // newest is the source's newest version.
 	content foci.Version // content is the oldest missing version from the base up, or zero.
 	history foci.Version // history is the oldest missing version below the base, or zero.
-	// entire reports whether the log can be pulled from its start, together with other logs. It is set if such a pull
-	// repeats few bytes and its first response includes the base.
+	// The entire field reports whether the log can be pulled from its start, together with other logs. It is set if
+	// such a pull repeats few bytes and its first response includes the base.
 	entire bool
 }
 
@@ -39,8 +39,8 @@ const maxRepeatedBytes = 4 << 10
 
 // pullMissing pulls the records of the given objects that the backend lacks.
 //
-// A throttled copy leaves the appends that arrive meanwhile to the next stage. Otherwise a fast writer could keep
-// the copy from ending.
+// A throttled copy skips the appends that arrive while it runs, and the next stage copies them. Otherwise a fast writer
+// could keep the copy from ending.
 func (m *merger) pullMissing(ctx context.Context, ids []foci.ID) error {
 	var entire []foci.ID
 	until := make(map[foci.ID]foci.Version)
@@ -125,10 +125,12 @@ func (m *merger) eachEntry(ctx context.Context, id foci.ID, page *wire.FetchRepl
 	}
 }
 
-// sourceLacks reports whether the local content, which starts at base, has a record that the source lacks and
-// has promised to reject. Replicas also differ because of writes in flight, but such writes are newer than the promise.
+// sourceLacks reports whether the source lacks a record of the local content and has promised to reject that record.
+// The local content starts at the base argument. Replicas also differ because of writes in flight, but such writes are
+// newer than the promise.
 //
-// A record below the source's base counts as lacking, because a merge adds history without marking it as in doubt.
+// A record below the source's base counts as missing from the source, because a merge adds history without marking it
+// as in doubt.
 func (m *merger) sourceLacks(ctx context.Context, id foci.ID, base foci.Version) (bool, error) {
 	ours := make(map[foci.Version]bool)
 	for from, more := base, true; more && !m.promised.Less(from); {

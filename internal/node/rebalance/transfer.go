@@ -95,10 +95,10 @@ func (f *Filler) newPuller(w *filling, l *layout.Snapshot, from ring.Member, ran
 	}
 }
 
-// pull runs a pull and cancels it in two cases. The first is a layout change that makes the pull
-// unwanted; an owner that has also lost its data could otherwise stay busy for a long time. The
-// second is that the link to the owner stays down; other owners may have the same data, and one
-// pull covers only a small part. An owner that never had a link is reached through relays.
+// pull runs a pull and cancels it in two cases. The first is a layout change that makes the pull unnecessary. Without
+// that cancellation, an owner that has also lost its data could stay busy for a long time. The second is that the link
+// to the owner stays down; other owners may have the same data, and one pull covers only a small part. An owner that
+// never had a link is reached through relays.
 func (f *Filler) pull(ctx context.Context, w *filling, from ring.Member, run func(context.Context) (int, error), wanted func() bool) (moved int, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
@@ -143,9 +143,9 @@ func (f *Filler) timeoutFor(o ring.Member) time.Duration {
 	return requestTimeout
 }
 
-// During the first hastyFor of a stage, the short givenUpTimeout applies to an old owner that has no link and that
-// healing has given up on. The first retries follow each other within seconds, so waiting for unlinkedTimeout each time
-// would leave no time for the other owners.
+// The short givenUpTimeout applies to an old owner if the owner has no link and healing has given up on it. It applies
+// only for the period hastyFor after the start of a stage. The first retries follow each other within seconds, so
+// waiting for unlinkedTimeout each time would leave no time for the other owners.
 const (
 	givenUpTimeout = 100 * time.Millisecond
 	hastyFor       = 30 * time.Second
@@ -176,8 +176,9 @@ func isLinked(h Host, o ring.Member) bool {
 	return b != nil && h.Linked(b.Node)
 }
 
-// linkedFirst reorders old owners, and returns how many of them have a link. A request to any later owner may last until its
-// timeout, so callers ask those owners only if the others do not suffice. An owner that is being refilled counts as a later owner.
+// linkedFirst moves the old owners that have a link to the front, and returns their number. A request to any of the
+// remaining owners may last until its timeout, so callers ask those owners only if the linked owners do not suffice. An
+// owner that is being refilled is treated like an owner without a link.
 func linkedFirst(h Host, owners []ring.Member) (ordered []ring.Member, linked int) {
 	var others []ring.Member
 	for _, o := range owners {

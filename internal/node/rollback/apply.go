@@ -15,7 +15,8 @@ type request struct {
 	birth  foci.Birth
 }
 
-// apply performs the decided action on a backend. It passes each action that needs the layout to the host, once.
+// apply performs the decided action on a backend. If an action needs the layout, apply passes the action to the host,
+// and does so only once.
 func (r *Detector) apply(ctx context.Context, o *localBackend) {
 	l := r.cfg.Host.Layout()
 	d, isOpen := r.decideOpen(l, o)
@@ -54,7 +55,7 @@ func (r *Detector) decideOpen(l *layout.Snapshot, o *localBackend) (d diskgen.De
 	return r.validator.Decide(o.ID(), r.placeOf(l, o)), true
 }
 
-// isOpen reports whether o is the present opening of its backend. The caller holds mu.
+// isOpen reports whether o belongs to the latest open of its backend. The caller holds mu.
 func (r *Detector) isOpen(o *localBackend) bool { return (*r.local.Load())[o.ID()] == o && !o.isClosed }
 
 // OriginOf returns the information from the layout that a directory needs for a new generation.

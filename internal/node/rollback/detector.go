@@ -67,14 +67,14 @@ type Detector struct {
 	peers     map[foci.NodeID]chan struct{} // signals that a report to the node is due
 }
 
-// localBackend is one opening of a backend of this node.
+// localBackend describes a backend of this node from one open to the next close.
 type localBackend struct {
 	*store.Backend
 	dir          string
 	isIncomplete bool // isIncomplete reports that the log had lost records when the backend was opened.
 
 	verdict    atomic.Pointer[verdict]
-	hasWritten atomic.Bool // hasWritten reports that the validator has admitted a write.
+	hasWritten atomic.Bool // hasWritten reports that the validator has allowed a write.
 
 	// The fields below are guarded by Detector.mu.
 	place    *diskgen.Place // place is cached for the layout placedBy, because deriving it scans the whole layout.
@@ -253,8 +253,9 @@ func (r *Detector) placeOf(l *layout.Snapshot, o *localBackend) *diskgen.Place {
 // isMoving reports whether a backend is still taking over everything that it owns. It is false for
 // a backend that is only growing, which stays in quorum for its existing ranges.
 //
-// isMoving is also true for a new disk that waits for its first ranges. That disk may replace a dead node, so it cannot wait for
-// the node's response. Its directory stays new, and is validated if it gets ranges without a move.
+// isMoving is also true for a new disk that waits for its first ranges. That disk may be the replacement for a dead
+// node, so it cannot wait for the dead node's response. Its directory stays new, and is validated if it gets ranges
+// without a move.
 func isMoving(l *layout.Snapshot, id foci.BackendID) bool {
 	b, m := l.Backend(id), l.MoveTo(id)
 	switch {
@@ -336,7 +337,7 @@ func (r *Detector) Refusal(id foci.BackendID) error {
 
 // handleReply processes another node's response, and returns the reports that must follow.
 //
-// covered is the value of r.local when the reports were made.
+// The covered argument is the value of r.local when the reports were made.
 func (r *Detector) handleReply(from foci.NodeID, reply *wire.GenerationsReply, covered *map[foci.BackendID]*localBackend) []wire.Generation {
 	r.mu.Lock()
 	defer r.mu.Unlock()

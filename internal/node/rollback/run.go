@@ -23,7 +23,7 @@ const (
 	promptObservers = 8
 )
 
-// reportBackoff spaces the attempts of a report that fails.
+// reportBackoff sets the delay between the attempts of a report that fails.
 var reportBackoff = backoff.Policy{First: 20 * time.Millisecond, Max: 5 * time.Second}
 
 // Run reports to the other nodes and acts on their responses until ctx ends.
@@ -163,8 +163,8 @@ func (r *Detector) reports() []wire.Generation {
 	return all
 }
 
-// report reports the local backends to a node and processes its response. If the node has sync points of an earlier opening, a
-// second report confirms that the logs contain those sync points.
+// report reports the local backends to a node and processes its response. If the node has sync points from an earlier
+// time that the backends were open, a second report confirms that the logs contain those sync points.
 func (r *Detector) report(ctx context.Context, n foci.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()

@@ -66,7 +66,8 @@ func encodeClipped(cluster string, m *alerting.Message, limit int) ([]byte, erro
 	return text.Bytes(), err
 }
 
-// textOf returns a heading and a line for each event. It omits the remedies if they do not fit, and then the last events.
+// textOf returns a heading and a line for each event. If the text is too long, it omits the remedies. If the text is
+// still too long, it omits the last events.
 func textOf(cluster string, m *alerting.Message) string {
 	heading := "Foci cluster " + cluster
 	if m.Health != "" {
@@ -113,7 +114,8 @@ func lineOf(e *alerting.Event) string {
 	return "TEST This message comes from foci alerts test."
 }
 
-// markup escapes links and mentions. The entities are Slack's, and an invisible space breaks a mention such as @channel.
+// The markup replacer escapes links and mentions. The entities are Slack's, and an invisible space breaks a mention
+// such as @channel.
 var markup = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "@", "@\u200b", "](", "] (")
 
 // literal escapes one line, because a finding can quote names that users have chosen.

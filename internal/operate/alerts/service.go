@@ -54,7 +54,7 @@ type Config struct {
 type Service struct {
 	Config
 	store     Store
-	changed   chan struct{} // changed wakes the writer of the file.
+	changed   chan struct{} // The changed channel wakes the writer of the file.
 	redefined chan struct{} // redefined wakes Run.
 
 	mu      sync.Mutex // mu guards watches.
@@ -207,7 +207,7 @@ func (s *Service) isFirst() bool {
 // standBy keeps the watch's copies up to date, and runs the job's rounds while no node saves the job's state.
 func (w *watch) standBy(ctx context.Context) {
 	var refreshedAt, saved time.Time
-	aliveAt, standing := time.Now(), false // aliveAt is on this node's clock, so that a wrong clock cannot hide a silent job.
+	aliveAt, standing := time.Now(), false // aliveAt is on this node's clock, so that another node's wrong clock cannot hide a silent job.
 	for pause := time.Duration(0); wait.For(ctx, pause); {
 		j := w.recall().Job
 		pause = min(pollInterval, j.Interval)
@@ -245,8 +245,8 @@ func (w *watch) savedAt(ctx context.Context) time.Time {
 	return state.Saved
 }
 
-// refresh renews the copies of the destination and of the shared state, stores the changes that the node made while it
-// stood in for the job, and reports whether it has succeeded.
+// refresh updates the node's copies of the destination and of the shared state. It also stores the changes that the
+// node made while it stood in for the job. It reports whether it has succeeded.
 func (w *watch) refresh(ctx context.Context, j job.Job) bool {
 	if w.readDestination(ctx, j) != nil {
 		return false

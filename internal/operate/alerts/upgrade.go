@@ -8,8 +8,8 @@ import (
 	"github.com/foci-store/foci/internal/operate/doctor"
 )
 
-// adoptKeys gives each finding the key of its open alert, if that alert came from a release whose findings had no
-// codes. Otherwise an upgrade would report every ongoing problem as ended.
+// adoptKeys handles the open alerts from a release whose findings had no codes. If a finding matches such an alert, the
+// finding gets that alert's key. Otherwise an upgrade would report every ongoing problem as ended.
 func adoptKeys(found []alerting.Finding, open []alerting.Open) {
 	for _, o := range open {
 		i := slices.IndexFunc(found, func(f alerting.Finding) bool { return f.Code != "" && isSameProblem(&o.Finding, &f) })

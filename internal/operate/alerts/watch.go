@@ -53,9 +53,9 @@ type memory struct {
 type watch struct {
 	*Service
 	id string
-	// failing reports that the stand-in has logged a failed delivery. Only the goroutine of standBy uses it.
+	// The failing field reports that the stand-in has logged a failed delivery. Only the goroutine of standBy uses it.
 	failing bool
-	// sent counts the messages that the webhook has accepted.
+	// The sent field counts the messages that the webhook has accepted.
 	sent atomic.Uint64
 
 	turn      wait.Mutex // turn serializes the rounds, and guards the fields below.
@@ -63,8 +63,8 @@ type watch struct {
 	checkedAt time.Time
 	unprobed  int             // unprobed counts the checks since the last probe.
 	allUp     bool            // allUp reports that every node responded in the last check.
-	refused   map[string]bool // refused has the IDs of the messages that the webhook has refused.
-	// throttled is the last response that requested a pause, which ends at throttledUntil.
+	refused   map[string]bool // The refused field has the IDs of the messages that the webhook has refused.
+	// The throttled field is the last response that requested a pause. The pause ends at throttledUntil.
 	throttled      error
 	throttledUntil time.Time
 
@@ -174,7 +174,8 @@ func (w *watch) check(ctx context.Context, j *job.Job) error {
 	return nil
 }
 
-// checkOf converts an observation. It adds a finding for an outage, and omits the healing actions before since.
+// checkOf converts an observation. It adds a finding for an outage, and omits the healing actions that precede the
+// since argument.
 func checkOf(o *checkup.Observation, since time.Time) alerting.Check {
 	d := o.Diagnose()
 	s := o.Summarize(&d)
@@ -231,8 +232,8 @@ func (w *watch) open(sealed *destination.Sealed) (*destination.Opened, error) {
 	return sealed.Open(w.Keys, peer.Of(w.Client).Network())
 }
 
-// send sends the messages in order, until one fails or the limit has passed. A message that the webhook has refused
-// must not hold up the later messages, so each call resends at most one refused message.
+// send sends the messages in order, until a message fails or the time limit has passed. A message that the webhook has
+// refused must not hold up the later messages, so each call resends at most one refused message.
 func (w *watch) send(ctx context.Context, cluster string, d *destination.Opened, limit time.Duration) (refusal error) {
 	if time.Now().Before(w.throttledUntil) {
 		return w.throttled

@@ -52,9 +52,9 @@ type Result struct {
 	// Spare is the number of further group failures that the version survives. In the states Unreadable and NoQuorum it
 	// is negative, and its magnitude is the minimum number of groups that must return.
 	Spare int `json:"spare"`
-	// Lacking is the number of groups that have neither a reachable copy nor a reachable shard of a record. If the
-	// version has several records, Lacking is their maximum. It can be positive for a healthy version, because a read
-	// needs only one copy.
+	// The Lacking field is the number of groups that have neither a reachable copy nor a reachable shard of a record.
+	// If the version has several records, the field holds the maximum over those records. It can be positive for a
+	// healthy version, because a read needs only one copy.
 	Lacking int `json:"lacking"`
 }
 
@@ -79,9 +79,9 @@ type Options struct {
 // keyWindow is the number of keys that are checked at a time.
 const keyWindow = 16
 
-// Run checks the versions of the selected keys, in key order. It passes every version that has content to the
-// callback each. Run fails with Denied, with NotFound if the bucket does not exist, with NoQuorum if no backend lists the
-// bucket, or with the callback's error.
+// Run checks the versions of the selected keys, in key order. It calls the callback for every version that has content.
+// Run fails with Denied, with NotFound if the bucket does not exist, with NoQuorum if no backend lists the bucket, or
+// with the callback's error.
 func Run(ctx context.Context, c *client.Client, o Options, each func(Result) error) (Summary, error) {
 	bucket, prefix := o.Bucket, o.Prefix
 	if len(prefix) > foci.MaxKeyLen {

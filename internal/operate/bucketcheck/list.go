@@ -31,7 +31,7 @@ type groupState struct {
 type lister struct {
 	*replicas
 	prefix  string
-	after   string // after is the key that was returned last.
+	after   string // The after field is the key that was returned last.
 	layout  *layout.Snapshot
 	cursors []cursor
 }
@@ -40,7 +40,7 @@ type lister struct {
 type cursor struct {
 	backend *layout.Backend
 	keys    []wire.Listed // keys holds the rest of the page.
-	after   string        // after is where the next page begins.
+	after   string        // The after field is where the next page begins.
 	more    bool
 }
 
@@ -59,7 +59,7 @@ func (l *lister) next(ctx context.Context) (*listedKey, error) {
 	}
 }
 
-// take removes the lowest key from the cursors. The result is nil if only backends that do not own the key have listed it.
+// take removes the lowest key from the cursors. The result is nil if none of the backends that listed the key owns it.
 func (l *lister) take() (k *listedKey, more bool) {
 	name := foci.Name{Bucket: l.bucket}
 	for i := range l.cursors {

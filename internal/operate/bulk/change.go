@@ -25,7 +25,8 @@ const (
 type Change struct {
 	Action Action
 	Name   foci.Name
-	// ID selects the version for Expire and Delete. Unlike the ID null, it cannot select a version that is written later.
+	// ID selects the version for Expire and Delete. Unlike the version ID "null", this ID cannot select a version that
+	// is written later.
 	ID client.VersionID
 	// IsMarker reports that the version is a delete marker.
 	IsMarker bool
@@ -34,7 +35,7 @@ type Change struct {
 	Copy   client.CopyOptions
 }
 
-// sealed lets a session copy objects that have a customer's key.
+// The function sealed lets a session copy objects that have a customer's key.
 var sealed = peer.Options{CustomerSealed: true}
 
 // Apply performs the change.
@@ -75,7 +76,7 @@ type version struct {
 	cursor   foci.Version
 	size     int64
 	isMarker bool
-	replaced time.Time // replaced is when the next version was added. It is zero for the current version.
+	replaced time.Time // The replaced field is when the next version was added. It is zero for the current version.
 }
 
 func versionOf(v *client.ObjectVersion, replaced time.Time) version {

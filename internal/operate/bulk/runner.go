@@ -28,8 +28,8 @@ type Totals struct {
 	Objects  int64 // Objects counts the objects that have changed.
 	Versions int64 // Versions counts the deleted versions and delete markers.
 	Bytes    int64 // Bytes is the size of the deleted or restored content.
-	// Removed counts the objects to which the run has added a delete marker. It also counts the objects that were already
-	// behind a delete marker, and whose newest content the run has purged.
+	// Removed counts the objects to which the run has added a delete marker. It also counts an object that was already
+	// behind a delete marker if the run has purged that object's newest content.
 	Removed int64
 
 	// The following fields count the objects that were left unchanged, completely or in part.
@@ -86,8 +86,8 @@ type object struct {
 	name    foci.Name
 	current client.ObjectVersion
 	content *version  // content is the newest listed version that is not a delete marker, or nil.
-	older   []version // older holds the noncurrent versions that the task has not seen yet, newest first.
-	more    bool      // more reports that the task will be called again, with older versions.
+	older   []version // The older field holds the noncurrent versions that the task has not seen yet, newest first.
+	more    bool      // The more field reports that the task will be called again, with older versions.
 	result  Result
 }
 
@@ -140,7 +140,7 @@ func (r *Runner) Run(ctx context.Context, versions iter.Seq2[client.ObjectVersio
 func (r *Runner) objects(versions iter.Seq2[client.ObjectVersion, error]) iter.Seq2[*object, error] {
 	return func(yield func(*object, error) bool) {
 		var o *object
-		var newer time.Time // newer is when the previous version of the listing was added.
+		var newer time.Time // The variable newer is when the previous version of the listing was added.
 		for v, err := range versions {
 			switch {
 			case err != nil:

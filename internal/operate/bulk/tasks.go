@@ -78,9 +78,9 @@ func (t Rewind) remove(ctx context.Context, o *object) error {
 	return err
 }
 
-// PurgeOld deletes the versions that were replaced or deleted no later than a given time, and the delete markers that
-// then hide nothing. It never changes the current content of an object, even if another client restores a version
-// meanwhile.
+// PurgeOld deletes the versions that were replaced or deleted at or before a given time. It also deletes the delete
+// markers that have no version left to hide. It never changes the current content of an object, even if another client
+// restores a version meanwhile.
 type PurgeOld struct{ ReplacedBy time.Time }
 
 func (t PurgeOld) change(ctx context.Context, o *object) error {

@@ -18,9 +18,9 @@ import (
 	"github.com/foci-store/foci/internal/remote/backupplan"
 )
 
-// A summary says that all data is available only if there is neither an outage nor a doubt. The reports of the nodes
-// explain most outages. Test listings find the remaining outages, including those that nodes of another release do not
-// report.
+// A summary says that all data is available only if both the outage check and the doubt check find nothing. The reports
+// of the nodes explain most outages. Test listings find the remaining outages, including outages that a node fails to
+// report because it runs another release.
 
 const listingsCheck = "listings"
 
@@ -97,8 +97,8 @@ func (o *Observation) isDataMissing() bool {
 		o.anyBackend(func(b *report.BackendReport) bool { return b.LostRecords > 0 || b.Irreparable > 0 || b.Unconfirmed > 0 })
 }
 
-// checkListings lists one bucket of each set of groups. Unlike a read, a listing needs a quorum in every token range. The
-// error has the kind NoQuorum only if the replicas have failed the listing, and not if they were slow.
+// checkListings lists one bucket of each set of groups. Unlike a read, a listing needs a quorum in every token range.
+// The error has the kind NoQuorum only if the replicas have returned errors, and not if they were merely slow.
 func (r *reader) checkListings(ctx context.Context) ([]doctor.Finding, error) {
 	if (&topology.ClusterState{Layout: r.layout, Nodes: r.nodes}).Access() == topology.Unavailable {
 		return nil, foci.Errorf(foci.NotReady, "too many disks or nodes are out of quorum")

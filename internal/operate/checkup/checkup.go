@@ -92,7 +92,7 @@ func Observe(ctx context.Context, cl *client.Client, opt Options) (*Observation,
 	return o, nil
 }
 
-// within adds the timeout wait to a context, unless wait is zero.
+// within adds a timeout to a context, unless the timeout is zero.
 func within(ctx context.Context, wait time.Duration) (context.Context, context.CancelFunc) {
 	if wait == 0 {
 		return context.WithCancel(ctx)

@@ -61,8 +61,8 @@ type groupContent struct {
 	moves int
 }
 
-// content counts the users' data. Each set of groups stores different buckets, so the result sums the sets, and takes
-// each set's figures from its most complete group. The result is nil if some set has no responding backend.
+// content counts the users' data. Each set of groups stores different buckets, so the result is the sum over all sets.
+// The figures of each set come from its most complete group. The result is nil if some set has no responding backend.
 func (o *Observation) content() *status.Content {
 	if o.Figures.Inventory == nil { // The periodic checks read no figures.
 		return nil

@@ -48,7 +48,7 @@ const (
 func nodeScope(name string) string      { return "node " + name }
 func diskScope(node, dir string) string { return diskScopePrefix + node + " " + dir }
 
-// Diagnose returns the findings, with those about silent nodes first.
+// Diagnose returns the findings, with the findings about unresponsive nodes first.
 func (o *Observation) Diagnose() Diagnosis {
 	d := Diagnosis{blind: map[string]bool{NetworkScope: o.Network == nil || !o.AllUp(), allNodesScope: !o.AllUp()}}
 	found, disks := o.collect(&d), o.disks()
@@ -149,7 +149,8 @@ func (d *Diagnosis) IsBlind(scope string) bool {
 	return d.blind[scope]
 }
 
-// networkFindings returns the findings of the probe, and a finding for each silent node that the probe does not explain.
+// networkFindings returns the findings of the probe, and a finding for each unresponsive node for which the probe has
+// no explanation.
 func (o *Observation) networkFindings() []doctor.Finding {
 	var probed, silent []doctor.Finding
 	if o.Network != nil {

@@ -64,7 +64,8 @@ type Rates struct {
 // rateInterval is the time between the two reports that give a rate.
 const rateInterval = time.Second
 
-// MeasureRates returns at once unless the nodes rebuild shards or change groups. Otherwise it asks them twice.
+// MeasureRates returns at once unless the nodes are rebuilding shards or changing groups. In that case it requests two
+// reports from the nodes.
 func MeasureRates(ctx context.Context, cl *client.Client, nodes []inspect.NodeStatus) Rates {
 	if _, changing := stageOf(nodes); !changing && topology.MissingShards(nodes) == 0 {
 		return Rates{}
@@ -84,7 +85,8 @@ func MeasureRates(ctx context.Context, cl *client.Client, nodes []inspect.NodeSt
 	return Rates{max(0, float64(topology.MissingShards(before)-topology.MissingShards(after))/seconds), max(0, (to-from)/seconds)}
 }
 
-// sample returns new reports of the given nodes, without waiting for the other nodes. It returns nil if one is missing.
+// sample returns new reports of the given nodes, without waiting for the other nodes. It returns nil if any of the
+// reports is missing.
 func sample(ctx context.Context, cl *client.Client, nodes []inspect.NodeStatus) (all []inspect.NodeStatus) {
 	wanted := map[foci.NodeID]bool{}
 	for i := range nodes {
