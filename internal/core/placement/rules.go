@@ -244,8 +244,9 @@ func (p *round) joinsRival(s *span, g, to int) bool {
 	return false
 }
 
-// postponeLowering removes a move from the round if the move could lower a tolerance again that other moves of the
-// round have just raised. It reports whether it removed any move.
+// postponeLowering removes a move from the round if the move could undo a gain in tolerance. Other moves of the round
+// may finish first and raise the tolerance, and this move would then lower it again. It reports whether it removed any
+// move.
 func (p *round) postponeLowering() (found bool) {
 	if mutant.On(mutant.PlacementLowersTolerance) {
 		return false

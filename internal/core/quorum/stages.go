@@ -23,8 +23,8 @@ type stageRequest struct {
 	trailing Machine
 }
 
-// Begin starts a stage, and calls the next function when the stage is done. If that function is
-// nil, the operation ends with the stage.
+// Begin starts a stage, and calls the function argument named "next" when the stage is done. If that function is nil,
+// the operation ends with the stage.
 func (s *Stages) Begin(now time.Duration, m Machine, next func(time.Duration) Out) Out {
 	s.first, s.stage, s.next = RequestID(len(s.asked)), m, next
 	return s.pass(now, m.Start(now))

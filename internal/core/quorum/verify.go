@@ -5,9 +5,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Verify validates the response to a fetch: it must fit the request, and payloads must
-// match their hashes. If it fails, another group is asked. Verify hashes the body, so the
-// shell calls it before the machine's event and outside of its locks.
+// Verify validates the response to a fetch: it must fit the request, and payloads must match their hashes. If the
+// validation fails, another group is asked. Verify hashes the body, so the shell calls it before the machine's event
+// and outside of its locks.
 func Verify(f *wire.Fetch, m *wire.FetchReply, body []byte) error {
 	if limit := int(f.Limit); limit > 0 && len(m.Entries) > limit {
 		return foci.Errorf(foci.Protocol, "%d entries received, at most %d requested", len(m.Entries), limit)

@@ -164,8 +164,8 @@ func (q *versionQuery) encryption() (label record.Encryption) {
 	return label
 }
 
-// refuses reports whether a replica has a base on top of which a record with the given operation
-// may be stored only by compare-and-set.
+// refuses reports whether some replica would refuse a plain write of a record with the given operation. That replica
+// has a base on top of which such a record may be stored only by compare-and-set.
 func (q *versionQuery) refuses(op record.Op) bool {
 	return slices.ContainsFunc(q.states, func(v state) bool {
 		base := v.reply.ReplicaState.BaseOp

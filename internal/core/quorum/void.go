@@ -17,9 +17,9 @@ import (
 //  3. If the version is current, fetch the content that replaces it with [Gather].
 //  4. Store one record with a [Write].
 //
-// A record that replaces the current content gets the lowest version that is newer than any version that the read saw,
-// rather than a version from the clock, so that a concurrent put wins. A second Void of the same version either finds
-// the record of the first Void or stores an equivalent record.
+// A record that replaces the current content does not get its version from the clock. It gets the lowest version above
+// all versions that the read saw, so that a concurrent put wins. A second Void of the same version either finds the
+// record of the first Void or stores an equivalent record.
 type Void struct {
 	Stages
 	cfg    Config
@@ -183,7 +183,7 @@ func Reclaimed(v foci.Version) error {
 	}
 }
 
-// lost is like Reclaimed, for the version that would become current.
+// lost is like Reclaimed, but applies to the version that would become current.
 func lost(v foci.Version) error {
 	return &foci.Error{
 		Kind: foci.Gone, Msg: "version " + v.String() + ", which would become current, is older than the history that is kept: its space was reclaimed",

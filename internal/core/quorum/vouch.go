@@ -22,12 +22,12 @@ type Check interface {
 	Err() error
 }
 
-// Vouch runs the check of cfg.Voucher as a stage, if there is one. It calls next with the value of [Config.VouchedIn] for the
-// record's write.
+// Vouch runs the check of cfg.Voucher as a stage, if there is one. It calls the continuation named "next" with the
+// value of [Config.VouchedIn] for the record's write.
 //
-// If the check refuses the record, next gets zero. The replicas then decide, so that every writer gets the same errors. Vouch
-// calls fail instead if the check has run out of time or replicas. The record must then not be sent, because the caller may
-// have canceled the operation.
+// If the check refuses the record, that continuation gets zero. The replicas then decide, so that every writer gets the
+// same errors. If the check has timed out or lacks responses from enough replicas, Vouch calls the continuation named
+// "fail" instead. The record must then not be sent, because the caller may have canceled the operation.
 func (s *Stages) Vouch(now time.Duration, cfg *Config, rec *record.Record, next func(time.Duration, foci.Epoch) Out, fail func(error) Out) Out {
 	var check Check
 	if cfg.Voucher != nil && cfg.Plan.Locked {

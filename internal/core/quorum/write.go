@@ -58,9 +58,11 @@ type store struct {
 	refused  int          // groups that certainly did not store the record
 	unknown  int          // groups whose outcome is unknown
 	answered int
-	// overQuota lists the groups whose quota has refused the record, until the record is sent to them again.
+	// overQuota lists the groups that have refused the record because of a quota. A group leaves the list when the
+	// record is sent to it again.
 	overQuota []foci.Group
-	// withdraw is when to stop waiting for unreachable groups, once the bucket's settings have ruled out a quorum. Otherwise it is 0.
+	// withdraw is the time at which to stop waiting for unreachable groups. It is 0 until refusals by the bucket's
+	// settings have made a quorum impossible.
 	withdraw time.Duration
 }
 
@@ -401,8 +403,8 @@ func (w *Write) unknown() {
 		"read the object to check"))
 }
 
-// expire ends a transaction at its deadline, and asks the replicas that stored the record to keep
-// hints for the others.
+// expire ends a transaction at its deadline, and asks the replicas that stored the record to keep hints for the other
+// replicas.
 func (w *Write) expire() {
 	w.unknown()
 	if len(w.store.acked) > 0 {

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// MaxAge is the maximum age of the usage figures that are used to admit a write to a prefix. A prefix can therefore
-	// exceed its quota by the writes of this period.
+	// MaxAge is the maximum age of the usage figures that are used to decide whether to accept a write to a prefix. A
+	// prefix can therefore exceed its quota by the writes of this period.
 	MaxAge = 5 * time.Second
 	// ReportTime is how long after a write a node keeps reporting that write to the other nodes. It exceeds MaxAge by
 	// the time that a write and a poll may take.
@@ -25,9 +25,9 @@ const raisePrefix = "foci quota set"
 type PrefixLimit struct{ Bytes, Objects, Buckets int64 }
 
 // CheckBuckets returns an error like that of [Limit.Check] unless the prefix may get one more bucket. The argument
-// others is the number of its other buckets. The argument removed is the number of removed buckets that still have an
-// entry in the layout. They count, because a tenant could otherwise fill the layout by creating and removing buckets.
-// Pass 0 if the new bucket reuses such an entry.
+// named "others" is the number of the prefix's other buckets. The argument named "removed" is the number of removed
+// buckets that still have an entry in the layout. Removed buckets count, because a tenant could otherwise fill the
+// layout by creating and removing buckets. Pass 0 if the new bucket reuses such an entry.
 func (l PrefixLimit) CheckBuckets(prefix string, others, removed int64) error {
 	if mutant.On(mutant.RemovedEntriesFree) {
 		removed = 0
@@ -103,8 +103,9 @@ type Account struct {
 	buckets Buckets // buckets is nil until the first refresh.
 	total   Total
 	began   time.Duration // began is the latest time at which the usage figures are known to have been accurate.
-	// added holds the costs that each backend has admitted since the last successful refresh began. later holds the costs since
-	// the last BeginRefresh, and replaces added when that refresh succeeds.
+	// added holds the costs of the writes that each backend has accepted since the last successful refresh began. The
+	// field named "later" holds the costs since the last BeginRefresh, and replaces the added field when that refresh
+	// succeeds.
 	added, later map[foci.BackendID]record.Usage
 }
 
@@ -131,12 +132,12 @@ func (a *Account) Confirm(polled time.Duration) {
 	}
 }
 
-// IsFresh reports whether the figures are recent enough to admit a write.
+// IsFresh reports whether the figures are recent enough to decide on a write.
 func (a *Account) IsFresh(now time.Duration) bool { return a.buckets != nil && now-a.began <= MaxAge }
 
-// Check is like [Limit.Check]. It also returns [ErrOutdated] if the figures are old, and for a bucket's first object if
-// the number of buckets is limited. If the figures are still old after the write has waited for a refresh, Check fails
-// with Busy.
+// Check is like [Limit.Check]. It also returns [ErrOutdated] if the figures are old. If the number of buckets is
+// limited, it returns that error for a bucket's first object too. If the figures are still old after the write has
+// waited for a refresh, Check fails with Busy.
 func (a *Account) Check(now time.Duration, prefix string, l PrefixLimit, w Write) error {
 	added := a.added[w.Backend]
 	used := record.Usage{Objects: a.total.Objects, Bytes: a.total.Bytes, ChunkBytes: a.total.Uploads}.Plus(added)
@@ -176,7 +177,7 @@ func (w Write) cost() record.Usage {
 	return w.Cost
 }
 
-// Add counts a write that every quota has admitted. If the write fails, the next refresh corrects the estimate.
+// Add counts a write that has passed every quota check. If the write fails, the next refresh corrects the estimate.
 func (a *Account) Add(w Write) {
 	for _, costs := range []*map[foci.BackendID]record.Usage{&a.added, &a.later} {
 		if *costs == nil {

@@ -15,8 +15,8 @@
 //   - Replicas estimate the usage separately, so they can disagree near the limit. If any replica stores a record, the
 //     writer makes the other replicas accept it; see [Write.IsAdmitted].
 //   - A write is refused only on the basis of usage figures that were collected after the write arrived. A backend does
-//     not report its usage until it has stored the records for which [MayFree] is true, because a delete is
-//     acknowledged before its last replica has stored it.
+//     not report its usage until it has stored the pending records for which [MayFree] is true. A delete is
+//     acknowledged before its last replica has stored it, so the figures could otherwise miss an acknowledged delete.
 package quota
 
 import (
@@ -105,8 +105,8 @@ func (l Limit) Check(used record.Usage, w Write) error {
 	}
 }
 
-// check returns an error if cost would exceed the limit of subject, which is a bucket or a prefix. The argument command
-// is the command that raises that limit.
+// check returns an error if cost would exceed the limit of the subject argument, which is a bucket or a prefix. The
+// command argument names the command that raises that limit.
 func (l Limit) check(subject, command string, used, cost record.Usage) error {
 	objects, bytes := used.Objects+used.Versions, used.Bytes+used.VersionBytes
 	// The chunks that a manifest record lists already count as an upload. Ignore the other uploads as well, so

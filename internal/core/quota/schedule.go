@@ -17,7 +17,7 @@ const (
 // not on the number of quotas. The zero value has no buckets.
 type Schedule struct {
 	buckets []string       // buckets is sorted.
-	next    int            // next is the index of the next bucket in turn.
+	next    int            // next is the index of the next bucket in the round-robin order.
 	active  map[string]int // active maps each active bucket to its number of remaining rounds. Every round includes all active buckets.
 }
 

@@ -21,8 +21,8 @@ type Checkpoint struct {
 	Stalls []int `json:"stalls,omitempty"`
 }
 
-// Checkpoint returns a checkpoint. If the cautious argument is true, the parts being pulled are marked as
-// not pulled from any owner, so that after a crash they are compared with all owners again.
+// Checkpoint returns a checkpoint. If the cautious argument is true, the checkpoint marks the parts that are being
+// pulled as not pulled from any owner. After a crash, those parts are then compared with all owners again.
 func (m *Machine) Checkpoint(cautious bool) Checkpoint {
 	n := Checkpoint{Passes: m.passes, Moved: m.moved, InPass: m.inPass, Before: m.previousPass, Ready: m.ready, Grasp: m.partsPerPull, Through: make([]byte, m.bitmapBytes())}
 	n.Stalls = m.stalls()

@@ -2,10 +2,10 @@
 // owners to pull from, and when it has pulled from enough of them (docs/adr/0036). A fragment is a
 // set of ranges that have the same old owners. A transfer has two phases:
 //
-//   - Copying: the old owners still own the ranges. The backend first copies each fragment from
-//     one old owner. Further passes fetch new writes from as many owners as merging will need,
-//     until a pass fetches little. This keeps merging short, and the switch is not proposed
-//     while a required owner is unreachable.
+//   - Copying: the old owners still own the ranges. The backend first copies each fragment from one old owner. Further
+//     passes fetch new writes from as many owners as merging will need, until a pass fetches little. These passes keep
+//     merging short. They also ensure that the switch, which makes the backend the owner, is not proposed while a
+//     required owner is unreachable.
 //   - Merging: the layout has switched. The backend owns the ranges but is out of quorum, and
 //     pulls from enough old owners.
 //

@@ -13,7 +13,7 @@ import (
 // These limits decide when copying is complete.
 const (
 	smallPassObjects = 1000 // a pass that copies at most this many objects is the last
-	smallPassDivisor = 100  // a pass that copies at most 1/share of the total so far is also the last
+	smallPassDivisor = 100  // a pass is also the last if it copies at most 1/share of all objects copied so far
 	maxPasses        = 10   // limit on copying passes
 	maxPassAge       = time.Minute
 
@@ -63,7 +63,7 @@ type Machine struct {
 	cfg          Config
 	fragments    []fragment
 	sources      []source
-	pulling      Step          // pulling is the pull in progress. Its Do is Wait if there is none.
+	pulling      Step          // pulling is the pull in progress. Its Do field is Wait if there is none.
 	covers       []int         // covers holds the indexes of the fragments being pulled.
 	since        time.Duration // since is when the current pull began.
 	partsPerPull int           // maximum number of parts in one pull
@@ -144,9 +144,9 @@ func (m *Machine) Next(now time.Duration) Step {
 	return Step{Do: Switch}
 }
 
-// Pulled reports the result of the Pull that Next returned. The moved argument is the number of
-// objects copied. A nil err means that the backend has everything the old owner had when the pull
-// began. After an error the machine tries another owner, and retries this one later.
+// Pulled reports the result of the Pull that Next returned. The argument named "moved" is the number of objects copied.
+// A nil err means that the backend has everything the old owner had when the pull began. After an error the machine
+// tries another owner, and retries the failed owner later.
 func (m *Machine) Pulled(now time.Duration, moved int, err error) {
 	if m.pulling.Do != Pull {
 		return
@@ -209,10 +209,9 @@ func (m *Machine) endPass(now time.Duration) {
 	}
 }
 
-// choose returns the source to pull from, or -1 if none is available now. The incomplete result reports
-// whether any fragment needs another source. The old owner in the backend's own group is preferred,
-// because it has the objects of all buckets. Next comes the owner that has the largest number of
-// needed fragments.
+// choose returns the source to pull from, or -1 if none is available now. The result named "incomplete" reports whether
+// any fragment needs another source. The old owner in the backend's own group is preferred, because it has the objects
+// of all buckets. Next comes the owner that has the largest number of needed fragments.
 func (m *Machine) choose(now time.Duration) (best int, incomplete bool) {
 	gives := make([]int, len(m.sources))
 	for i := range m.fragments {

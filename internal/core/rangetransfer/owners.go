@@ -10,8 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/core/mutant"
 )
 
-// lostAfter is the number of consecutive failures, about 90 seconds' worth, after which an
-// owner counts as lost. It applies only if Config.Accepted is set.
+// lostAfter is the number of consecutive failures after which an owner counts as lost. That many failures take about 90
+// seconds. It applies only if Config.Accepted is set.
 const lostAfter = 8
 
 // needed returns how many old owners in a bucket's groups must be pulled from: one in the first

@@ -14,8 +14,9 @@ const (
 )
 
 // The duration of a pull that copies few objects is mostly a fixed cost of round trips and fsyncs, which a smaller pull
-// would not save. Such a pull may take longer by the factor lightPullPatience. Otherwise a distant or busy node would
-// stay at one part per pull, and would need minutes to transfer a backend that is nearly empty or nearly in sync.
+// would not save. Such a pull is therefore allowed to take lightPullPatience times as long. Otherwise a distant or busy
+// node would stay at one part per pull, and would need minutes to transfer a backend that is nearly empty or nearly in
+// sync.
 const (
 	lightPullObjects  = 64
 	lightPullPatience = 16

@@ -18,7 +18,7 @@ const comparedPerPull = 100_000
 const maxPrefillShare = 0.95
 
 // Prefill is a copy from one old owner in the order of that owner's log. A prefill only saves work for the pulls. The
-// machine never counts it as a pull, so a prefill may miss any record.
+// machine never counts it as a pull, so it is harmless if a prefill misses records.
 type Prefill struct {
 	From        ring.Member
 	TokenRanges []ring.TokenRange // TokenRanges are in ascending order.
@@ -64,9 +64,9 @@ func (m *Machine) BeginPrefill() (all []Prefill) {
 	return all
 }
 
-// isDetour reports whether the current pull is from another group, although a failed prefill from an old owner in the
-// backend's own group will be retried. A prefill from the other group would store a stub for each remaining shard, and
-// the backend would have to fetch all those shards while it is out of quorum.
+// isDetour reports whether the current pull is from another group while a retry in the backend's own group is pending.
+// That retry is for a prefill that has failed. A prefill from the other group would store a stub for each remaining
+// shard, and the backend would have to fetch all those shards while it is out of quorum.
 func (m *Machine) isDetour() bool {
 	willRetry := func(s int) bool {
 		return m.sources[s].Group == m.cfg.Group && m.sources[s].err != nil && m.sources[s].awaitsPrefill()
@@ -75,8 +75,8 @@ func (m *Machine) isDetour() bool {
 		slices.ContainsFunc(m.covers, func(i int) bool { return slices.ContainsFunc(m.fragments[i].sources, willRetry) })
 }
 
-// PrefillsAdvanced reports that the prefills from [Machine.BeginPrefill] have stored records. The copied argument is
-// the estimated share of the missing content that they have stored.
+// PrefillsAdvanced reports that the prefills from [Machine.BeginPrefill] have stored records. The argument named
+// "copied" is the estimated share of the missing content that they have stored.
 func (m *Machine) PrefillsAdvanced(all []Prefill, copied float64) {
 	m.prefillShare = max(m.prefillShare, min(copied, maxPrefillShare))
 	for i := range all {

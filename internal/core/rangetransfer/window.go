@@ -41,8 +41,8 @@ type Window struct {
 	missing  []Missing
 	rows     int
 	estimate int // estimate is the number of missing records, extrapolated when the window first shrank.
-	// horizon is the latest position of the first listing. Later windows end there, so that a fast writer cannot keep
-	// a prefill from ending.
+	// horizon is the latest log position that the first listing has reported. Later windows end there, so that a fast
+	// writer cannot keep a prefill from ending.
 	horizon wire.LogPosition
 }
 
@@ -60,9 +60,9 @@ func (w *Window) Add(m Missing) {
 	w.missing = append(w.missing, m)
 }
 
-// EndPage ends a page for which the old owner has read the given number of rows. The listed argument is the result of
-// [Listed]. EndPage returns false if so few records are missing that seeking to each of them is cheaper than finishing
-// the listing.
+// EndPage ends a page for which the old owner has read the given number of rows. The argument named "listed" is the
+// result of [Listed]. EndPage returns false if so few records are missing that seeking to each of them is cheaper than
+// finishing the listing.
 func (w *Window) EndPage(rows int, listed float64) bool {
 	w.rows += rows
 	// IDs are hashes, so a listing that has covered x% of the ranges has seen about x% of the window's records.

@@ -33,8 +33,8 @@ func (l *Limiter) Charge(now time.Time, cost time.Duration) time.Duration {
 	return debt
 }
 
-// Allow reports whether one more event fits the rate, and if so counts the event. A burst can have
-// perSecond events.
+// Allow reports whether one more event fits the rate, and if so counts the event. A burst may have as many events as
+// the perSecond argument.
 func (l *Limiter) Allow(now time.Time, perSecond int64) bool {
 	cost := Cost(1, perSecond)
 	if l.Debt(now) > time.Second-cost {

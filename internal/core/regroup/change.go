@@ -18,7 +18,7 @@ const (
 	// Merge follows each step. The workers serve requests, and pull the records that they lack.
 	Merge Stage = "merge"
 	// Inherit follows the merge of an unsettled set. The workers adopt their sources' promises, and mark content as in
-	// doubt if such a promise may have ruled the content out.
+	// doubt if such a promise may have excluded one of its records.
 	Inherit Stage = "inherit"
 	// Finished means that the bucket uses the target groups. This stage is never stored.
 	Finished Stage = "finished"
@@ -79,7 +79,7 @@ func (c *Change) Workers() []foci.Group {
 	return c.Groups
 }
 
-// Ready reports whether the current stage is complete. The function done reports whether all backends of a
+// Ready reports whether the current stage is complete. The callback named "done" reports whether all backends of a
 // group have done the stage's work.
 func (c *Change) Ready(done func(foci.Group) bool) bool {
 	workers, finished := c.Workers(), 0

@@ -1,8 +1,8 @@
 // Package regroup plans how a bucket moves to other groups while it serves requests.
 //
-// A change is a series of steps, and each step adds or removes one group. Of the sets of groups before and after a
-// step, one therefore has an odd size and the other an even size. Every quorum of the even set contains a quorum of the
-// odd set, so no group is ever out of quorum:
+// A change is a series of steps, and each step adds or removes one group. A step therefore always leads from an odd
+// number of groups to an even number, or the reverse. Every quorum of the even set contains a quorum of the odd set, so
+// no group is ever out of quorum:
 //
 //   - A step to an odd set is safe at once. Every acknowledged write and every promise is already on a
 //     quorum of that set.
@@ -15,7 +15,7 @@
 //  1. A step from an unsettled set can only undo the step that led to the set.
 //  2. While a set is unsettled, refills and range moves merge from the previous set ([Change.Sources]).
 //  3. While a set is unsettled, a record on only half of its groups does not count as visible to every proposer.
-//  4. A joining group first drops the records from its earlier memberships.
+//  4. A joining group first drops any records that it has from an earlier time in the bucket.
 //  5. No tombstone is destroyed and no chunk is freed during the change, and every group keeps its records.
 //
 // The package has no goroutines, locks or clock. The caller does the following, in order:

@@ -11,7 +11,8 @@ import (
 type Neighbors func(a, b foci.Group) bool
 
 // Gap lists the absent groups of one token range. If a disk holds ranges of several groups, its failure makes all of
-// these groups absent, but each group in different ranges. The invariants only have to hold within each range.
+// these groups absent, but each group is absent only in the ranges that the disk held for it. The invariants only have
+// to hold within each range.
 type Gap []foci.Group
 
 // In returns the change as it applies to a token range.
@@ -26,8 +27,8 @@ func Start(from, target, absent []foci.Group, near Neighbors, gaps ...Gap) (Chan
 	return Change{From: union(from), Groups: union(from)}.Redirect(target, absent, near, gaps...)
 }
 
-// Redirect gives a change another target or other absent groups. It undoes the last step if the set is
-// unsettled and that step is unwanted or cannot be completed. It fails like [Start].
+// Redirect gives a change another target or other absent groups. If the set is unsettled, Redirect undoes the last step
+// when that step is unwanted or cannot be completed. It fails like [Start].
 func (c Change) Redirect(target, absent []foci.Group, near Neighbors, gaps ...Gap) (Change, error) {
 	c.Target, c.Absent, c.Involved = union(target), union(absent), union(c.Involved, c.From, target)
 	switch g, joined := c.Stepped(); {
@@ -73,8 +74,8 @@ func (c Change) Advance(near Neighbors) Change {
 	return c
 }
 
-// nextStep begins the next step. A group joins before the group that it replaces leaves, so that the number of
-// replicas never falls below the size of the original set or of the target, whichever is smaller.
+// nextStep begins the next step. The new group joins first, and only then does the replaced group leave. The number of
+// replicas therefore never falls below the size of the original set or of the target, whichever is smaller.
 func (c Change) nextStep(near Neighbors) Change {
 	c.Previous = nil
 	joining, leaving := without(c.Target, c.Groups), without(c.Groups, c.Target)

@@ -8,8 +8,8 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 )
 
-// Transfer returns the plan for the current stage's work on a backend of group own. The fragments are the
-// backend's token ranges, with their owners in all groups.
+// Transfer returns the plan for the current stage's work on a backend. The argument named "own" is the backend's group.
+// The fragments are the backend's token ranges, with their owners in all groups.
 //
 // The backend may be one of its own sources. The caller reports such a pull as complete without any work.
 // The stage's work is done when the machine returns [rangetransfer.Finish].
@@ -17,7 +17,7 @@ func (c *Change) Transfer(own foci.Group, fragments []ring.Fragment) rangetransf
 	cfg := rangetransfer.Config{Group: own, Sets: [][]foci.Group{c.Sources()}, Switched: true}
 	usable := c.Groups
 	if g, joined := c.Stepped(); c.Stage == Merge && !joined {
-		// Prefer the group that has left. It may have the only copy of a write at level one.
+		// Prefer the group that has left. It may have the only copy of a write at consistency level One.
 		cfg.Group, cfg.Sets, usable = g, append(cfg.Sets, c.Previous), c.Previous
 	}
 	for _, f := range fragments {

@@ -9,9 +9,9 @@
 //     If the content cannot be stored again, confirm it in place, which needs all groups; see in_place.go.
 //  5. Compare the two replicas again.
 //
-// Step 3 succeeds despite a doubt if enough other replicas are sure of the content. A reader's quorum may not include
-// those replicas, so a repair for a reader skips step 3 if the content is in doubt. A repair of a single replica also
-// skips step 3, because its only purpose is to resolve a doubt.
+// Step 3 succeeds although one replica's content is in doubt, provided that enough other replicas are sure of the
+// content. A reader's quorum may not include those replicas, so a repair for a reader skips step 3 if the content is in
+// doubt. A repair of a single replica also skips step 3, because its only purpose is to resolve a doubt.
 //
 // The caller does the following, in order:
 //

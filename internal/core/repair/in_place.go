@@ -20,8 +20,9 @@ import (
 //
 // Content is in doubt because an older ballot may have ruled out one of its records. These invariants make the steps safe:
 //
-//  1. No owner accepts an older ballot after step 1, and no transfer is running that could bring such a ballot. An older
-//     ballot that an owner has already stored is a base, so step 2 copies that ballot or a newer base to all owners.
+//  1. No owner accepts an older ballot after step 1, and no transfer is running that could bring such a ballot. If an
+//     owner has already stored an older ballot, that ballot's record is a base, so step 2 copies that ballot or a newer
+//     base to all owners.
 //  2. A newer ballot gets each owner's promise after step 1, so it sees all records that the owner held then.
 //  3. An owner accepts a record of step 2 only if the owner has promised no newer ballot, or if every quorum holds the record.
 //
@@ -68,8 +69,9 @@ func (r *Repair) confirmInPlace(cause error) *Step {
 	return &Step{Machine: m, Deadline: cfg.Deadline, Name: r.name}
 }
 
-// checkPromises fails unless the promises belong to the given layout, and the newest base is the content that a proposer
-// would choose. A proposer prefers a versioned record to a newer unversioned base, and keeps the fencing tokens of an older base.
+// checkPromises checks that the promises belong to the given layout. It also checks that the newest base is the content
+// that a proposer would choose. The two can differ, because a proposer prefers a versioned record to a newer
+// unversioned base, and keeps the fencing tokens of an older base.
 func checkPromises(promises []quorum.Promise, epoch foci.Epoch) error {
 	base := newestBase(promises).BaseOp
 	for _, p := range promises {

@@ -124,7 +124,7 @@ func (r *Repair) start(time.Duration) *Step {
 	})
 }
 
-// compare compares the groups of a plan, and copies the missing records. The among argument is as in [Step].
+// compare compares the groups of a plan, and copies the missing records. The argument named "among" is as in [Step].
 func (r *Repair) compare(cfg quorum.Config, among []foci.Group, then func(*quorum.Read, error) *Step) *Step {
 	m := quorum.NewRepair(cfg, r.job.ID, r.job.From)
 	r.next = func(time.Duration) *Step {
@@ -173,7 +173,7 @@ func (r *Repair) confirm(time.Duration) *Step {
 	}
 	cfg.Deadline = r.pair.Deadline
 	cfg.Plan.Ask(r.pair.Plan.Groups)     // A replica that takes part in the ballot accepts the ballot's record.
-	cfg.Plan.Ask([]foci.Group{r.newest}) // The ballot will supersede this group's records, so it should adopt them.
+	cfg.Plan.Ask([]foci.Group{r.newest}) // The ballot will supersede this group's records, so the ballot should adopt those records.
 	change := paxos.Change{Record: record.Record{ID: r.job.ID, Name: r.name}}
 	if !mutant.On(mutant.DisputesIgnored) {
 		change.Disputed = r.disputed

@@ -146,7 +146,7 @@ func Apply(group []Backend, transfers []Transfer) error {
 			cut[i].owner, isInside[i] = t.New, true
 		}
 	}
-	// A backend that owns the whole ring keeps one point, which must not come from the inside of a range.
+	// A backend that owns the whole ring keeps one point, and that point must not lie inside a range.
 	next := ownedPoints[:0]
 	for i, m := range cut {
 		if !isInside[i] || m.owner != cut[(i+len(cut)-1)%len(cut)].owner {

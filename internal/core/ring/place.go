@@ -53,9 +53,8 @@ func Place(group []Backend, clusterBackends int) error {
 	return nil
 }
 
-// Redraw moves backend i of a group to new points. The other backends take over its ranges, and
-// backend i then takes its share back at other positions. The random argument selects those
-// positions.
+// Redraw moves backend i of a group to new points. The other backends take over its ranges, and backend i then gets the
+// same share of the ring at other positions. The random argument selects those positions.
 func Redraw(group []Backend, i, clusterBackends int, random uint64) error {
 	b := &group[i]
 	weight := b.Weight

@@ -13,7 +13,7 @@ type Quorum struct {
 	Ring    *Ring
 	Groups  []foci.Group
 	Need    int                             // Need is the number of owners that must respond in each token range.
-	Merging map[foci.BackendID][]TokenRange // Merging has, in ascending order, the ranges that a new owner is still catching up on.
+	Merging map[foci.BackendID][]TokenRange // Merging lists, in ascending order, the ranges whose new owner is still merging them.
 }
 
 // Coverage says in which token ranges a backend's response counts toward the quorum.
@@ -24,8 +24,9 @@ const (
 	Absent Coverage = iota
 	// Partial is a response that counts only outside the backend's merging ranges.
 	Partial
-	// Complete is a response that counts for all of the backend's ranges. A backend refuses the request while it is merging
-	// any range, so the response proves that the merge has ended, even if the requester's layout still has the move.
+	// Complete is a response that counts for all of the backend's ranges. A backend refuses the request while it is
+	// merging any range, so the response proves that the merge has ended. That holds even if the requester's layout
+	// still shows the move.
 	Complete
 )
 

@@ -16,13 +16,12 @@ type span struct {
 	owner        int
 }
 
-// rebalance evens out the load while moving as little of the ring as possible. A backend gives up
-// either entire ranges or parts at the ends of ranges. The parameter skip, in [0, 1), shifts the
-// cuts away from the ends.
+// rebalance evens out the load while moving as little of the ring as possible. A backend gives up either entire ranges
+// or parts at the ends of ranges. The skip argument, which lies in [0, 1), shifts the cuts away from the ends.
 //
 // If there are many ranges, rebalance first moves the borders between neighbours. That adds no points, so the number of
-// points does not grow with each change. If there are few ranges, rebalance prefers to cut them. With more ranges, a
-// refill of a lost directory reads from more backends of the other groups.
+// points does not grow with each change. If there are few ranges, rebalance prefers to cut them. More ranges are
+// useful, because a refill of a lost directory then reads from more backends of the other groups.
 func rebalance(group []Backend, maxDonors int, skip float64) error {
 	ownedPoints, err := ownedPointsOf(group)
 	if err != nil {
@@ -100,8 +99,8 @@ func movable(deltas []float64, s *span, taker int) uint64 {
 	return n
 }
 
-// reassign gives ranges to the backends that still need more. The backend with the largest
-// deficit takes from the one with the largest surplus, so that few ranges are cut.
+// reassign gives ranges to the backends that still need more. The backend with the largest deficit takes from the
+// backend with the largest surplus, so that few ranges are cut.
 func reassign(spans []span, deltas []float64, skip float64) []span {
 	held := make([][]int, len(deltas)) // span indexes for each owner
 	for i, s := range spans {

@@ -35,8 +35,8 @@ func shareDeltas(group []Backend, owned []float64, maxDonors int) []float64 {
 			others = append(others, i)
 		}
 	}
-	// load is positive for a backend that can absorb the difference: one that is too large if there
-	// is a deficit, or too small if there is a surplus.
+	// The variable load is positive for a backend that can absorb the difference. If there is a deficit, that is a
+	// backend whose share is too large. If there is a surplus, it is a backend whose share is too small.
 	sign := math.Copysign(1, missing)
 	load := func(i int) float64 { return sign * (owned[i]/due[i] - 1) }
 	slices.SortStableFunc(others, func(a, b int) int { return cmp.Compare(load(b), load(a)) })

@@ -14,8 +14,8 @@ import (
 // forged incarnation to one day.
 const MaxAhead = 24 * time.Hour
 
-// MaxCounter is the highest counter of an entry. A node that changes its entry a thousand times a
-// second reaches it after 34 years. The counter restarts at 1 each time the node starts.
+// MaxCounter is the highest counter of an entry. A node that changes its entry a thousand times a second reaches this
+// limit after 34 years. The counter restarts at 1 each time the node starts.
 const MaxCounter = 1 << 40
 
 // Latest returns the highest incarnation that a process accepts at time now. now is in
@@ -39,10 +39,9 @@ func inBounds(v wire.RouteVersion, now int64) bool {
 // MaxStarts is how many earlier incarnations a node remembers.
 const MaxStarts = 8
 
-// NextIncarnation returns the incarnation for a node's next start. It is above every past
-// incarnation that is within bounds, and not below the clock. The reset result reports that the last
-// incarnation was out of bounds and ignored, which means that the clock was far ahead at the
-// previous start or is far behind now.
+// NextIncarnation returns the incarnation for a node's next start. It is above every past incarnation that is within
+// bounds, and not below the clock. The result named "reset" reports that the last incarnation was out of bounds and was
+// ignored. In that case the clock was far ahead at the previous start or is far behind now.
 func NextIncarnation(past []foci.Incarnation, now int64) (next foci.Incarnation, reset bool) {
 	next = foci.Incarnation(max(now, 0) / int64(time.Millisecond))
 	for _, p := range past {

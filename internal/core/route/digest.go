@@ -7,9 +7,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// perSum is roughly how many entries one checksum of a digest covers. A small value keeps the
-// version list for one change short, but too small a value makes the digest larger than the version
-// list that it replaces.
+// perSum is roughly how many entries one checksum of a digest covers. With a small value, a single change causes only a
+// short list of versions to be sent. If the value is too small, however, the digest becomes larger than a list of all
+// versions.
 const perSum = 16
 
 // Digest returns checksums over the versions of all entries. A larger table has more checksums.
@@ -66,8 +66,8 @@ func (r *Routes) under(marked []bool) []*node {
 	return out
 }
 
-// Versions builds the response to a digest: the same number of checksums for this table, and the
-// versions of the entries covered by the checksums that differ.
+// Versions builds the response to a digest. The response has this table's digest, with as many checksums as the peer's
+// digest. For each checksum that differs, it also lists the versions of the entries that the checksum covers.
 func (r *Routes) Versions(theirs []uint64) wire.Versions {
 	if len(theirs) == 0 {
 		theirs = r.fold(1)
@@ -80,10 +80,9 @@ func (r *Routes) Versions(theirs []uint64) wire.Versions {
 	return v
 }
 
-// Compare evaluates the response to a digest. The newer result holds the entries that the peer
-// lacks, as many as fit in one message. The want result lists the nodes for which the peer has
-// newer entries. Both results omit out-of-bounds versions. Set the needProofs argument if the peer
-// rejects entries without proofs.
+// Compare evaluates the response to a digest. The result named "newer" holds the entries that the peer lacks, as many
+// as fit in one message. The result named "want" lists the nodes for which the peer has newer entries. Both results
+// omit out-of-bounds versions. Set the needProofs argument if the peer rejects entries without proofs.
 func (r *Routes) Compare(v *wire.Versions, needProofs bool, now int64) (newer []wire.Route, want []foci.NodeID) {
 	if len(v.Sums) == 0 {
 		return nil, nil
@@ -132,8 +131,8 @@ func (r *Routes) Answer(q *wire.Routes, withProofs bool) []wire.Route {
 	return wire.FitRoutes(out)
 }
 
-// Since compares the given digest with this table's digest, and returns the entries that the
-// differing checksums cover, without proofs.
+// Since compares the given digest with this table's digest. For each checksum that differs, it returns the entries that
+// the checksum covers, without their proofs.
 func (r *Routes) Since(sums []uint64) []wire.Route {
 	if len(sums) == 0 {
 		return wire.FitRoutes(withoutProofs(r.Entries()))

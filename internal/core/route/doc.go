@@ -5,10 +5,10 @@
 // same number can reach one another. Tables are sparse: one node may have an address only in
 // table 0, and another in tables 0 and 2.
 //
-// A node's entry in [Routes] is versioned by (incarnation, counter). Only the node itself
-// writes its entry. A newer entry replaces an older one entirely, whichever peer sends it.
-// Entries spread by gossip ([Spread]) and by anti-entropy ([Routes.Digest]).
-// [Locations] holds the IP addresses to try while the DNS name in an entry is out of date.
+// A node's entry in [Routes] is versioned by (incarnation, counter). Only the node itself writes its entry. A newer
+// entry replaces an older entry entirely, no matter which peer sends it. Entries spread by gossip ([Spread]) and by
+// anti-entropy ([Routes.Digest]). [Locations] holds the IP addresses to try while the DNS name in an entry is out of
+// date.
 //
 // The package does no I/O and has no goroutines or locks. The caller serializes all calls, and
 // does the following, in order:

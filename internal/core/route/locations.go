@@ -40,9 +40,9 @@ type located struct {
 // sameNetwork reports whether two locations have the same route table and address family.
 func sameNetwork(a, b wire.Location) bool { return a.Table == b.Table && a.IP.Is4() == b.IP.Is4() }
 
-// Add records a location that was learned on a connection to the IP address via. It reports whether the
-// location is new. Add ignores link-local, multicast and unspecified addresses. It accepts a loopback
-// address only from a loopback connection, because the address would otherwise mean another machine.
+// Add records a location. The via argument is the IP address of the connection on which the location was learned. It
+// reports whether the location is new. Add ignores link-local, multicast and unspecified addresses. It accepts a
+// loopback address only from a loopback connection, because the address would otherwise mean another machine.
 func (s *Locations) Add(l wire.Location, e Evidence, via netip.Addr) (added bool) {
 	if !l.IP.IsGlobalUnicast() && (!l.IP.IsLoopback() || !via.IsLoopback()) {
 		return false
@@ -95,8 +95,8 @@ func (a Address) At(l wire.Location) (Address, bool) {
 	return at, at.Table == a.Table && at.Family == a.Family && a.IsName()
 }
 
-// Fits reports whether a location belongs to the incarnation in its node's entry, and can stand in for
-// one of the entry's addresses. Processes send and accept only such locations.
+// Fits reports whether a location has the same incarnation as its node's entry, and can be used in place of one of the
+// entry's addresses. Processes send and accept only such locations.
 func (r *Routes) Fits(l wire.Location) bool {
 	n := r.nodes[l.Node]
 	if n == nil || n.entry.Incarnation != l.Incarnation {

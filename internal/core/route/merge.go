@@ -14,9 +14,9 @@ func uintText(n uint64) string { return strconv.FormatUint(n, 10) }
 // Changes is the result of a merge.
 type Changes struct {
 	Nodes []foci.NodeID // nodes with new or newer entries, to gossip and to dial
-	// Self reports that this node raised its own entry's version because another process spread a
-	// conflicting entry. The caller must gossip the new entry. Impostor gives the reason. One cause is
-	// a second process that uses the same data directory.
+	// Self reports that this node raised its own entry's version because another process spread a conflicting entry.
+	// The caller must gossip the new entry. The Impostor field gives the reason. One cause is a second process that
+	// uses the same data directory.
 	Self     bool
 	Impostor string
 	Refused  []error // the errors of the first MaxRefused rejected entries
@@ -59,9 +59,8 @@ func (r *Routes) Merge(from foci.NodeID, entries []wire.Route, now int64) Change
 	return c
 }
 
-// isNewer reports whether an entry would replace the known entry for the same node. A known entry that
-// is out of bounds, because it was added while the clock was far ahead, counts as older than any
-// other entry.
+// isNewer reports whether an entry would replace the known entry for the same node. A known entry can be out of bounds
+// if it was added while the clock was far ahead. Such an entry counts as older than any other entry.
 func (r *Routes) isNewer(v wire.RouteVersion, now int64) bool {
 	known := r.nodes[v.Node]
 	return known == nil || v.Newer(known.entry.Version()) || !inBounds(known.entry.Version(), now) && inBounds(v, now)
@@ -142,8 +141,7 @@ func (r *Routes) Forget(id foci.NodeID) {
 	}
 }
 
-// evict makes room by forgetting a node that is not present. It reports whether it found such a
-// node.
+// evict makes room by forgetting a node that has left or is marked as absent. It reports whether it found such a node.
 func (r *Routes) evict() bool {
 	for id, n := range r.nodes {
 		if !n.present() && id != r.self.Node {

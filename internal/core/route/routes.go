@@ -144,9 +144,8 @@ func (r *Routes) LearnedFrom(id foci.NodeID) foci.NodeID {
 	return foci.NodeID{}
 }
 
-// GiveUp marks a node as absent after it has been unreachable for a long time. The flag stays until
-// a newer entry arrives. The entry stays in the table, so that gossip about it is not mistaken for
-// an update.
+// GiveUp marks a node as absent after it has been unreachable for a long time. The flag stays until a newer entry
+// arrives. The node's entry stays in the table, so that gossip about that entry is not mistaken for an update.
 func (r *Routes) GiveUp(id foci.NodeID) {
 	if n := r.nodes[id]; n != nil && id != r.self.Node {
 		n.gone = true

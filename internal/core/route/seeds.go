@@ -35,8 +35,8 @@ type seed struct {
 	pause   time.Duration // average delay after the next failure
 }
 
-// Add adds a seed and returns its index. A spare seed is an address that the previous run has saved. After the first
-// dial, a spare seed is dialled only while no link is up.
+// Add adds a seed and returns its index. A spare seed is an address that the previous run of the process has saved.
+// After the first dial, a spare seed is dialled only while no link is up.
 func (s *Seeds) Add(r Remote, spare bool) int {
 	s.all = append(s.all, seed{remote: r, spare: spare, pause: minSeedPause})
 	return len(s.all) - 1

@@ -8,7 +8,7 @@ import (
 
 // Retention says which backups of a series to keep. Its rules work like those of snapshots. The JSON form is stored.
 type Retention struct {
-	Last    int `json:"last,omitempty"` // Last keeps this many of the newest backups.
+	Last    int `json:"last,omitempty"` // Last is the number of newest backups to keep.
 	Hourly  int `json:"hourly,omitempty"`
 	Daily   int `json:"daily,omitempty"`
 	Weekly  int `json:"weekly,omitempty"`
@@ -47,7 +47,7 @@ func calendar(hourly, daily, weekly, monthly int) []rule {
 	return []rule{{hourly, time.Hour}, {daily, day}, {weekly, 7 * day}, {monthly, 0}}
 }
 
-// mark sets kept for the first backup in each of the rule's last periods.
+// mark sets an element of the kept slice for the first backup in each of the rule's last periods.
 func (r rule) mark(times []int64, kept []bool) {
 	if r.keep <= 0 {
 		return

@@ -2,8 +2,8 @@
 // [Retention] applies the same rules to backups. The functions are pure.
 // Times are in Unix nanoseconds, and periods follow the calendar in UTC.
 //
-// A schedule has one rule for each kind of period. A rule keeps the first snapshot of each of the last N periods
-// that have a snapshot. Rules count snapshots in the order of their creation and never look at their age. After
+// A schedule has one rule for each kind of period. A rule looks at the last N periods that have a snapshot, and keeps
+// the first snapshot of each. Rules count snapshots in the order of their creation and never look at their age. After
 // downtime or a clock jump, a new snapshot therefore still displaces at most one snapshot per rule.
 //
 // A caller performs these steps, each as a compare-and-set on the catalog:
@@ -24,8 +24,8 @@ import (
 )
 
 const (
-	// maxSkew is how far in the future a snapshot may be and still count for the current period. A node whose clock
-	// is behind then takes no second snapshot, and a snapshot with a far later time does not stop the schedule.
+	// maxSkew is how far in the future a snapshot may be and still count for the current period. A node whose clock is
+	// behind then takes no second snapshot, and a snapshot that is dated far in the future does not stop the schedule.
 	maxSkew = time.Hour
 	// Lateness is how long a snapshot may be due before the schedule counts as failing.
 	Lateness = 15 * time.Minute
@@ -33,7 +33,7 @@ const (
 	maxError = 512
 )
 
-// retryBackoff spaces the attempts to take a snapshot.
+// retryBackoff sets the delays between the attempts to take a snapshot.
 var retryBackoff = backoff.Policy{First: 30 * time.Second, Max: 8 * time.Minute}
 
 type rule struct {

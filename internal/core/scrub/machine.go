@@ -13,7 +13,7 @@ const (
 
 	logPercent   = 80 // logPercent is the part of the period in which a pass should read the log.
 	rowsPercent  = 85 // rowsPercent is the part of the period after which the index comparison counts as behind schedule.
-	slackPercent = 1  // slackPercent is the part of the period by which a pass may trail its schedule.
+	slackPercent = 1  // slackPercent is the part of the period by which a pass is allowed to lag behind its schedule.
 
 	minPace  = 256 << 10       // minimum bytes per second, if the limit allows, so that a small log is read quickly
 	saveEach = 5 * time.Minute // how often the position is saved

@@ -25,8 +25,8 @@ import (
 //  1. An admitted body needs only its sender and the local disk to finish. It never waits
 //     for another body or node, so replicas that admit in different orders cannot deadlock.
 //  2. No body stays queued while there is room for it: the call that frees room also admits the queued bodies that fit.
-//  3. Each Tick gives every queued body a verdict, which may be Wait. A body stays queued only
-//     while the bodies that it waits for make progress.
+//  3. Each Tick gives every queued body a verdict, which may be Wait. A body stays queued only as long as the bodies
+//     ahead of it make progress.
 //  4. Stuck backends never block a body that is meant for a working backend.
 //
 // Like a [Pool], an Intake has no lock.
@@ -43,10 +43,10 @@ type Intake struct {
 }
 
 const (
-	// slowSender is how long an admitted body that is still arriving counts against its backend.
-	// After that time, the body counts against its principal only, so a slow link does not keep a
-	// disk idle. If no bytes arrive for this long, the body counts against neither until more bytes
-	// arrive. A vanished sender therefore does not block other senders of the same principal.
+	// slowSender is how long an admitted body that is still arriving counts against its backend. After that time, the
+	// body counts against its principal only, so a slow link does not keep a disk idle. If no bytes arrive for this
+	// long, the body counts against neither its backend nor its principal until more bytes arrive. A vanished sender
+	// therefore does not block other senders of the same principal.
 	slowSender = 2 * time.Second
 
 	// stuckAfter is how long a backend may hold complete bodies without finishing one. After that
@@ -81,7 +81,7 @@ type Ticket struct {
 	heard    time.Duration // heard is when the number of received bytes last changed.
 	received int64
 	counted  bool // counted reports whether Size is included in lane.used.
-	reserved bool // reserved reports whether Size is taken from part.
+	reserved bool // reserved reports whether Size is charged to the part field.
 }
 
 type stage uint8
@@ -123,10 +123,10 @@ type Decision struct {
 	Verdict Verdict
 }
 
-// NewIntake returns an intake for a process that holds at most memory bytes of requests, and admits
-// perBackend bytes for each backend. Admitted bodies get five eighths of the memory and queued
-// bodies get a quarter. Both amounts are divided among principals as in a [Pool]. The last admitted
-// body may exceed a limit, so that short bodies cannot starve a long body.
+// NewIntake returns an intake. The memory argument limits the bytes of all requests in the process, and the perBackend
+// argument limits the admitted bytes of each backend. Admitted bodies get five eighths of the memory and queued bodies
+// get a quarter. Both amounts are divided among principals as in a [Pool]. The last admitted body may exceed a limit,
+// so that short bodies cannot starve a long body.
 func NewIntake(memory, perBackend int64) *Intake {
 	return &Intake{
 		perBackend: perBackend, admitted: New(memory / 8 * 5), queued: New(memory / 4),
@@ -277,8 +277,8 @@ func (t *Ticket) precedes(u *Ticket, now time.Duration) bool {
 	) < 0
 }
 
-// urgency returns 1 for a copy, and for a body that has waited for yieldFor at a backend with copies.
-// Otherwise it returns 0.
+// urgency returns 1 for a forwarded copy. It also returns 1 for a body that has waited for the time yieldFor at a
+// backend with copies. Otherwise it returns 0.
 func (t *Ticket) urgency(now time.Duration) int {
 	if t.Copy || t.lane.copies > 0 && now-t.since >= yieldFor {
 		return 1
@@ -294,8 +294,8 @@ func (n *Intake) admit(now time.Duration, t *Ticket) {
 	n.open = append(n.open, t)
 }
 
-// enqueue queues a body if the queue has space. Once the queue is half full, it accepts only
-// copies and senders with no queued body, so that busy senders cannot keep a new sender out.
+// enqueue queues a body if the queue has space. Once the queue is half full, it accepts only forwarded copies and
+// bodies whose sender has no other queued body, so that busy senders cannot keep a new sender out.
 func (n *Intake) enqueue(t *Ticket) bool {
 	crowded := 2*t.waiting.used >= t.waiting.peerLimit || 2*n.queued.used >= t.waiting.poolLimit
 	if crowded && !t.Copy && n.waiters[t.Sender] > 0 || !n.queued.Take(t.waiting, t.Buffered) {

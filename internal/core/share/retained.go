@@ -12,8 +12,9 @@ import "time"
 //  1. A body whose write still lacks a quorum is charged to the pool for quorums. Once a principal has used a quarter
 //     of its share of this pool, its further bodies with [Ticket.Forwards] stay queued. The forwarder thus accepts
 //     uploads no faster than it can pass them on.
-//  2. A body that only a minority of the replicas lacks is charged to the pool for stragglers. This pool never delays
-//     an upload. If it is full, the forwarder drops the copies, so that a slow replica does not slow down the others.
+//  2. If only a minority of the replicas lacks a body, the body is charged to the pool for stragglers. This pool never
+//     delays an upload. If it is full, the forwarder drops the copies, so that a slow replica does not slow down the
+//     other replicas.
 //
 // The copies themselves are admitted without regard to these pools. Two forwarders that send copies
 // to each other therefore cannot deadlock.
@@ -25,9 +26,9 @@ type RetainedBody struct {
 	part *Part
 }
 
-// Retain charges a body to the pool for stragglers or to the pool for quorums, and releases its charge
-// to the other pool. It reports whether the body fits; if not, nothing stays charged. Retain appends
-// to out the decisions for the queued bodies that are admitted as a result.
+// Retain charges a body to the pool for stragglers or to the pool for quorums, and releases its charge to the other
+// pool. It reports whether the body fits; if not, nothing stays charged. Retain appends to the out slice the decisions
+// for the queued bodies that are admitted as a result.
 func (n *Intake) Retain(out []Decision, now time.Duration, r *RetainedBody, stragglers bool) ([]Decision, bool) {
 	pool := n.forQuorums
 	if stragglers {
@@ -46,8 +47,8 @@ func (n *Intake) Retain(out []Decision, now time.Duration, r *RetainedBody, stra
 	return out, true
 }
 
-// Release releases the charge of a body, if it has one. It appends to out the decisions for the queued
-// bodies that are admitted as a result.
+// Release releases the charge of a body, if it has one. It appends to the out slice the decisions for the queued bodies
+// that are admitted as a result.
 func (n *Intake) Release(out []Decision, now time.Duration, r *RetainedBody) []Decision {
 	if r.pool == nil {
 		return out

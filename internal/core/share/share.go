@@ -7,7 +7,7 @@
 //  1. Call [Pool.Join] to get the peer's [Part].
 //  2. Call [Pool.Take] before using the resource. If it fails, [Pool.Why] gives the reason.
 //  3. Call [Pool.Give] when the resource is free again.
-//  4. Call [Pool.Leave] once for each Join. This may come before Give.
+//  4. Call [Pool.Leave] once for each Join. Leave may be called before Give.
 //
 // A [Budget] limits a rate of work instead. An [Intake] queues large request bodies instead of
 // refusing them. The package has no goroutines or locks, so the owner must serialize calls.
@@ -59,9 +59,8 @@ func NewWithShare(limit, share int64) *Pool {
 	return &Pool{limit: limit, share: cmp.Or(share, max(1, limit/perPrincipal)), parts: map[Who]*Part{}}
 }
 
-// Join returns a peer's part, creating it if needed. The part stays in the pool until every
-// Join has its Leave and it holds nothing. The number of parts is thus bounded by the joins and
-// held units.
+// Join returns a peer's part, creating it if needed. The part stays in the pool until every Join has its Leave and the
+// part holds nothing. The number of parts is thus bounded by the joins and held units.
 func (p *Pool) Join(w Who) *Part {
 	h := p.parts[w]
 	if h == nil {

@@ -8,7 +8,7 @@ import (
 )
 
 // Found assigns a group to each member of a new cluster. It uses the same set of groups that the members have at
-// present. A member keeps its present group, unless another assignment leaves the domains with fewer groups.
+// present. A member keeps its present group, unless another assignment gives the failure domains fewer groups each.
 //
 // Shrinking a cluster removes its last members. The first domains therefore get different groups, unless that costs capacity.
 func Found(members []Member) []foci.Group {
@@ -61,8 +61,9 @@ func lightest(candidates []foci.Group, weights map[foci.Group]uint64, preferred 
 	return g
 }
 
-// Join returns one of the given groups for a new node. The node's present group is a preference, which applies if all
-// nodes are in one domain or each has its own. The argument waiting lists the domain of each other node that is about to join.
+// Join returns one of the given groups for a new node. Join prefers the node's present group if all nodes are in one
+// domain, or if each node has its own domain. The argument named "waiting" lists the domain of each other node that is
+// about to join.
 //
 // The node takes a group that its domain already holds. If some groups have no members, and too few new domains are
 // waiting to fill them all, the node takes one of those empty groups instead.
@@ -103,7 +104,7 @@ func Join(node Member, members []Member, waiting []string, groups []foci.Group) 
 }
 
 // waitsInBetterDomain reports whether the waiting nodes can fill the needed number of empty groups, without any of
-// their domains holding more than limit groups. It does not count the first group of a new domain.
+// their domains holding more groups than the limit argument. It does not count the first group of a new domain.
 func waitsInBetterDomain(members []Member, waiting []string, limit, needed int) bool {
 	for _, d := range distinct(waiting) {
 		var held []foci.Group

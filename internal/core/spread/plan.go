@@ -32,8 +32,8 @@ const MaxLinked = 16
 
 // Plan returns a new group for each member. The goal is that each domain holds as few groups of each set as possible,
 // and Plan reaches it with the fewest changes. Every group keeps a member. Among such plans, Plan prefers a plan in
-// which the groups have similar weights, and then a plan that moves the last members, so that the first members keep
-// covering the groups.
+// which the groups have similar weights. Next it prefers a plan that moves the last members, so that the first members
+// still cover all groups.
 //
 // A set lists the groups of a bucket. If the sets contradict each other, the earlier sets take precedence, and no set
 // becomes worse. If more than [MaxLinked] groups are linked, Plan leaves their members unchanged.
@@ -151,7 +151,7 @@ type move struct{ member, bit int }
 
 // partial is a plan for the first domains.
 type partial struct {
-	before  *partial // before is the plan without the last of these domains.
+	before  *partial // before is this plan without its last domain.
 	moves   []move   // moves lists the changes in the last domain.
 	total   int      // total counts the changes in all of these domains.
 	indexes int      // indexes is the sum of the indexes of the members that move.

@@ -68,9 +68,9 @@ func (d *decision) adopt() error {
 	return refusal
 }
 
-// keysOfDisks returns the keys that a layout copy on one of the node's disks may name.
+// keysOfDisks returns the keys that a layout copy on one of the node's disks is allowed to name.
 func (d *decision) keysOfDisks() Keys {
-	if !d.keys.shares(d.NodeDir.Keys) { // The disks were not adopted with this key. It comes from a setting, and may be wrong.
+	if !d.keys.shares(d.NodeDir.Keys) { // The disks were not adopted with this key. The key comes from a setting, and may be wrong.
 		return d.keys
 	}
 	return slices.Concat(d.keys, d.NodeDir.LostKeys)

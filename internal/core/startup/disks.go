@@ -57,9 +57,9 @@ func (d *decision) explainStranger(dir *Dir) error {
 	case !d.plan.Layout.Follows(c.Layout.Source):
 		return invalid(dir.Path, "the disk belongs to a layout that this node does not have", "name all disks of the machine")
 	case c.Layout.disk(dir.Label.Disk).ID.IsZero() && c.Layout.HasOneNode() || mutant.On(mutant.RemovedDiskErased):
-		// The disk holds the layout that removes it, so the disk was in service until all its data had moved. That
-		// conclusion is valid only for a single machine. In a larger cluster, a machine may receive that layout after
-		// an outage.
+		// The disk holds a copy of the very layout that removes the disk. The disk must therefore have been in service
+		// until all its data had moved. That conclusion is valid only for a single machine. In a larger cluster, a
+		// machine may receive that layout after an outage.
 		return &foci.Error{
 			Kind: foci.Invalid, Where: dir.Path, Msg: "the disk has been removed from the cluster, and has handed over all its data",
 			Fix: "omit the directory, or empty it to use it again",
@@ -131,9 +131,9 @@ func (d *decision) separate(blank, used []*Dir, lost int) (fresh []*Dir) {
 	return fresh
 }
 
-// createDisks assigns the fresh directories to the disks that do not exist. A disk gets the directory that the layout
-// names for it, and the remaining directories are assigned largest first. Any other disk without a path stays missing,
-// because the disk may only be unplugged, and creating it again would invalidate its data.
+// createDisks assigns the fresh directories to the disks that have never been created or are known to be lost. A disk
+// gets the directory that the layout names for it, and the remaining directories are assigned largest first. Any other
+// disk without a path stays missing. It may merely be unplugged, and creating it again would invalidate its data.
 func (d *decision) createDisks(own []Disk, fresh []*Dir) {
 	slices.SortStableFunc(own, func(a, b Disk) int { return cmp.Compare(b.Size, a.Size) })
 	own = append(filter(own, func(disk Disk) bool { return !disk.IsVacant }), filter(own, func(disk Disk) bool { return disk.IsVacant })...)
@@ -163,8 +163,8 @@ func (d *decision) createDisks(own []Disk, fresh []*Dir) {
 	d.plan.Fresh = pathsOf(fresh)
 }
 
-// checkServable refuses to start a single machine that has none of its disks, and could never serve. If a directory is
-// unmounted or unreadable, the node starts and waits for the disk.
+// checkServable refuses to start a single machine that has none of its disks, because that machine could never serve.
+// If a directory is unmounted or unreadable, the node starts and waits for the disk.
 func (d *decision) checkServable(found map[foci.BackendID]*Dir) error {
 	l := d.plan.Layout
 	isCreated := func(disk Disk) bool { return d.plan.Disks[disk.ID].Creates }

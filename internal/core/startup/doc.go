@@ -9,13 +9,15 @@
 //
 // [Decide] maintains these invariants:
 //
-//  1. Among several rivals, the node uses a directory only if it provably has all data of the other rivals, or has
-//     replaced them. Otherwise the node uses none of them.
-//  2. The node starts with the newest layout that it can see. A single machine needs a majority of its disks for that.
+//  1. Among several rivals, the node uses a directory only if that directory provably has all data of the other rivals,
+//     or has replaced them. Otherwise the node uses none of them.
+//  2. The node starts with the newest layout that it can see. A single machine must see a majority of its disks to be
+//     sure of that.
 //  3. An error message advises erasing a directory only if all of the disk's data has moved to other disks.
 //  4. The node creates no disk in a directory that may be the mount point of an unmounted disk, and does not recreate a
 //     disk that may only be unplugged.
-//  5. A node needs a new invitation or an empty node directory to replace a namesake that it has seen running.
+//  5. If a node has seen its namesake running, the node can replace that namesake only with a new invitation or an
+//     empty node directory.
 //  6. A refused start changes no disk, layout or keeper.
 //  7. After a crash between any two writes, the next start makes the same decision.
 //  8. A node with a layout in its node directory starts without a response from any other node.

@@ -12,15 +12,16 @@ import (
 type Facts struct {
 	Request Request
 	NodeDir NodeDir
-	// Dirs lists the named directories, followed by the other directories that the node directory records.
+	// Dirs lists the directories that the operator has named, followed by the other directories that the node directory
+	// records.
 	Dirs []*Dir
 	// Response is nil until the caller has performed [Ask].
 	Response *Response
 	// Founded is the first layout of a cluster that this node is founding. It is nil until the caller has performed [Found],
 	// or until the pods have agreed on that layout.
 	Founded *Layout
-	// Fallback is the layout in the Secret that the operator has given to the pods, or nil. This layout is meant for a
-	// cluster that has never run, so a pod uses it only if no other node responds.
+	// Fallback is the layout in the Kubernetes Secret that the operator has given to the pods, or nil. This layout is
+	// meant for a cluster that has never run, so a pod uses it only if no other node responds.
 	Fallback *Layout
 }
 
@@ -85,7 +86,7 @@ type NodeDir struct {
 	KeysErr  error // KeysErr says why the key file cannot be used.
 	LastKeys Keys  // LastKeys holds the keys that the previous start was given.
 	// LostKeys holds the keys that the disks had when the node adopted them. The layout copies on the disks still name
-	// those keys until the node has run.
+	// those keys until the node has run with the new key.
 	LostKeys Keys
 	Layout   *Layout
 	// HoldsData reports that the directory has files of a node or of a backend.
@@ -154,8 +155,8 @@ type Log struct {
 	Birth   foci.Birth
 	// Last is the newest segment, with all bytes that may have been acknowledged.
 	Last Extent
-	// Synced lists the synced part of each segment that is the last segment in some rival's log. It is nil if the log
-	// is incomplete.
+	// Synced describes the segments with which the rivals' logs end. It lists the part of each such segment that this
+	// log has synced. It is nil if the log is incomplete.
 	Synced []Extent
 }
 
@@ -192,7 +193,7 @@ type Layout struct {
 	// The fields below are needed only for foci survive.
 
 	Width int // Width is the highest number of replicas or shards of any bucket.
-	Spare int // Spare is the number of disks whose loss cannot lose an acknowledged write.
+	Spare int // Spare is the number of disks that can be lost without losing an acknowledged write.
 	// HasObjectLock reports that a bucket has object lock, and HasCompliance that a bucket's default is compliance retention.
 	HasObjectLock, HasCompliance bool
 }
@@ -218,7 +219,7 @@ type Disk struct {
 	Predecessor  foci.Birth
 	Size         int64 // Size is 0 until the cluster has measured the disk.
 	HasRanges    bool
-	IsVacant     bool    // IsVacant reports that healing has given the slots of the disk to other disks.
+	IsVacant     bool    // IsVacant reports that healing has moved all of the disk's token ranges to other disks.
 	Share        float64 // Share is the fraction of the ring that the disk owns, summed over all groups. It is needed only for foci survive.
 }
 

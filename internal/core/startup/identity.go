@@ -44,9 +44,9 @@ func LayoutRemedy(nodeDir string) string {
 		"; for a new cluster, copy the layout from foci init there"
 }
 
-// takeFirstPlace sets the ID of a node with named disks at its first start, when its node directory has only the layout
-// from foci init or foci up. Like the creation of a cluster, this step needs every disk, because a later start never
-// creates a missing disk.
+// takeFirstPlace sets the ID of a node that has a list of disks. It applies to the first start, when the node directory
+// has only the layout from foci init or foci up. Like the creation of a cluster, this step needs every disk, because a
+// later start never creates a missing disk.
 func (d *decision) takeFirstPlace() error {
 	r, h, l := &d.Request, &d.NodeDir, d.NodeDir.Layout
 	if l.Epoch > 1 || h.IsMember || d.holdsData() {

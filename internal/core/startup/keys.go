@@ -84,7 +84,7 @@ func (d *decision) holdsData() bool {
 	return slices.ContainsFunc(d.Dirs, func(dir *Dir) bool { return dir.IsNamed && dir.holdsData() })
 }
 
-// refuseKey returns the error for keys that match the layout copy of no disk.
+// refuseKey returns the error for keys that do not match the layout copy on any disk.
 func (d *decision) refuseKey() error {
 	if slices.ContainsFunc(d.Dirs, func(dir *Dir) bool { return dir.Copy != nil }) {
 		return &foci.Error{Kind: foci.Denied, Msg: "the disks hold the data of a cluster with another key", Fix: "give that cluster's present key, or name other disks"}

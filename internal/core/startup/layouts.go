@@ -12,7 +12,7 @@ import (
 
 var errNamesake = errors.New("another running node has the name")
 
-// findLayout chooses the layout. For named disks, it also sets the node's ID.
+// findLayout chooses the layout. If the node has a list of disks, it also sets the node's ID.
 func (d *decision) findLayout() error {
 	r := &d.Request
 	d.plan.Name = cmp.Or(r.Name, r.DefaultName)
@@ -23,7 +23,7 @@ func (d *decision) findLayout() error {
 		d.plan.Layout = d.Founded
 		return nil
 	}
-	// Only a node's newest copy counts, because an older copy may name a retired key.
+	// Only a node's newest layout copy counts, because an older copy may name a retired key.
 	copies := d.copiesWhere(func(c *Copy) bool { return len(c.Keys) > 0 && slices.Contains(d.keysOfDisks(), c.Keys[0]) })
 	if len(copies) == 0 && r.Joins && d.holdsData() { // The machine may have missed a rotation of the key.
 		if d.Response == nil {
@@ -49,7 +49,7 @@ func copiesOf(dirs []*Dir, node foci.NodeID) []*Dir {
 	return filter(dirs, func(dir *Dir) bool { return dir.Copy != nil && dir.Copy.Node == node })
 }
 
-// copiesWhere returns the directories of each node whose newest copy is accepted.
+// copiesWhere returns the directories of each node whose newest layout copy satisfies the given condition.
 func (d *decision) copiesWhere(accept func(*Copy) bool) []*Dir {
 	return filter(d.Dirs, func(dir *Dir) bool { return dir.Copy != nil && accept(newestCopy(copiesOf(d.Dirs, dir.Copy.Node))) })
 }
@@ -78,7 +78,8 @@ func newestLayout(dirs []*Dir) (*Layout, error) {
 }
 
 // restart uses the stored layout, unless the disks have a newer layout. That happens if the node directory was restored
-// from a backup, or if the node stopped after it wrote the copies and before it wrote the layout in the node directory.
+// from a backup. It also happens if the node stopped after writing the layout to its disks, but before writing it to
+// the node directory.
 func (d *decision) restart() error {
 	stored := d.NodeDir.Layout
 	d.plan.Layout = stored
@@ -103,7 +104,7 @@ func (d *decision) restart() error {
 		switch lacking := d.checkMajority(newest); {
 		case lacking == nil || !newest.HasOneNode():
 			d.plan.Layout = newest
-		case newest.Epoch > stored.Epoch+1: // A copy that is one epoch ahead may be a layout that the node refused to use.
+		case newest.Epoch > stored.Epoch+1: // A layout copy that is one epoch ahead may be a layout that the node refused to use.
 			return lacking
 		}
 	}
@@ -147,7 +148,7 @@ func (d *decision) restore(copies []*Dir) error {
 }
 
 // checkMajority fails unless a majority of the data disks of l are present, because a missing disk may hold a newer
-// layout. foci survive skips the check, because the operator gives up the missing disks.
+// layout. foci survive skips the check, because the operator has declared the missing disks lost.
 func (d *decision) checkMajority(l *Layout) error {
 	all := l.dataDisksOf(d.plan.Node)
 	missing := filter(all, func(disk Disk) bool {
@@ -163,8 +164,8 @@ func (d *decision) checkMajority(l *Layout) error {
 	})
 }
 
-// checkMember fails if a former member is missing from a layout. The cluster may have removed the node while its disks
-// held writes that no other node has.
+// checkMember fails if this node used to be a member but is missing from a layout. The cluster may have removed the
+// node while its disks held writes that no other node has.
 func (d *decision) checkMember(l *Layout) error {
 	if l.has(d.plan.Node) {
 		return nil
@@ -175,7 +176,8 @@ func (d *decision) checkMember(l *Layout) error {
 	}
 }
 
-// join takes the layout of a running cluster. If that layout lists the node's name, the node replaces a lost node.
+// join takes the layout of a running cluster. If that layout lists the node's name, the node replaces the lost node of
+// that name.
 func (d *decision) join() error {
 	r, a := &d.Request, d.Response
 	switch {
@@ -236,7 +238,7 @@ func (d *decision) refuseNamesake() error {
 func (d *decision) found() error {
 	r, h := &d.Request, &d.NodeDir
 	// If a node loses its data and creates a new cluster, the new key keeps the node's former peers out. A node with
-	// [tls] keeps its certificate, so its former peers would still be accepted.
+	// [tls] keeps its certificate, so it would still accept its former peers.
 	if !r.Certified.IsZero() {
 		return invalid(h.Path, "the disks are empty, and a node with [tls] does not create a cluster by itself",
 			"copy layout.json from foci init --tls into this directory, or join a running cluster with "+r.Terms.Join)

@@ -24,8 +24,8 @@ func (d *decision) checkNodeDir() error {
 			return nil
 		}
 		err.Msg, err.Fix = "holds the cluster key, but "+why, "keep this directory on a named volume or on a disk, apart from the data"
-		// The flag and the prompt never allow a node directory on an anonymous volume, because the container engine creates
-		// such a volume without the operator's request.
+		// Neither the operator's flag nor an answer at the prompt allows a node directory on an anonymous volume,
+		// because the container engine creates such a volume without the operator's request.
 		isAccepted = (r.Guard.AllowsSystemDisk || r.Guard.AcceptedDir != "") && !h.Place.IsAnonymous
 	}
 	switch {

@@ -58,8 +58,8 @@ type Plan struct {
 	Cluster, Name string // Cluster is empty for the default name.
 	Layout        *Layout
 
-	// IsNew reports that the cluster has never served, so this node may in fact be a member of an older cluster that
-	// has lost its data.
+	// IsNew reports that the cluster has never served, so this node may in fact be a member of an older cluster, and
+	// may have lost its data.
 	IsNew bool
 	// Hold is how long the node waits for foreign nodes before it serves clients.
 	Hold time.Duration
@@ -101,7 +101,7 @@ type decision struct {
 	troubles map[*Dir]error // troubles holds the reason for each directory that stays unused.
 	// isHidden reports that a named directory is unreadable or unmounted, and may thus hold any of the node's disks.
 	isHidden bool
-	disputes map[foci.BackendID]error // disputes holds the disks that have several rivals, none of which has all data of the other rivals.
+	disputes map[foci.BackendID]error // disputes holds the disks that have several rivals, of which none has all the data of the other rivals.
 	// replaces reports that the node takes the place of its namesake, which has lost all its disks.
 	replaces bool
 }

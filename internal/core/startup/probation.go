@@ -12,9 +12,9 @@ import (
 // its next start looks like the first start of a new cluster. The only difference is that its former peers try to
 // connect to it.
 //
-// The node has lost the key, so it cannot authenticate those connections, and anybody can imitate them. Such a
-// connection therefore stops the node only while its new cluster is on probation: during the first minutes of its first
-// run, and while it has no peer.
+// The node has lost the key, so it cannot authenticate those connections, and anybody could fake such a connection.
+// Such a connection therefore stops the node only while its new cluster is on probation. The probation lasts for the
+// first minutes of the first run, and only as long as the node has no peer.
 
 const (
 	// Probation is the period in which a connection from a foreign node stops a new cluster. It is long enough for the
@@ -41,8 +41,8 @@ func (d *decision) planProbation() error {
 	return nil
 }
 
-// Yields reports whether the node must stop when a foreign node connects. The node has run for the given time since
-// this plan, and its layout has the given number of nodes.
+// Yields reports whether the node must stop when a foreign node connects. The arguments are the time that the node has
+// run since this plan, and the number of nodes in its layout.
 func (p *Plan) Yields(ran time.Duration, nodes int) bool {
 	return p.IsNew && ran < Probation && nodes == 1
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// screenDirs sets aside the directories that the node cannot use under any layout.
+// screenDirs excludes the directories that the node cannot use under any layout.
 func (d *decision) screenDirs() error {
 	for _, dir := range d.Dirs {
 		if err := d.keepKeysApart(dir); err != nil {
@@ -62,7 +62,7 @@ func (d *decision) isRecorded(dir *Dir) bool {
 	return false
 }
 
-// usable returns the directories that have not been set aside.
+// usable returns the directories that have not been excluded.
 func (d *decision) usable() []*Dir {
 	return filter(d.Dirs, func(dir *Dir) bool {
 		return d.troubles[dir] == nil && (dir.IsNamed || !mutant.On(mutant.OmittedCopyIgnored))
@@ -134,9 +134,9 @@ func (e Extent) history() diskgen.History {
 	return diskgen.History{Runs: []diskgen.Run{run}, End: wire.LogPos{Segment: e.Number, Offset: int64(e.Length)}}
 }
 
-// chooseGeneration returns the directory of a disk, or nil. If there are several generations, it prefers a generation
-// whose return may end a running refill, then the generation that the layout names, and then a generation that has
-// joined a quorum.
+// chooseGeneration returns the directory of a disk, or nil. If there are several generations, the first choice is a
+// generation whose return may end a running refill. The second choice is the generation that the layout names. The
+// third is a generation that has joined a quorum.
 func (d *decision) chooseGeneration(disk Disk) *Dir {
 	rivals := filter(d.usable(), func(dir *Dir) bool { return dir.Label.Disk == disk.ID })
 	place := diskgen.Place{AdmitsReturn: disk.AdmitsReturn, Predecessor: disk.Predecessor}

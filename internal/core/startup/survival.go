@@ -8,7 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/core/mutant"
 )
 
-// Loss describes what foci survive gives up.
+// Loss describes the hardware that foci survive declares lost.
 type Loss struct {
 	// Machine is the lost machine of a cluster with two machines. If it is zero, the loss concerns the disks of the
 	// only machine.
@@ -55,8 +55,8 @@ func (d *decision) giveUp(found map[foci.BackendID]*Dir) error {
 	return nil
 }
 
-// checkSurvival makes sure that foci survive can finish. The check must come first: a refusal after the command has
-// taken over the keepers would split the cluster.
+// checkSurvival makes sure that foci survive can finish. The check must come before any change, because a refusal after
+// the command has taken over the keepers would split the cluster.
 func (d *decision) checkSurvival(found map[foci.BackendID]*Dir) error {
 	const addDisks = "repeat the command with empty replacement disks added to the list"
 	l, loss := d.plan.Layout, d.plan.Loss

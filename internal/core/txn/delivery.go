@@ -39,8 +39,8 @@ type Delivery struct {
 	Overload wire.Overload
 	// Relayed reports that the relay itself failed, not the replica behind it.
 	Relayed bool
-	// Moved reports that the attempt was sent twice, because its first channel was lost. The
-	// refusal of one copy does not show whether the other was applied.
+	// Moved reports that the attempt was sent twice, because its first channel was lost. A refusal of one transmission
+	// does not show whether the other transmission was applied.
 	Moved bool
 }
 

@@ -141,7 +141,7 @@ func (m *Machine) failed(out []Effect, p *pending, attempt uint32, d *Delivery) 
 	case foci.Busy:
 		if d.Overload != 0 && p.window == inWindow {
 			m.overloaded(p, d.Overload)
-			m.backOff(p, retryAfter(d.Err)) // keep the window space, because another request sent in its place would be refused too
+			m.backOff(p, retryAfter(d.Err)) // keep the request's space in the send window, because another request sent in its place would be refused too
 			return out
 		}
 		return m.retryLater(out, p, retryAfter(d.Err))
@@ -209,8 +209,8 @@ func (m *Machine) Close(out []Effect, now time.Duration) []Effect {
 	return out
 }
 
-// Tick runs the timers that are due: stalls, delays after Busy, queued requests that got space in a
-// send window, and deadlines.
+// Tick runs the timers that are due. They cover stalls, delays after Busy and deadlines. Tick also sends the queued
+// requests that have got space in a send window.
 func (m *Machine) Tick(out []Effect, now time.Duration) []Effect {
 	m.advance(now)
 	for len(m.timers) > 0 && m.timers[0].due <= m.now {

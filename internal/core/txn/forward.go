@@ -14,8 +14,8 @@ import (
 //
 //  1. [Machine.SubmitShared] accepts the requests of one payload, and chooses one replica's node as
 //     the forwarder.
-//  2. The request to the forwarder's own replica is called the lead. It waits for the forwarder's send window as usual.
-//     Its first attempt carries the body, a ticket and the number of copy requests.
+//  2. The request to the forwarder's own replica is called the lead. The lead waits for the forwarder's send window as
+//     usual. Its first attempt carries the body, a ticket and the number of copy requests.
 //  3. At the same moment, the first attempt of each other request goes to the forwarder as a copy
 //     request, with the ticket and no body. The forwarder adds the body, sends the request to the
 //     target replica and returns that replica's response.
@@ -50,9 +50,9 @@ const DefaultForwardSize = 128 << 10
 
 // ForwardConfig configures forwarding. Nothing is forwarded if Peer is nil.
 type ForwardConfig struct {
-	// Mode selects the payloads to forward. ForwardAlways forwards every payload that is not empty.
-	// ForwardAuto forwards payloads of at least MinSize bytes, unless this process is one of the
-	// replicas, and never chooses a LoopbackPeer.
+	// Mode selects the payloads to forward. ForwardAlways forwards every payload that is not empty. ForwardAuto
+	// forwards payloads of at least MinSize bytes, unless this process is one of the replicas. ForwardAuto never
+	// chooses a LoopbackPeer as the forwarder.
 	Mode    foci.Forwarding
 	MinSize int // MinSize is in bytes. Zero selects DefaultForwardSize.
 	// Peer describes a node. The machine calls Peer under the shell's lock, once for each replica of
@@ -147,8 +147,8 @@ func (m *Machine) beginUpload(lead *routed, all []routed, patience time.Duration
 // isCopy reports whether the request relies on a forwarder.
 func (p *pending) isCopy() bool { return p.upload != nil && p.upload.lead != p }
 
-// leads reports whether the request's next attempt, along the given path, is the body of an upload.
-// The forwarder may have failed while the request was queued.
+// leads reports whether the request's next attempt, sent along the given path, carries an upload's body to the
+// forwarder. The forwarder may have failed while the request was queued.
 func (m *Machine) leads(p *pending, to, relay uint16) bool {
 	u, f := p.upload, m.peers[p.upload.forwarder]
 	return u.lead == p && p.attempt == 0 && to == u.forwarder && relay == noPeer && len(u.copies) > 0 && f.up && !f.asForwarder.active(m.now)
@@ -211,9 +211,9 @@ func (m *Machine) extendCopies(u *upload) {
 	}
 }
 
-// maxCopyWait limits, in multiples of the patience, how long a copy request relies on the
-// forwarder after the lead's first attempt has ended. The limit is needed because a copy that waits
-// for a replica also counts as making progress.
+// maxCopyWait limits, in multiples of the patience, how long a copy request relies on the forwarder after the lead's
+// first attempt has ended. The limit is needed because a copy counts as making progress even while it only waits for a
+// replica.
 const maxCopyWait = 8
 
 // copyAdvanced handles the forwarder's report that a copy is making progress.
@@ -238,7 +238,7 @@ func (m *Machine) uploadAnswered(p *pending) {
 }
 
 // leadFailed handles the failure of a lead's first attempt. It reports whether the request must be resent without a
-// ticket. That is the case if the node may have refused to forward the record, rather than to store it.
+// ticket. That is the case if the node may have refused only to forward the record, and might still store it.
 func (m *Machine) leadFailed(p *pending, d *Delivery) (resend bool) {
 	u, kind := p.upload, d.kind()
 	m.leaveUpload(p)
@@ -288,8 +288,8 @@ func mayBeForwarders(k foci.Kind) bool {
 	return false
 }
 
-// copyTimedOut handles the timer of a copy request. A request whose lead is queued keeps waiting
-// while the forwarder's send window moves. Any other request falls back.
+// copyTimedOut handles the timer of a copy request. A request whose lead is queued keeps waiting while the forwarder's
+// send window makes progress. Any other request falls back.
 func (m *Machine) copyTimedOut(out []Effect, p *pending) []Effect {
 	u := p.upload
 	switch {
@@ -317,10 +317,10 @@ func (m *Machine) AwaitsForwarder(id ReplicaRequestID) bool {
 	return p != nil && p.isCopy()
 }
 
-// Trail reports whether a request may continue after its caller has the result. If so, the request's payload counts as
-// trailing until the request finishes. Trail refuses only a copy request whose replica already has two send windows of
-// trailing payload. Copy requests use no send window, so without this limit one slow replica could hold all of the
-// client's payload memory.
+// Trail reports whether a request is allowed to continue after its caller has the result. If so, the request's payload
+// counts as trailing until the request finishes. Trail refuses only a copy request whose replica already has two send
+// windows of trailing payload. Copy requests use no send window, so without this limit one slow replica could hold all
+// of the client's payload memory.
 func (m *Machine) Trail(id ReplicaRequestID) bool {
 	p := m.find(id)
 	if p == nil || !p.isCopy() || p.trailsAt != noPeer {

@@ -29,7 +29,7 @@ func (b forwardBackoff) active(now time.Duration) bool { return now < b.until }
 type forwarding struct {
 	asForwarder forwardBackoff
 	toTarget    map[foci.NodeID]forwardBackoff // toTarget holds the nodes to which the peer failed to copy.
-	silent      bool                           // silent reports that a payload stalled, and none was acknowledged since.
+	silent      bool                           // silent reports that a payload to the peer has stalled, and that the peer has acknowledged no payload since.
 	lagsUntil   time.Duration                  // lagsUntil is the time until which the peer counts as slow, because a copy to it lagged.
 	uploaded    int64                          // uploaded is the peer's part of Machine.uploaded.
 	received    speed                          // received describes the last long payload that this process sent to the peer.
@@ -71,18 +71,18 @@ func (m *Machine) avoidPair(u *upload, p *pending, first time.Duration) {
 }
 
 // avoidStraggler is like avoidPair for a target that has fallen behind the forwarder, and also marks the target as
-// slow. During the backoff, the forwarder may not copy to the target, but the target may still copy to all replicas.
-// Unless it is marked as slow, the target would therefore become the preferred forwarder.
+// slow. During the backoff, the forwarder is not allowed to copy to the target, but the target is still allowed to copy
+// to all replicas. Unless it is marked as slow, the target would therefore become the preferred forwarder.
 func (m *Machine) avoidStraggler(u *upload, p *pending, first time.Duration) {
 	m.avoidPair(u, p, first)
 	q := m.peers[p.peer]
 	q.lagsUntil = max(q.lagsUntil, m.peers[u.forwarder].toTarget[q.id].until)
 }
 
-// chooseForwarder returns the request that leads the upload, or nil if the payload is sent to each
-// replica. In order of importance, it prefers a node that is not silent, that is not slow, that can
-// serve the most replicas, that has room in its send window, and that is nearest. The caller's order
-// of equally near replicas depends on the object, which spreads the work.
+// chooseForwarder returns the request that leads the upload, or nil if the payload is sent to each replica. It ranks
+// the nodes by these criteria, in order of importance: not silent, not slow, able to serve the most replicas, room in
+// the send window, and nearest. The caller's order of equally near replicas depends on the object, which spreads the
+// work.
 func (m *Machine) chooseForwarder(all []routed) (lead *routed) {
 	if len(all) < 2 || len(all) > foci.MaxGroups || !m.MayForward(all[0].size) {
 		return nil

@@ -36,8 +36,8 @@ type Place struct {
 	counted bool
 }
 
-// Join reports whether a chunk may be sent immediately. If not, a later call of Leave or Tick
-// returns the chunk. limit is the number of chunks that may run at a time.
+// Join reports whether a chunk may be sent immediately. If not, a later call of Leave or Tick returns the chunk. The
+// limit argument is the number of chunks that may run at a time.
 func (l *Line) Join(now time.Duration, p *Place, limit int) bool {
 	l.limit = limit
 	if l.running == 0 {

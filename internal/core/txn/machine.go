@@ -20,8 +20,7 @@ type Machine struct {
 	count  int
 	bytes  int64
 	slots  []slot
-	// generation is the initial generation of a new slot. It exceeds that of every discarded
-	// slot.
+	// generation is the initial generation of a new slot. It exceeds the generation of every discarded slot.
 	generation uint64
 	vacant     []uint32   // indices of free slots
 	spare      []*pending // finished requests, kept for reuse

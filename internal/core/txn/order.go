@@ -26,8 +26,8 @@ func NewOrder[K, T comparable](limit int) *Order[K, T] {
 	return &Order[K, T]{limit: limit, lines: make(map[K]*line[T])}
 }
 
-// Acquire reports whether op may run now. If not, op is queued until a Release of the
-// key returns it. It fails with Busy when the queue is full.
+// Acquire reports whether op may run now. If not, op is queued until a Release of the key returns op. Acquire fails
+// with Busy when the queue is full.
 func (o *Order[K, T]) Acquire(key K, op T) (now bool, err error) {
 	l, inUse := o.lines[key]
 	if !inUse {

@@ -28,8 +28,8 @@ type peer struct {
 	windows [foci.NumClasses]window // send windows, by class
 	// delegated is the send window of the delegated requests.
 	delegated window
-	// trailing is the size of the payloads whose copy requests to this peer have outlived their
-	// callers' results. See [Machine.Trail].
+	// trailing is the size of the payloads whose copy requests to this peer are still running although their callers
+	// have their results. See [Machine.Trail].
 	trailing int64
 	forwarding
 }
@@ -160,8 +160,8 @@ func (m *Machine) PeerUp(out []Effect, now time.Duration, node foci.NodeID) []Ef
 	return out
 }
 
-// PeerDown reports that no channel to a peer is left. Its requests are routed again: they take
-// another path, or wait for the peer. Neither counts against the resend limit.
+// PeerDown reports that no channel to a peer is left. Its requests are routed again: they take another path, or wait
+// for the peer. Neither case counts against the resend limit.
 func (m *Machine) PeerDown(out []Effect, now time.Duration, node foci.NodeID) []Effect {
 	m.advance(now)
 	at, ok := m.index[node]

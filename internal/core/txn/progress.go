@@ -12,8 +12,7 @@ const (
 	// Without this bound a body that is sent and refused over and over would never time out.
 	maxSetbacks = 4
 
-	// regrowth sets how fast a shrunken window recovers: by size/regrowth bytes for each
-	// acknowledged payload.
+	// regrowth sets how fast a shrunken window recovers. Each acknowledged payload adds its size divided by regrowth.
 	regrowth = 8
 )
 

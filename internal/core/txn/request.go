@@ -51,9 +51,9 @@ type ReplicaRequest struct {
 	// CanAsk lets the machine ask the replica whether it has the mutation, before a
 	// large body is resent.
 	CanAsk bool
-	// Delegated marks a payload that the node passes on to other nodes, and that the requester can send to another node
-	// instead. Such a request fails early if the node is unreachable or stays busy. It also has its own send window, so
-	// that it never blocks the requests for which other nodes are waiting.
+	// Delegated marks a payload that the receiving node passes on to other nodes. If necessary, the requester can send
+	// the payload to another node instead. Such a request fails early if the node is unreachable or stays busy. It also
+	// has its own send window, so that it never blocks the requests for which other nodes are waiting.
 	Delegated bool
 	Size      int // bytes of payload
 	// Reread reports that the payload is read again for each attempt. Otherwise the payload
@@ -90,8 +90,8 @@ type Effect struct {
 	Peer    foci.NodeID
 	Relay   foci.NodeID
 	Avoid   Channel // the previous attempt's channel, to avoid if possible; 0 = none
-	// Ticket is set if the payload is forwarded. The attempt with the body announces Copies copy
-	// requests. A copy request has the same Ticket, no Copies, and the forwarder as its Relay.
+	// Ticket is set if the payload is forwarded. In the attempt with the body, the Copies field announces the number of
+	// copy requests. A copy request has the same Ticket, no Copies, and the forwarder as its Relay.
 	Ticket  uint64
 	Copies  uint8
 	Outcome Outcome // Outcome is set for Finish.
@@ -126,7 +126,8 @@ type Config struct {
 	Window      int64         // limit on unacknowledged large-payload bytes per peer and class; 0 = 32 MiB
 	Forward     ForwardConfig
 
-	// ExtraWindow, if not nil, returns the bytes that are added to Window for the node Self, whose requests pass no network and no admission queue.
+	// ExtraWindow, if not nil, returns the bytes that are added to Window for the node in the Self field. Requests to
+	// that node go through no network and no admission queue.
 	Self        foci.NodeID
 	ExtraWindow func() int64
 }

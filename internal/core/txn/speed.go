@@ -12,8 +12,8 @@ const (
 	slowFactor = 6
 	// rateLifetime is how long a peer's measured speed is trusted.
 	rateLifetime = time.Minute
-	// slowPenalty is how long a slow forwarder is passed over, in multiples of the time that its
-	// payload took. A node that was slow only once is therefore soon used again.
+	// slowPenalty is how long a slow forwarder is avoided, in multiples of the time that its payload took. A node that
+	// was slow only once is therefore soon used again.
 	slowPenalty = 16
 )
 
@@ -43,9 +43,9 @@ func (f *forwarding) slowest(now time.Duration) speed {
 	return speed{}
 }
 
-// outpaced reports whether a payload should go through another replica because the last payload of
-// the node f was slow. The other replica must have been much faster. After a very slow payload, a
-// replica without a measurement gets one payload as a trial. Changing the forwarder costs no bytes.
+// outpaced reports whether a payload should go through another replica because the last payload of the node f was slow.
+// The other replica must have been much faster. After a very slow payload, a replica without a measurement is tried as
+// the forwarder for one payload. Changing the forwarder costs no bytes.
 func (m *Machine) outpaced(f *peer, all []routed) bool {
 	own := f.slowest(m.now)
 	took := own.ended - own.began
@@ -114,13 +114,13 @@ func (m *Machine) Uploaded(now time.Duration, id ReplicaRequestID, more, total i
 
 // isSlow reports whether an upload that is making progress should fall back. There are three cases:
 //
-//  1. The upload is going to miss its deadline. While more than half of its time remains, the estimate
-//     uses the total upload rate of this process, because the other payloads may end.
+//  1. The upload is going to miss its deadline. While more than half of its time remains, the estimate uses the total
+//     upload rate of this process, because the other payloads may finish and free the link.
 //  2. The total upload rate of this process is much lower than the rate of a recent payload to another
 //     replica.
-//  3. A payload to another replica began after the upload, ended in this period, and had a much higher rate than the
-//     uploads to the forwarder. The margin is twice as large as in case 2, because connections that compete for a link
-//     get unequal shares.
+//  3. A payload to another replica was much faster than the uploads to the forwarder. That payload must have begun
+//     after the upload and ended in this period. The margin is twice as large as in case 2, because connections that
+//     compete for a link get unequal shares.
 func (m *Machine) isSlow(u *upload, sent int64) bool {
 	period, left := (m.now - u.pace.since).Seconds(), u.lead.deadline-m.now
 	totalRate := float64(m.uploaded-u.pace.total) / period

@@ -57,7 +57,7 @@ type Current struct {
 }
 
 // Hides reports whether a listing that began with c must omit a row of the version set. Such a row is the current
-// version itself, the null version that the current version replaced, or a version written later.
+// version itself, the null version that the current version replaced, or a version that was written after c was read.
 func (c *Current) Hides(id foci.Version) bool {
 	return id == c.ID || c.Header.Replaces.Covers(id) || c.State.Base.Less(id)
 }
@@ -106,8 +106,8 @@ func (o *operation) current(now time.Duration, next stepWith[Current]) quorum.Ou
 	})
 }
 
-// fetchEntry fetches the entry and metadata of one record from any group, or calls gone if none has it. The
-// wanted argument is passed to [quorum.Any.Only], and may be nil.
+// fetchEntry fetches the entry and metadata of one record from any group, or calls the continuation named "gone" if no
+// group has the record. The wanted argument is passed to [quorum.Any.Only], and may be nil.
 func (o *operation) fetchEntry(now time.Duration, at foci.Version, wanted func(*wire.FetchedEntry) bool, next func(time.Duration, record.Entry, []byte) quorum.Out, gone step) quorum.Out {
 	y := quorum.NewAny(o.cfg, wire.Fetch{ID: o.id, From: at, To: at, Limit: 1}).Only(wanted)
 	return o.Begin(now, y, func(now time.Duration) quorum.Out {

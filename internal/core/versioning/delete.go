@@ -31,10 +31,10 @@ const searchLimit = 64
 // NewDelete returns a machine that deletes one version for good. If that version is current, the
 // newest remaining version becomes current. The result is the deleted version.
 //
-// The machine first stores an erasure on a quorum, and then settles the object: while the current version is erased, it
-// replaces that version by compare-and-set. A concurrent deleter may be about to make the newly erased version current.
-// But each deleter stores its own erasure before it reads the version set, so at least one of the two deleters sees
-// both erasures.
+// The machine first stores an erasure on a quorum, and then settles the object: as long as the current version is
+// erased, the machine replaces that version by compare-and-set. A concurrent deleter may be about to make the newly
+// erased version current. But each deleter stores its own erasure before it reads the version set, so at least one of
+// the two deleters sees both erasures.
 //
 // In a bucket with object lock, the tombstone alone erases an object's last version; see [operation.clearIfLast].
 //
@@ -107,7 +107,7 @@ func (o *operation) clearIfLast(now time.Duration, c *Current, done, erase step)
 
 // clearing returns the change that replaces the erased version c with a tombstone.
 func clearing(c *Current) paxos.Change {
-	unchanged := paxos.Condition{Revision: c.Revision, Base: c.State.Base} // Base detects an expiry, which keeps the revision.
+	unchanged := paxos.Condition{Revision: c.Revision, Base: c.State.Base} // The Base condition detects a concurrent expiry, which keeps the revision.
 	change := paxos.Change{If: unchanged, Edit: paxos.Edit{Kind: paxos.Clear, ID: c.ID, Above: c.State.Base}}
 	change.Record.Op = record.OpRemove
 	return change
@@ -138,8 +138,8 @@ func (o *operation) keepCurrent(now time.Duration, c *Current, next step) quorum
 	return o.store(now, record.Keep{ID: c.ID, At: c.State.Base}.Record(o.id, o.name), next)
 }
 
-// find looks up a version that is not erased, and passes nil to next if there is none. The current
-// version is found even if its deletion has begun.
+// find looks up a version that is not erased, and passes nil to the continuation if there is none. The current version
+// is found even if its deletion has begun.
 func (o *operation) find(now time.Duration, c *Current, id foci.Version, next stepWith[*Version]) quorum.Out {
 	switch {
 	case id.IsZero() || !c.State.BaseOp.IsVersioned() || id != c.ID && c.Hides(id):
@@ -176,7 +176,7 @@ func (o *operation) erase(now time.Duration, c *Current, id foci.Version, next s
 	})
 }
 
-// settle replaces the current version as long as it is erased, and passes the result to next.
+// settle replaces the current version as long as it is erased, and passes the result to the continuation.
 func (o *operation) settle(now time.Duration, next stepWith[Current]) quorum.Out {
 	again := func(now time.Duration) quorum.Out { return o.settle(now, next) }
 	return o.current(now, func(now time.Duration, c Current) quorum.Out {
@@ -220,8 +220,8 @@ func (o *operation) eraseReplaced(now time.Duration, c *Current, next step) quor
 	return o.store(now, e.Record(o.id, o.name), next)
 }
 
-// newest finds the newest version below an ID that is not erased. If there is none and wrap is
-// set, newest searches all IDs, because an imported version may have a higher ID than the current one.
+// newest finds the newest version below an ID that is not erased. If there is none and the wrap argument is true,
+// newest searches all IDs, because an imported version may have a higher ID than the current one.
 func (o *operation) newest(now time.Duration, before foci.Version, wrap bool, next stepWith[*Version]) quorum.Out {
 	return o.newestIn(now, Range{Before: before, Limit: 2}, func(now time.Duration, v *Version) quorum.Out {
 		if v == nil && wrap {
@@ -240,8 +240,8 @@ func (o *operation) newestIn(now time.Duration, r Range, next stepWith[*Version]
 	})
 }
 
-// replace makes version v current in place of c, or leaves the object empty if v is nil. It
-// continues with again whether or not the change takes effect.
+// replace makes version v current in place of c, or leaves the object empty if v is nil. It calls the continuation
+// named "again" whether or not the change takes effect.
 func (o *operation) replace(now time.Duration, c *Current, v *Version, again step) quorum.Out {
 	change := clearing(c)
 	if v == nil {

@@ -49,9 +49,9 @@ func (o *operation) describeCurrent(now time.Duration, c *Current, meta []byte, 
 	return o.propose(now, paxos.Change{Record: rec, If: paxos.Condition{Revision: c.Revision}, Edit: e}, next, again)
 }
 
-// describeOlder stores a noncurrent version again with other metadata, in a record just above the
-// version's present record. If the version becomes current in the meantime, its new base may have the
-// old metadata, so the change then starts again.
+// describeOlder stores a noncurrent version again with other metadata, in a record whose version is just above that of
+// the present record. If the version becomes current in the meantime, its new base may have the old metadata, so the
+// change then starts again.
 func (o *operation) describeOlder(now time.Duration, v *Version, meta []byte, next, again step) quorum.Out {
 	at := v.Entry.Version
 	// The increment exceeds recordSpread, so that a slower insertion of the same version cannot undo the change.
@@ -78,9 +78,9 @@ func (o *operation) describeOlder(now time.Duration, v *Version, meta []byte, ne
 	}, again)
 }
 
-// storeOlder stores a put or remove as the noncurrent version that h identifies, in a record with
-// version at. The record reaches a quorum before its fact is sent, because the fact makes replicas
-// drop the version's earlier record. If only the metadata changes, described is that earlier record.
+// storeOlder stores a put or remove as the noncurrent version that h identifies, in a record that gets the version in
+// the argument named "at". The record reaches a quorum before its fact is sent, because the fact makes replicas drop
+// the version's earlier record. If only the metadata changes, the argument named "described" is that earlier record.
 func (o *operation) storeOlder(now time.Duration, rec record.Record, at, described foci.Version, h *record.VersionHeader, next step) quorum.Out {
 	header := record.VersionHeader{ID: h.ID, Written: h.Written, Null: h.Null, Older: true, Imported: true}
 	lineage := record.Lineage{Blind: described}

@@ -19,7 +19,7 @@ var errInUse = foci.Errorf(foci.PreconditionFailed, "the version is the current 
 // after the version has become current.
 func NewExpire(cfg quorum.Config, n foci.Name, s Selector) *Machine[Version] {
 	m := newMachine[Version](cfg, n)
-	var sent *Version // sent is the version, once a compare-and-set may have erased it.
+	var sent *Version // The variable sent holds the version, once a compare-and-set may have erased it.
 	m.start = func(now time.Duration) quorum.Out {
 		return m.current(now, func(now time.Duration, c Current) quorum.Out {
 			if c.State.Exists() && (!c.State.BaseOp.IsVersioned() || s.in(&c) == c.ID) {
@@ -53,7 +53,7 @@ func NewExpire(cfg quorum.Config, n foci.Name, s Selector) *Machine[Version] {
 	return m
 }
 
-// ifOnlyVersion continues with next if c is the object's only version, and otherwise fails.
+// ifOnlyVersion calls the continuation if c is the object's only version, and otherwise fails.
 func (o *operation) ifOnlyVersion(now time.Duration, c *Current, next step) quorum.Out {
 	return o.eraseReplaced(now, c, func(now time.Duration) quorum.Out {
 		return o.newest(now, c.ID, false, func(now time.Duration, older *Version) quorum.Out {

@@ -34,9 +34,8 @@ func (v *Import) recordVersion() foci.Version {
 	return at
 }
 
-// NewImport returns a machine that adds a version with a given ID to an object. The bucket must be
-// migrating. Import the versions of an object newest first: if the object has no current version,
-// the imported one becomes current.
+// NewImport returns a machine that adds a version with a given ID to an object. The bucket must be migrating. Import
+// the versions of an object newest first: if the object has no current version, the imported version becomes current.
 //
 // Importing is idempotent. The result reports whether the object now uses the given record. It is
 // false if the object has or had a version with that ID, or has another null version.
@@ -88,8 +87,8 @@ func (o *operation) add(now time.Duration, c *Current, v *Import, next, again st
 	return o.storeOlder(now, v.Record, at, foci.Version{}, &record.VersionHeader{ID: v.ID, Written: v.Written, Null: v.Null}, o.settled(next))
 }
 
-// settled returns a step that settles the object first. A concurrent deleter may have missed the
-// imported version, and left the object without a current version.
+// settled returns a step that first settles the object, which means that it replaces an erased current version. A
+// concurrent deleter may have missed the imported version, and left the object without a current version.
 func (o *operation) settled(next step) step {
 	return func(now time.Duration) quorum.Out {
 		return o.settle(now, func(now time.Duration, _ Current) quorum.Out { return next(now) })

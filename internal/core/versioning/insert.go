@@ -16,15 +16,15 @@ import (
 // object has the version:
 //
 //  1. Read the current version, and look up the ID in the version set.
-//  2. If the ID is higher than the current one, store the version by compare-and-set on the record that
-//     was read. The condition ensures that no other client has added and erased the ID since the lookup.
+//  2. If the ID is higher than the current version's ID, store the version by compare-and-set on the record that was
+//     read. The condition ensures that no other client has added and erased the ID since the lookup.
 //  3. Otherwise store it as a noncurrent version, and settle the object.
 //  4. If a concurrent deletion has missed the version and made an older version current, make the inserted version current.
-//  5. If the object's first write or a deletion could have stated a floor above the ID, ask every group for its floor.
-//     If that risk is already known, also ask before step 2. Without object lock, every group must then also store the
+//  5. If the object's first write or a deletion could have set a floor above the ID, ask every group for its floor. If
+//     that risk is already known, also ask before step 2. Without object lock, every group must then also store the
 //     version, so that all of them refuse a delayed floor.
 //
-// An insertion erases nothing and states no floor, so lower IDs can follow in any order.
+// An insertion erases nothing and states no floor, so versions with lower IDs can be inserted later, in any order.
 
 var (
 	errErased = &foci.Error{
@@ -51,11 +51,10 @@ type insertion struct {
 	// old reports that a group outside the quorum may have a watermark above the ID.
 	old bool
 	// belowBase reports that the object had a base at or above the ID while the inserted version was not current.
-	// Only then can a deletion's floor cover the ID.
 	belowBase bool
 	// contested reports that a deletion may be stating a floor above the ID.
 	contested bool
-	// raised reports that the remaining steps must reach every group.
+	// raised reports that the consistency level has been raised, so that the remaining steps must reach every group.
 	raised bool
 }
 
@@ -66,8 +65,9 @@ const minWatermarkAge = 12 * time.Hour
 // higher ID. If the object has that ID with an older Written, the machine replaces the version's content. If the
 // object has another null version, v becomes an ordinary version.
 //
-// The result reports whether the object has the version. It is false only if v.Record.Op is zero and the record is
-// needed, so a caller can check before it uploads content. The machine fails with Gone if an erasure covers the ID.
+// The result reports whether the object has the version. It is false only if v.Record.Op is zero and the machine needs
+// the record. A caller can thus pass no record to check for the version before it uploads content. The machine fails
+// with Gone if an erasure covers the ID.
 func NewInsert(cfg quorum.Config, n foci.Name, v Import) *Machine[bool] {
 	cfg.NoFloor = true
 	m := &insertion{Machine: newMachine[bool](cfg, n), v: v}
@@ -153,7 +153,7 @@ func (m *insertion) refuse(now time.Duration) quorum.Out {
 
 // resume completes an insertion that stopped between a noncurrent record and its Keep fact, or reports that the record
 // is needed. Uploading again is not an option: the new record would name different chunks, and object lock cannot
-// protect a version for which replicas have admitted two different contents.
+// protect a version for which replicas have accepted two different contents.
 func (m *insertion) resume(now time.Duration) quorum.Out {
 	const limit = 8 // The range holds only records of other attempts to insert this version.
 	from := m.lowest(m.v.ID)
@@ -186,8 +186,8 @@ func (v *Import) isHeldBy(e *wire.FetchedEntry) bool {
 	return e.Op == record.OpVersion && e.Size == v.Record.Size && err == nil && h.Imported && h.ID == v.ID && h.Written == v.Written
 }
 
-// askAll sends a request to every group. It waits for as many groups as level requires, and briefly for the rest. It then
-// calls next with the responses and the operation's quorum size.
+// askAll sends a request to every group. It waits for as many groups as the level argument requires, and briefly for
+// the rest. It then calls the continuation with the responses and the operation's quorum size.
 func askAll[R codec.Message](now time.Duration, o *operation, level foci.Level, request func(wire.Target) codec.Message, next func(time.Duration, []R, int) quorum.Out) quorum.Out {
 	cfg := o.cfg
 	cfg.Level = level

@@ -37,8 +37,8 @@ func (m *insertion) present(now time.Duration) quorum.Out {
 
 // showsDeletionAbove reports whether a deletion may be stating a floor above the ID of the current version. The page
 // must start at the highest ID. The deletion of a higher ID can propose such a floor. An outbid tombstone can also
-// state such a floor. The page reveals that tombstone too: a client stores a floor on a quorum before it sends its
-// tombstone, and a deletion by release 0.4.0 left at least an erasure.
+// state such a floor. The page reveals that tombstone too, because a client stores a floor on a quorum before it sends
+// its tombstone, and a deletion by release 0.4.0 left at least an erasure.
 func (p *Page) showsDeletionAbove(id foci.Version) bool {
 	i := slices.IndexFunc(p.Versions, func(v Version) bool { return v.ID != id })
 	return !p.Floor.IsZero() || i >= 0 && (p.Versions[i].Erased || id.Less(p.Versions[i].ID))
@@ -49,16 +49,17 @@ func (m *insertion) noteBase(base foci.Version) {
 	m.belowBase = m.belowBase || !base.Less(m.v.ID) && !m.cfg.Plan.Locked && !mutant.On(mutant.DeletionsIgnored)
 }
 
-// mayBeBelowFloor reports whether a deletion, a destroyed tombstone or an outbid first put could have a floor that covers the ID.
-// The floor of a destroyed tombstone or an outbid put is at most a group's watermark or the version of the object's tombstone.
+// mayBeBelowFloor reports whether a deletion, a destroyed tombstone or an outbid first put could have a floor that
+// covers the ID. The floor of a destroyed tombstone or an outbid put is bounded by a group's watermark or by the
+// version of the object's tombstone.
 func (m *insertion) mayBeBelowFloor() bool {
 	return m.contested || m.old || !later(m.watermark, m.emptied).Less(m.v.ID)
 }
 
 // raiseLevel makes the remaining steps reach every group, if a delayed request could state a floor above the ID. A
-// replica that has stored the inserted version refuses a delayed put or tombstone, because their ballots are lower, and
-// does not store a proposed floor. With object lock, no request states a floor. The result reports whether the level
-// has changed.
+// replica that has stored the inserted version refuses a delayed put or tombstone, because their ballots are lower.
+// Such a replica does not store a proposed floor either. With object lock, no request states a floor. The result
+// reports whether the level has changed.
 func (m *insertion) raiseLevel() bool {
 	if m.cfg.Level == foci.All || m.cfg.Plan.Locked || !m.mayBeBelowFloor() {
 		return false
@@ -67,9 +68,9 @@ func (m *insertion) raiseLevel() bool {
 	return true
 }
 
-// checkFloors calls next unless a replica has a floor or another erasure that covers the ID. A deletion, a destroyed tombstone or an outbid first
-// put may have left such an erasure on a minority of the replicas. Repair would spread that erasure and delete the version, so
-// checkFloors spreads the erasure at once and fails.
+// checkFloors calls the continuation unless a replica has a floor or another erasure that covers the ID. A deletion, a
+// destroyed tombstone or an outbid first put may have left such an erasure on a minority of the replicas. Repair would
+// spread that erasure and delete the version, so checkFloors spreads the erasure at once and fails.
 func (m *insertion) checkFloors(now time.Duration, level foci.Level, next func(time.Duration) quorum.Out) quorum.Out {
 	if !m.mayBeBelowFloor() {
 		return next(now)

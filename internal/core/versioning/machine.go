@@ -119,7 +119,8 @@ func (o *operation) spread(now time.Duration, e record.Erasure, seen foci.Epoch,
 	}
 }
 
-// write runs w. If replicas refuse the record because they lag, write brings a quorum up to the object's base and calls again.
+// write runs w. If replicas refuse the record because they lag, write brings a quorum up to the object's base and calls
+// the continuation named "again".
 func (o *operation) write(now time.Duration, w *quorum.Write, next, again step) quorum.Out {
 	return o.Begin(now, w, func(now time.Duration) quorum.Out {
 		first := o.erasing
@@ -148,8 +149,8 @@ func (o *operation) catchUp(now time.Duration, next step) quorum.Out {
 	})
 }
 
-// propose runs a compare-and-set. It calls next if the change took effect, and again if the
-// object changed first or the outcome is unknown. The again step must read the object anew.
+// propose runs a compare-and-set. It calls the step named "next" if the change took effect. It calls the step named
+// "again" if the object changed first or the outcome is unknown. That step must read the object anew.
 func (o *operation) propose(now time.Duration, c paxos.Change, next, again step) quorum.Out {
 	c.Record.ID, c.Record.Name = o.id, o.name
 	p := paxos.New(o.cfg, c)
@@ -168,8 +169,8 @@ func (o *operation) propose(now time.Duration, c paxos.Change, next, again step)
 	})
 }
 
-// content fetches the complete record of a version. It calls gone if no group has the record any
-// more.
+// content fetches the complete record of a version. It calls the continuation named "gone" if no group has the record
+// any more.
 func (o *operation) content(now time.Duration, v *Version, next stepWith[record.Record], gone step) quorum.Out {
 	if v.Missing {
 		return o.fail(foci.Errorf(foci.Gone, "no group has the content of version %v: delete that version", v.ID))

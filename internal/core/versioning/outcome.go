@@ -20,11 +20,11 @@ func (c *Current) MayBeDestroyed(v foci.Version) bool {
 	return !c.State.BaseOp.IsVersioned() && !c.State.Watermark.Version.Less(v)
 }
 
-// WasDeleted reports whether an ID that is not a live version may once have been a version, as opposed to
-// a write that lost to another ballot. page must be a scan of that ID, and l the lineage of c.
+// WasDeleted reports whether an ID that is not a live version may once have been a version, as opposed to a write that
+// lost to another ballot. The page argument must be a scan of that ID, and l must be the lineage of c.
 //
-// The result is exact unless an erasure of all older versions covers the ID and the lineage does not reach back to the
-// ID. WasDeleted then returns true.
+// The result is inexact in one case: an erasure of all older versions covers the ID, and the lineage does not reach
+// back to the ID. WasDeleted then returns true.
 func (c *Current) WasDeleted(id foci.Version, page *Page, l *record.Lineage) bool {
 	switch {
 	case !c.State.BaseOp.IsVersioned():

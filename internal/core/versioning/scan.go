@@ -12,7 +12,7 @@ import (
 
 // Range selects rows of a version set.
 type Range struct {
-	Before foci.Version // Before selects the IDs below this one. Zero selects all IDs.
+	Before foci.Version // Before selects the IDs that are lower than Before. Zero selects all IDs.
 	Only   foci.Version // Only, if not zero, selects just this ID.
 	Limit  int          // rows to request from each replica; 0 means [wire.MaxVersionRows]
 
@@ -54,7 +54,7 @@ func (o *operation) scan(now time.Duration, r Range, next stepWith[Page]) quorum
 	return o.scanWithout(now, r, nil, next)
 }
 
-// scanWithout scans a page. missing lists the records that no group had in an earlier attempt.
+// scanWithout scans a page. The argument named "missing" lists the records that no group had in an earlier attempt.
 func (o *operation) scanWithout(now time.Duration, r Range, missing []foci.Version, next stepWith[Page]) quorum.Out {
 	limit := uint32(min(max(r.Limit, 0), wire.MaxVersionRows))
 	poll := quorum.NewVersionPoll(o.cfg, wire.VersionSet{ID: o.id, Before: r.Before, Only: r.Only, Limit: limit, SkipsEmpty: r.skipsEmpty})
@@ -79,8 +79,8 @@ func (o *operation) scanWithout(now time.Duration, r Range, missing []foci.Versi
 }
 
 // complete fetches the records that no replica of the quorum described. This happens if one replica has a version's
-// fact and another has its record. complete appends the records that no group has to missing, and passes that list to
-// the next step.
+// fact and another has its record. If no group has a record, complete appends the record to the list named "missing",
+// and passes that list to the next step.
 func (o *operation) complete(now time.Duration, page *Page, missing []foci.Version, next stepWith[[]foci.Version]) quorum.Out {
 	i := slices.IndexFunc(page.Versions, func(v Version) bool { return v.Missing && !slices.Contains(missing, v.Entry.Version) })
 	if i < 0 {

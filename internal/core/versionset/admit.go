@@ -10,8 +10,8 @@ import (
 // Admit checks a record that is not in the replica's log yet, given the object's state and the
 // versioning state of its bucket.
 //
-// The exempt result reports that the record only adds to the history below a versioned base. Such
-// a record cannot change the current version, so fences and promises do not apply, and [AdmitLate] applies the watermark.
+// The result named "exempt" reports that the record only adds to the history below a versioned base. Such a record
+// cannot change the current version, so fences and promises do not apply, and [AdmitLate] applies the watermark.
 func Admit(s *wire.Store, state *record.ReplicaState, bucket record.Versioning) (exempt bool, err error) {
 	r := &s.Record
 	history := state.BaseOp.IsVersioned() && r.Version.Less(state.Base)

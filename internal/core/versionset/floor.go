@@ -23,10 +23,10 @@ func ProposedFloor(s *wire.Store) foci.Version {
 	return foci.Version{}
 }
 
-// Blocks reports whether a version keeps a replica from storing a proposed floor. The at argument is the record that
-// holds the version, or zero if the version is erased. A version below the floor blocks it if the version's record is
-// newer than its ID, because such a version may have been inserted. A version in its original record does not block the
-// floor, because the replica has merely missed the version's erasure.
+// Blocks reports whether a version keeps a replica from storing a proposed floor. The argument named "at" is the record
+// that holds the version, or zero if the version is erased. A version below the floor blocks the floor if the version's
+// record is newer than its ID, because such a version may have been inserted. A version that is still in the record
+// that first wrote it does not block the floor, because the replica has merely missed the version's erasure.
 func Blocks(id, at, floor foci.Version) bool {
 	return !id.IsZero() && id.Less(floor) && id.Less(at) && !mutant.On(mutant.FloorUnchecked)
 }

@@ -31,8 +31,8 @@ func (r *Row) Erase() bool {
 	return changed
 }
 
-// Sum returns the row's contribution to the digest of the version set. The present argument
-// reports whether the replica has the record At, so that a missing record is a difference too.
+// Sum returns the row's contribution to the digest of the version set. The argument named "present" reports whether the
+// replica has the record that the At field names. A missing record thus changes the digest too.
 func (r *Row) Sum(id foci.Version, present bool) record.Hash {
 	if *r == (Row{}) {
 		return record.Hash{}
@@ -67,7 +67,7 @@ const (
 	// Superseded is a record that lost to another ballot, or whose version was stored again. A reader
 	// may still be using it, so it is dropped like history, after the history age.
 	Superseded
-	// Dead is an erased version or a fact that another fact implies. It may be dropped at once.
+	// Dead is an erased version, or a fact that is implied by another fact. Such a record may be dropped at once.
 	Dead
 )
 
