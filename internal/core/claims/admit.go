@@ -106,7 +106,7 @@ func (m *admission) askOrigin(now time.Duration) quorum.Out {
 		p := m.newPoll(origin)
 		return m.Begin(now, p, func(now time.Duration) quorum.Out {
 			m.referenced = p.referenced
-			if origin != m.Object { // The replicas of the manifest record fail this request while that record is in flight.
+			if origin != m.Object { // Ignore an error if the object is the origin, because its replicas refuse this request while the manifest record is in flight.
 				m.askErr = p.err
 			}
 			return m.start(now)

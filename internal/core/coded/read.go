@@ -150,9 +150,9 @@ func (r *Read) askFragments(s *erasure.Scheme) {
 	}
 }
 
-// skipSlowFragments skips the fragments on slow disks, so that parity shards replace them. This costs no additional bytes
-// in a read of the complete record. A read of a range must decode the complete record, so it avoids only a very slow
-// disk.
+// skipSlowFragments skips the fragments on slow disks, so that parity shards replace them. This costs no additional
+// bytes in a read of the complete record. For a partial read, using parity means reading and decoding the complete
+// record. Such a read therefore skips only a very slow disk.
 func (r *Read) skipSlowFragments() {
 	isFree := r.decodingCost() == 0 || slices.ContainsFunc(r.fragments, func(f fragment) bool { return f.failed })
 	for i := range r.fragments {

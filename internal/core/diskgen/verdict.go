@@ -146,7 +146,7 @@ func (c *openCopy) action(v Verdict, p *Place) Action {
 		switch {
 		case c.isNew:
 			return Claim
-		case c.rivalEpoch <= p.Epoch: // Otherwise a newer layout may show that the rival is still being refilled.
+		case c.rivalEpoch <= p.Epoch: // If the observer's layout is newer, that layout may show that the rival generation is still being refilled.
 			return Renew
 		}
 	case RolledBack:

@@ -34,8 +34,8 @@ func (m Main) Admits(l Listing, label diskgen.Label) bool {
 	return m.State == InUse || m.State == Damaged
 }
 
-// seeExtra corrects the finding for an extra backend whose directory is lost. Only the main backend can prove that the
-// right disk is mounted.
+// seeExtra corrects the classification of an extra backend's empty or missing directory. Only the main backend can
+// prove that the right disk is mounted.
 func seeExtra(f *Facts, found diskhealth.Finding) diskhealth.Finding {
 	switch {
 	case f.Main == nil, !found.IsEmpty():

@@ -40,11 +40,11 @@ func (s *step) delay(b *Backend) (Cause, time.Duration) {
 		cause, delay, failed = NodeDown, s.Policy.NodeDelay, s.nodes[b.Node.ID].failed
 	}
 	switch {
-	case b.Stage == Draining && b.Cause != DiskFailing: // A running rebuild shows that the delay has already passed.
+	case b.Stage == Draining && b.Cause != DiskFailing: // If a rebuild is already running, the delay has already passed.
 		return cause, 0
 	case b.isLeaving(), b.isExtra() && b.Main.IsAbsent() && b.Main.Stage == Draining && b.Main.Cause != DiskFailing:
 		return cause, 0
-	case b.isHealingTarget(): // A rebuild must not wait a full node delay for its target.
+	case b.isHealingTarget(): // If the absent backend is the target of a rebuild, the rebuild must not wait a full node delay for it.
 		delay = min(delay, s.Policy.DiskDelay)
 	}
 	return cause, max(delay-failed, 0)
@@ -226,8 +226,9 @@ func (s *step) hasMoves(b *Backend) bool {
 	return slices.ContainsFunc(s.Backends, func(o *Backend) bool { return o.Group == b.Group && o.Move != nil })
 }
 
-// mustAwaitMoves is like [step.hasMoves], but ignores a move that is still copying to an overdue target. Such a move
-// may need b as its new target, and a draining backend cannot be a target.
+// mustAwaitMoves is like [step.hasMoves], but ignores a move that is still copying to an overdue target, which is a
+// target that has been absent for its full delay. Such a move may need b as its new target, and a draining backend
+// cannot be a target.
 func (s *step) mustAwaitMoves(b *Backend) bool {
 	return slices.ContainsFunc(s.Backends, func(o *Backend) bool {
 		return o.Group == b.Group && o.Move != nil && (o.Move.IsSwitched || !s.isOverdue(o))

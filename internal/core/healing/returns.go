@@ -86,8 +86,9 @@ func (s *step) isReady(b *Backend) bool {
 	return s.hasUsableDisk(b) && (b.Disk.State == Blank || s.unsettled(b) == 0)
 }
 
-// isInterrupted reports whether a backend that has ranges is not serving, but is expected back. A backend that is overdue does
-// not block a return, because the returning disk may be the only place for its ranges.
+// isInterrupted reports whether a backend that has ranges is not serving, but is expected back. A backend that has been
+// absent for its full delay does not keep another disk from returning. The returning disk may be the only place for the
+// absent backend's ranges.
 func (s *step) isInterrupted(b *Backend) bool {
 	return b.HasRanges && b.Disk.State != Serving && (!s.isOverdue(b) || b.Node.InMaintenance)
 }

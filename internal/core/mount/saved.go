@@ -30,7 +30,8 @@ func (ps *pageStore) save(t *task, id fsformat.PageID, rows []fsformat.Row, s fs
 	ps.stats.PagesSaved++
 }
 
-// saveStored saves the stored rows of a leased page, which the mount has overwritten in its memory.
+// saveStored saves a copy of the rows that the store has for a leased page. The mount has already overwritten those
+// rows in its memory.
 func (ps *pageStore) saveStored(t *task, id fsformat.PageID, s fsformat.Span) {
 	// If the generation differs, a recovery has saved and replaced the rows, and the caller's write fails.
 	stored := ps.fetch(t, id, nil)

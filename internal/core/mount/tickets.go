@@ -36,7 +36,7 @@ func (l *loader) recall(p *page, holder fsformat.SessionID, tenure uint64) {
 	if first == nil {
 		return
 	}
-	first.lastHolder = holder // A create begins with a lookup, which may wait only for a leaf.
+	first.lastHolder = holder // Creating a file begins with a lookup, which may wait for a leaf and not for the first page.
 	if first == p && p.wantLease {
 		l.recalls.add(holder, fsformat.Recall{Page: p.ID, Tenure: p.releasedTenure, Write: true})
 	}

@@ -165,7 +165,7 @@ func (c *Call) certainName(dir Ino, name string) Ino {
 	p := m.cache.page(m.cache.leaf(dir, hash))
 	value := p.Get(fsformat.EntryKey(hash, name))
 	if value == "" || p.lease != noLease || p.validAt >= c.start || p.validAt < c.start-m.cfg.AttrTimeout {
-		return 0 // The leases would save no request here.
+		return 0 // Neither the name lease nor the tree lease would save a request here.
 	}
 	ino := fsformat.DecodeEntry(value).Ino
 	if c.Alone() && p.validAt >= m.nameLease.aloneSince || ino.IsDir() && c.treeLeaseCovers(p) {

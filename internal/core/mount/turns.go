@@ -91,7 +91,8 @@ func (lt *leaseTable) endTurns() {
 				q.lease = leaseClosing
 			}
 		}
-		// A writer's first recall comes from its lookup, so the recall does not ask for the lease.
+		// A writer's first recall is caused by its lookup, which only reads. The recall therefore does not ask for the
+		// lease, but the mount assumes that the writer wants it.
 		first.lease, first.turn, first.promised = leaseClosing, turn{}, true
 		first.contendedUntil = lt.now + lt.cfg.IdleRelease
 	}

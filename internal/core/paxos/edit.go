@@ -99,8 +99,8 @@ func (p *Proposer) successor() (record.Op, record.VersionHeader) {
 		op = record.OpEmpty
 	case e.Kind == Insert:
 		h.Older = h.Older || !prev.ID.IsZero() && prev.ID != e.ID
-		// Repeat the tombstone's erasure, because replicas may have destroyed it together with the tombstone. The
-		// exception is an erasure that names only the last version: readers would mistake that deletion for a side
+		// Repeat the tombstone's erasure, because replicas may have destroyed it together with the tombstone. Do not
+		// repeat an erasure that names only the last version, because readers would mistake that deletion for a side
 		// effect of the insertion.
 		if prev.ID.IsZero() && h.Erased.ID.IsZero() && prev.Erased != (record.Erasure{ID: prev.PrevID}) {
 			h.Erased = prev.Erased

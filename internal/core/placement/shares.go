@@ -247,8 +247,8 @@ func (b *bounds) excess(r *rule, density float64) (excess float64) {
 	return excess
 }
 
-// restricted returns the bounds after applying the rules' limits, beginning with the last rule. The largest domains
-// get the extra slots.
+// restricted returns the bounds after applying the rules' limits, beginning with the last rule. The slots that a rule
+// allows beyond its limit (the "extra" slots) go to the largest domains.
 func (b *bounds) restricted(rules []*rule, withExtra bool) *bounds {
 	b = &bounds{b.all, b.size, b.low, slices.Clone(b.high), b.maxDensity}
 	for _, r := range slices.Backward(rules) {

@@ -280,8 +280,9 @@ func (p *round) kind(s *span, d int) (kind uint64) {
 	return kind
 }
 
-// penalty ranks a move. In order of importance, the new disk should be below its share, the old disk should be above
-// its share, the move should need no new backend and no new run, and the new disk should be the emptiest.
+// penalty ranks a move. The criteria are, in order of importance, as follows. The new disk should be below its share.
+// The old disk should be above its share. The move should need no new backend and no new run. The new disk should be
+// the emptiest.
 func (p *round) penalty(s *span, g, to int) float64 {
 	l, old := p.layerOf[g], s.owners[g]
 	fill, penalty := l.fill(to), float64(4*p.novelty(g, to))

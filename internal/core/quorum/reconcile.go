@@ -224,7 +224,7 @@ func (r *reconcile) count(e *record.Entry) {
 func (r *reconcile) isHeld(cfg *Config, op record.Op, holders []int) bool {
 	need, joined := cfg.heldBy(op), cfg.Plan.Unsettled
 	if joined != 0 && cfg.Owners == 0 && slices.Contains(cfg.Plan.Groups, joined) && !slices.ContainsFunc(holders, func(i int) bool { return r.responders[i].group == joined }) {
-		need-- // Without the group that has just joined, half of the groups are a quorum of the previous groups.
+		need-- // If the holders do not include the group that has just joined, half of the groups are enough. They form a quorum of the previous groups.
 	}
 	return r.holders(holders) >= need
 }
