@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// redirectBrowser sends a person who has opened the gateway's address in a browser to the console, and reports whether it
-// has done so. It replaces only the denial of an unsigned ListBuckets, so no S3 client sees another response.
+// redirectBrowser sends a person who has opened the gateway's address in a browser to the console, and reports whether
+// it has done so. It replaces only the denial of an unsigned ListBuckets, so S3 clients are not affected.
 func (c *call) redirectBrowser(err error) bool {
 	r := c.req.HTTP
 	isPage := strings.HasPrefix(r.Header.Get("Accept"), "text/html") && strings.HasPrefix(r.UserAgent(), "Mozilla/")

@@ -52,7 +52,8 @@ type Config struct {
 	// Network opens the listener. Nil means the operating system's network.
 	Network network.Network
 
-	// Names lists the machine's host names. The server refuses their subdomains outside Domain; see [call.checkHost].
+	// Names lists the machine's host names. The server refuses requests for subdomains of these names, unless the
+	// subdomain is under Domain; see [call.checkHost].
 	Names []string
 
 	// WebsiteDomain, if set, enables websites at BUCKET.WebsiteDomain. It must not overlap Domain.
@@ -221,7 +222,7 @@ func (s *Server) Close() error {
 	return err
 }
 
-// every runs task at the given interval until Close, and skips runs while the client has no layout. It
+// every runs the task function at the given interval until Close, and skips runs while the client has no layout. It
 // logs errors with the given message.
 func (s *Server) every(interval time.Duration, errorMessage string, task func() error) {
 	tick := time.NewTicker(interval)

@@ -8,7 +8,7 @@ import (
 )
 
 // throttle charges an authorized request to the rate limits, or fails with SlowDown. The handlers find the pass in the
-// request's body, and [Server.ServeHTTP] ends it. Only the first successful call for a request charges anything.
+// request's body, and [Server.ServeHTTP] ends the pass. Only the first successful call for a request charges anything.
 func (c *call) throttle() (err error) {
 	if c.req.Body.Pass != nil {
 		return nil
@@ -36,7 +36,8 @@ func (c *call) sourceBucket() string {
 	return n.Bucket
 }
 
-// endPass ends the request's use of the rate limits. A website's error document is content, whatever its status.
+// endPass ends the request's use of the rate limits. A website's error document counts as transferred content,
+// regardless of the response's status.
 func (c *call) endPass() {
 	status := c.req.W.Status
 	if c.site != nil && c.site.SentErrorDocument {

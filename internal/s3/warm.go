@@ -22,7 +22,7 @@ import (
 const (
 	// maxVisitors limits the memory and the background reads for visitors.
 	maxVisitors = 128
-	// refreshEvery is half the cache time, so a refresh can finish before the entry expires.
+	// refreshEvery is half the cache TTL, so a refresh can finish before the entry expires.
 	refreshEvery = reserved.CacheTime / 2
 )
 
@@ -65,8 +65,8 @@ func (vs *visitors) note(key visitorKey, c *account.Client, now time.Time) {
 	vs.all[own] = &visitor{visitorKey: own, identity: &identity, seen: now, preloaded: now}
 }
 
-// due returns a visitor whose records have expired. It succeeds only once per cache time, which limits the reads that
-// requests with a wrong signature can cause.
+// due returns a visitor whose records have expired. It returns each visitor at most once per cache TTL, which limits
+// the reads that requests with a wrong signature can cause.
 func (vs *visitors) due(key visitorKey, now time.Time) (visitor, bool) {
 	vs.mu.Lock()
 	defer vs.mu.Unlock()
@@ -116,8 +116,8 @@ func (c *call) noteVisitor() {
 	}
 }
 
-// warm starts a goroutine in wg for each record that the visitor's gets need, and optionally for those of puts.
-// It ignores errors, because they are not cached: a request that needs the record reads it again.
+// warm starts a goroutine in wg for each record that the visitor's gets need, and optionally for the records that its
+// puts need. It ignores errors, because they are not cached: a request that needs the record reads it again.
 func (s *Server) warm(ctx context.Context, wg *sync.WaitGroup, v visitor, forPuts bool) {
 	if v.accessKey != "" && !account.IsSession(v.accessKey) { // A session cannot be found without its token.
 		wg.Go(func() { _, _ = s.cfg.Clients.Find(ctx, v.accessKey, s.cfg.Now()) })

@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/core/witness"
 )
 
-// witnessRetries spaces failed checks of the witnesses. Its first delay is also the interval at which a server looks for a
-// layout that needs a new check.
+// witnessRetries sets the delay before a failed check of the witnesses is retried. Its first delay is also the interval
+// at which a server looks for a layout that needs a new check.
 var witnessRetries = backoff.Policy{First: 2 * time.Second, Max: 2 * time.Minute}
 
 // keepWitnesses checks the witnesses whenever this process cannot trust them, and otherwise daily, until the server is closed.

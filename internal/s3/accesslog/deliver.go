@@ -119,7 +119,7 @@ func (c cluster) withdraw(ctx context.Context, r *record, n foci.Name, sum [md5.
 	case foci.KindOf(err) == foci.NotFound:
 		return nil
 	case err != nil:
-	case !bytes.Equal(objmeta.Of(&info).MD5, sum[:]): // The object is not this batch: a user of a new bucket has written the same key.
+	case !bytes.Equal(objmeta.Of(&info).MD5, sum[:]): // A user of a new bucket has overwritten the log.
 	case c.catalog().Versioned(n.Bucket):
 		_, err = c.session.DeleteVersion(ctx, n, info.VersionID)
 	default:

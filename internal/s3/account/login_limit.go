@@ -15,7 +15,7 @@ import (
 // such a login expires with the login, and so do the keys, sessions and links that the client creates.
 func (b *Directory) ResolveLogin(ctx context.Context, id Identity, ends, now time.Time) (*Client, error) {
 	c, err := b.Resolve(ctx, id, now)
-	if err != nil || id.Provider == "" || id.KeyID != "" || !ends.Before(latest(c.Expires, c.keyEnd)) { // Lost roles are removed from a key directly, so a key does not depend on the history.
+	if err != nil || id.Provider == "" || id.KeyID != "" || !ends.Before(latest(c.Expires, c.keyEnd)) { // Lost roles are removed from keys directly.
 		return c, err
 	}
 	tracked, err := resolver{Directory: b, now: now}.tracksRoles(ctx, c.Identity)

@@ -35,9 +35,9 @@ type Deletion struct {
 	RuleID string `json:"rule_id,omitempty"`
 }
 
-// Preview calls report for each action that [Bucket.Run] would take at b.Now, and changes nothing. It
-// reports objects and versions by key, and then uploads. As in a run, each rule sees the result of
-// the rules before it. Preview does not use b.Settings, and stops if report fails.
+// Preview calls the report function for each action that [Bucket.Run] would take at b.Now, and changes nothing. It
+// reports objects and versions by key, and then uploads. As in a run, each rule sees the result of the rules before it.
+// Preview does not use b.Settings, and stops if the report function fails.
 func (b *Bucket) Preview(ctx context.Context, rules []s3xml.LifecycleRule, report func(Deletion) error) error {
 	p := &preview{Bucket: b, ctx: ctx, report: report}
 	if err := p.versions(rules); err != nil {
@@ -94,8 +94,8 @@ func sharedPrefix(a, b string) string {
 	return a
 }
 
-// stage simulates one rule. It passes the versions that the rule would leave to the next stage. A nil
-// stage discards its input.
+// stage simulates one rule. The versions that the rule would keep are passed to the next stage. A nil stage discards
+// its input.
 type stage struct {
 	p      *preview
 	number int

@@ -16,8 +16,8 @@ type rule struct {
 	now time.Time
 }
 
-// due reports whether a number of days has passed, counted from the next midnight UTC. It returns
-// false if days is zero. It divides instead of multiplying, because days may not fit a time.Duration.
+// due reports whether a number of days has passed, counted from the next midnight UTC. It returns false if days is
+// zero. It divides instead of multiplying, because the number of days could overflow a time.Duration.
 func (r rule) due(since time.Time, days int) bool {
 	const day = 24 * time.Hour
 	midnight := since.Add(day - 1).Truncate(day)
@@ -80,8 +80,8 @@ func (r rule) expired(info *client.Info) bool {
 // the versions of one key, newest first, and then call endKey.
 type sieve struct {
 	rule
-	// drop receives each expired version. successor is nil for a delete marker that is the only
-	// version of its key, and is valid only during the call.
+	// drop receives each expired version. The successor argument is valid only during the call. It is nil for a delete
+	// marker that is the only version of its key.
 	drop func(v, successor *client.ObjectVersion)
 	// keep receives all other versions, in order.
 	keep func(v *client.ObjectVersion)
@@ -106,14 +106,14 @@ func (s *sieve) add(v *client.ObjectVersion) {
 	}
 }
 
-// holdsMarker reports whether the key's only version so far is a delete marker that expires unless
-// an older version follows.
+// holdsMarker reports whether the sieve is holding back a delete marker, which is the key's only version so far. That
+// marker expires unless an older version follows.
 func (s *sieve) holdsMarker() bool {
 	return s.seen == 1 && s.previous.DeleteMarker && s.selects(0, nil) &&
 		(s.ExpireMarkers || s.due(time.Unix(0, s.previous.Written.Time), s.ExpireDays))
 }
 
-// endKey ends the versions of a key.
+// endKey tells the sieve that it has received all versions of a key.
 func (s *sieve) endKey() {
 	if s.holdsMarker() {
 		s.drop(&s.previous, nil)

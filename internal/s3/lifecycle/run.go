@@ -35,7 +35,8 @@ type Position struct {
 // Progress is the stored state of a run. The zero value begins a new run.
 type Progress struct {
 	Began time.Time `json:"began,omitzero"`
-	// Next is where the run continues, unless Listed reports that the run has passed the last bucket.
+	// Next is where the run continues. It does not apply if the Listed field is set, which means that the run has
+	// passed the last bucket.
 	Next   Position `json:"next,omitzero"`
 	Listed bool     `json:"listed,omitempty"`
 	// Failed lists the steps that have failed, each with the position at which to try again.
@@ -80,9 +81,9 @@ func HasRules(ctx context.Context, s *client.Session) (bool, error) {
 	return false, nil
 }
 
-// Continue takes the run from its Progress to its end. A step that fails does not stop the other steps. Continue
-// returns the errors of all such steps, and a later call repeats only those steps. The run starts again from the
-// beginning once it is older than [Interval], so that a persistent failure cannot suspend all other rules.
+// Continue resumes the run at its Progress, and finishes the run. A step that fails does not stop the other steps.
+// Continue returns the errors of all such steps, and a later call repeats only those steps. The run starts again from
+// the beginning once it is older than [Interval], so that a persistent failure cannot suspend all other rules.
 func (r *Run) Continue(ctx context.Context) error {
 	if r.Began.IsZero() || r.Listed && r.Now.Sub(r.Began).Abs() >= Interval {
 		r.Progress = Progress{Began: r.Now}

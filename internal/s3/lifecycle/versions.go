@@ -11,8 +11,8 @@ import (
 // maxBatch is how many expired versions of one key a run holds in memory, at 40 bytes each.
 const maxBatch = 1 << 16
 
-// expiry names an expired version and its successor, which is zero for a delete marker that is the
-// only version of its key. Both are IDs of the store, because "null" may come to mean a newer version.
+// expiry identifies an expired version and its successor. The successor is zero for a delete marker that is the only
+// version of its key. Both are internal IDs, because the ID "null" could later refer to a newer version.
 type expiry struct {
 	version, successor foci.Version
 	marker             bool // marker reports whether the version is a delete marker.
@@ -24,8 +24,8 @@ type batch struct {
 	limit int
 	ring  []expiry
 	added int
-	// done is the newest version of the key that an earlier batch held. Without it, locked versions, which are
-	// not deleted, would fill every later batch.
+	// done is the newest version of the key that an earlier batch held. Locked versions are not deleted, so without
+	// this field they would fill every later batch again.
 	done foci.Version
 }
 
@@ -45,8 +45,8 @@ func (b *batch) add(v, successor *client.ObjectVersion) {
 	b.added++
 }
 
-// take empties the batch and returns its entries, oldest first. more reports whether newer entries
-// were overwritten.
+// take empties the batch and returns its entries, oldest first. The more result reports whether newer entries were
+// overwritten.
 func (b *batch) take() (oldest []expiry, more bool) {
 	for i := range len(b.ring) {
 		oldest = append(oldest, b.ring[(b.added-1-i)%b.limit])
@@ -111,8 +111,8 @@ func (b *Bucket) finishKey(ctx context.Context, n foci.Name, s *sieve, expired *
 	}
 }
 
-// deleteVersion deletes an expired version, unless it is locked, or its tags have changed or its
-// successor has been deleted since the listing. Without its successor, the version may be current again.
+// deleteVersion deletes an expired version. It skips a locked version. It also skips the version if, since the listing,
+// its tags have changed or its successor has been deleted. Without its successor, the version may be current again.
 func (b *Bucket) deleteVersion(ctx context.Context, r rule, n foci.Name, e expiry) error {
 	if err := b.inForce(ctx, r); err != nil {
 		return err

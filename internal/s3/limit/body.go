@@ -23,14 +23,14 @@ type Body struct {
 	metered bool
 
 	from    io.ReadCloser
-	control *http.ResponseController // Its methods fail only if there is no connection, as in tests.
+	control *http.ResponseController // The methods of this field fail only if there is no connection, as in tests.
 	size    int64                    // size is the Content-Length, or -1.
 	stall   time.Duration
 
 	mu      sync.Mutex
 	total   progress
 	paced   progress  // paced is a snapshot of total, taken whenever the client has sent another paceBytes.
-	reading time.Time // reading is when the Read in progress began, or zero.
+	reading time.Time // reading is the time at which the Read in progress began, or zero.
 	err     error     // err is the error that ended the body, io.EOF if it is complete.
 }
 

@@ -28,7 +28,7 @@ type Budget struct {
 	Large *Gate // Large admits uploads and copies of more than MaxSmall bytes.
 	Small *Gate // Small admits other uploads and copies, and XML documents.
 	Reads *Gate // Reads admits downloads.
-	Edits *Gate // Edits admits changes of an object's attributes, which may already hold a document in Small.
+	Edits *Gate // Edits admits changes of an object's attributes. Such a request may already hold memory in Small for its document.
 	Conns int   // Conns is the limit on connections.
 
 	steps *Gate // steps holds the memory of [Budget.InSteps].
@@ -93,8 +93,8 @@ func (b *Budget) CheckUpload(size int64) error {
 	return nil
 }
 
-// Document admits a request that decodes body, an XML or JSON document. It returns the function
-// that ends the reservation. A short document counts as part of its connection and never waits.
+// Document admits a request that decodes body, an XML or JSON document. It returns the function that ends the
+// reservation. A short document is covered by the memory of its connection, and never waits.
 func (b *Budget) Document(ctx context.Context, body *Body) (release func(), err error) {
 	memory := int64(MaxRequest)
 	if body.size >= 0 {

@@ -22,8 +22,8 @@ const (
 // way to see the progress of a slow reader.
 const writeAttempts = 4
 
-// Listener accepts connections whose writes fail when the client stalls. It belongs below TLS and
-// HTTP, because neither can continue a write after a timeout.
+// Listener accepts connections whose writes fail when the client stalls. It must be layered below TLS and HTTP, because
+// neither can continue a write after a timeout.
 type Listener struct {
 	net.Listener
 	Stall time.Duration // Stall is the stall timeout.

@@ -8,5 +8,6 @@
 // [Rates] applies the limits on requests and bytes per second, and gives each admitted request a [Pass]. The lock of
 // Rates is never held with the lock of a Gate or a Body.
 //
-// A Gate runs a timer while requests wait or slow downloads clog it. Its lock is taken before the lock of a Body or a Writer.
+// A Gate runs a timer while requests wait or while slow downloads hold most of its memory. Its lock is taken before the
+// lock of a Body or a Writer.
 package limit

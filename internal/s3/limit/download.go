@@ -8,7 +8,7 @@ import (
 
 // A download normally reserves MaxRequest bytes, and reads ahead. A slow client can keep that memory for hours. If such
 // clients hold most of the pool, the pool is clogged, and further downloads do not wait for a reservation. They read
-// their content in steps, and each step reads the first of these options for which memory is free:
+// their content in steps, and each step uses the first of these sizes for which memory is free:
 //
 //  1. The rest of the content, with memory from [Budget.Reads].
 //  2. MaxSmall bytes, with memory from the pool for steps.
@@ -37,7 +37,8 @@ func (g *Gate) tryAdmit(size int64, w *Writer) *Ticket {
 	return t
 }
 
-// reviewDownloads decides whether the pool is clogged, and if so, lets the waiting downloads go on without memory.
+// reviewDownloads decides whether the pool is clogged, and if so, lets the waiting downloads proceed without a
+// reservation.
 func (g *Gate) reviewDownloads() {
 	var slow int64
 	for e := g.admitted.Front(); e != nil; e = e.Next() {

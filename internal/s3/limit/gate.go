@@ -30,8 +30,8 @@ type GateConfig struct {
 	Timeout time.Duration // Timeout is how long a request may wait.
 }
 
-// Gate admits requests in the order of their arrival while their memory fits a limit. A request
-// reserves all of its memory at once and keeps it until it ends.
+// Gate admits requests in arrival order, as long as their total memory stays within a limit. A request reserves all of
+// its memory at once and keeps it until it ends.
 //
 // A slow sender holds memory but gives the cluster little work. While requests wait, the gate
 // therefore reviews the admitted requests, oldest first:
@@ -47,7 +47,7 @@ type Gate struct {
 	cfg GateConfig
 
 	mu       sync.Mutex
-	held     int64     // held is the memory of the admitted tickets outside the slow pool.
+	held     int64     // held is the total memory of the admitted tickets outside the slow pool.
 	slowHeld int64     // slowHeld is the memory of the tickets in the slow pool.
 	busyHeld int64     // busyHeld is the part of slowHeld that belongs to busy tickets.
 	slow     list.List // slow holds the tickets in the slow pool.
@@ -67,7 +67,7 @@ type Ticket struct {
 	// The lock of the gate guards the remaining fields.
 	size          int64
 	element       *list.Element
-	pool          *int64    // pool is the counter that includes size, or nil while the ticket waits.
+	pool          *int64    // pool is the counter that includes this ticket's size, or nil while the ticket waits.
 	released      bool      // released reports whether the reservation has ended.
 	busy          bool      // busy reports whether busyHeld includes size.
 	clogs         bool      // clogs reports whether a download spent most of the last period waiting for its client.
@@ -88,7 +88,7 @@ func (g *Gate) newTicket(size int64, body *Body, response *Writer) *Ticket {
 	return &Ticket{gate: g, body: body, response: response, size: min(max(size, minCharge), g.cfg.Memory)}
 }
 
-// await returns t when it is admitted, or nil for a download that must go on without memory.
+// await returns t when it is admitted, or nil for a download that must proceed without a reservation.
 func (g *Gate) await(ctx context.Context, t *Ticket) (*Ticket, error) {
 	if err := g.enter(t); err != nil {
 		return nil, err
@@ -162,7 +162,7 @@ func (g *Gate) scheduleReview() {
 	}
 }
 
-// review moves or evicts slow senders, but no more of them than the waiting requests need.
+// review moves or evicts slow senders, until enough memory is free for the waiting requests.
 func (g *Gate) review() {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -36,7 +36,7 @@ type Rates struct {
 	mu         sync.Mutex // mu guards the fields below, and all allowances and passes.
 	allowances map[Account]*allowance
 	sweepAt    int   // sweepAt is the number of allowances at which the idle ones are dropped.
-	paced      int64 // paced is the memory of all paced transfers.
+	paced      int64 // paced is the memory of all paced transfers, which are the transfers that pause to keep to a rate.
 }
 
 // allowance is the state of one account.
@@ -46,8 +46,8 @@ type allowance struct {
 	paced           int64 // paced is the memory of the account's paced transfers.
 }
 
-// NewRates returns rates that follow the given clock. Unless refused is nil, it is called for each refusal with the
-// [Account.Kind] and the unit, which is "requests" or "bytes". It must not block.
+// NewRates returns rates that follow the given clock. Unless the refused function is nil, it is called for each refusal
+// with the [Account.Kind] and the unit, which is "requests" or "bytes". It must not block.
 func NewRates(now func() time.Time, refused func(kind, unit string)) *Rates {
 	return &Rates{now: now, refused: refused, allowances: map[Account]*allowance{}}
 }
@@ -70,8 +70,8 @@ type charge struct {
 	*allowance
 }
 
-// Admit charges one request to all rules, or fails with SlowDown and charges none. The context ends the pauses of the
-// request. The caller must call [Pass.Done].
+// Admit charges one request to all rules, or fails with SlowDown and charges nothing. Canceling the context interrupts
+// the request's pauses. The caller must call [Pass.Done].
 func (r *Rates) Admit(ctx context.Context, rules []Rule) (*Pass, error) {
 	if len(rules) == 0 {
 		return nil, nil
@@ -131,8 +131,8 @@ func (p *Pass) chargeRequests(now time.Time, n int64) {
 	}
 }
 
-// Done ends the request, given the HTTP status of its response. It refunds the bytes that were not transferred, and the
-// request itself if it was denied or must be repeated.
+// Done ends the request, given the HTTP status of its response. It refunds the bytes that were charged but not
+// transferred. It also refunds the charge for the request itself if the request was denied or must be repeated.
 func (p *Pass) Done(status int) {
 	if p == nil {
 		return
@@ -150,7 +150,7 @@ func (p *Pass) Done(status int) {
 	}
 }
 
-// Next charges a further request to a pass that stands for a series of requests, such as the objects of a ZIP file. A
+// Next charges a further request to a pass that covers a series of requests, such as the objects of a ZIP file. A
 // refusal would break the series, so Next waits instead. It leaves half of the burst to the account's other requests.
 func (p *Pass) Next() error {
 	if p == nil {

@@ -21,7 +21,8 @@ import (
 //
 // These invariants follow:
 //
-//   - A request never pauses while it holds memory of a [Gate], so a limit cannot delay requests without limits.
+//   - A request never pauses while it holds memory of a [Gate], so a rate-limited request cannot delay requests that
+//     have no limit.
 //   - A transfer that has begun is never refused, whatever its size.
 //   - A pause lasts about maxDebt at most, which is below the timeouts of clients. The stall timeouts do not count pauses.
 const (
@@ -32,8 +33,8 @@ const (
 	maxPortion = 64 << 10
 )
 
-// pacedMemory returns the size of the pool of paced transfers. An account may hold no more memory than remains free in
-// the pool, so one account takes at most half.
+// pacedMemory returns the size of the pool of paced transfers. An account's share may not exceed the memory that
+// remains free in the pool, so one account gets at most half of the pool.
 func pacedMemory() int64 { return memory.Size(64<<20, 512<<20) }
 
 // portionOf returns the bytes that the strictest rule allows in a tenth of a second, up to maxPortion.
@@ -117,7 +118,7 @@ func (p *Pass) pause(debt time.Duration) error {
 }
 
 // begin starts a transfer, or fails with SlowDown. A negative size is unknown. If the transfer is paced, begin moves
-// the memory of the ticket, which may be nil, to the pool of paced transfers.
+// the ticket's memory to the pool of paced transfers. The ticket may be nil.
 func (p *Pass) begin(size int64, t *Ticket) error {
 	memory := int64(MaxRequest)
 	if t != nil {

@@ -23,12 +23,12 @@ type Writer struct {
 	Sent   int64 // Sent is the number of bytes of the body that were written.
 
 	body    *Body
-	expects bool // expects reports whether the client asked for 100 Continue.
+	expects bool // expects is true if the client asked for 100 Continue.
 	closing bool // closing reports whether the response announced the end of the connection.
 
 	mu      sync.Mutex
-	writing time.Time     // writing is when the Write in progress began, or zero.
-	wrote   time.Duration // wrote is the duration of the finished writes.
+	writing time.Time     // writing is the time at which the Write in progress began, or zero.
+	wrote   time.Duration // wrote is the total duration of the finished writes.
 }
 
 // NewWriter wraps the response to r, whose body is read through body.
@@ -103,5 +103,5 @@ func (w *Writer) Finish() {
 			}
 		}
 	}
-	_ = control.SetReadDeadline(time.Now()) // Package http would wait for the rest without a limit.
+	_ = control.SetReadDeadline(time.Now()) // Package http would wait for the rest of the body without a time limit.
 }

@@ -4,7 +4,8 @@
 // waits for a watcher. The watcher polls with a cursor, which acknowledges the lines received so far, so a lost
 // response loses no line. A full queue drops its oldest lines, and a watch that is not polled expires.
 //
-// The package has one timer for each watch, and no other goroutines. The mutex of [Hub] is a leaf.
+// The package has one timer for each watch, and no other goroutines. No other lock is taken while the mutex of [Hub] is
+// held.
 package livetrace
 
 import (
@@ -55,7 +56,7 @@ type Filter struct {
 	Bucket string        `json:"bucket,omitempty"`
 	User   string        `json:"user,omitempty"`
 	Errors bool          `json:"errors,omitempty"`
-	Slow   time.Duration `json:"slow,omitempty"` // Slow is the shortest duration that is selected.
+	Slow   time.Duration `json:"slow,omitempty"` // Slow selects only the requests that took at least this long.
 }
 
 func (f *Filter) selects(l *Line) bool {

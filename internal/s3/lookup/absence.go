@@ -17,7 +17,8 @@ func (f *Finder) ReadsObject() bool {
 }
 
 // HideAbsence replaces the NoSuchKey error of an allowed read with AccessDenied, unless the client may learn that the
-// key is missing. The holder of a share link knows that its object has existed. Other errors are returned unchanged.
+// key is missing. The holder of a share link already knows that the object once existed. Other errors are returned
+// unchanged.
 //
 // A website reports a page as missing if its visitor would be allowed to read that page, because browsers and routing
 // rules need the status 404. This does not apply if the right to read depends on the object's tags, because the
@@ -33,7 +34,7 @@ func (f *Finder) HideAbsence(n foci.Name, err error) error {
 }
 
 // RevealAbsence replaces the AccessDenied error of a refused read with NoSuchKey, if the key is missing and the client
-// may learn that. id is the version ID in the request, or "". Other errors are returned unchanged.
+// may learn that. The id argument is the version ID in the request, or "". Other errors are returned unchanged.
 func (f *Finder) RevealAbsence(n foci.Name, id string, denial error) error {
 	if id != "" || !errors.Is(denial, s3err.AccessDenied) || f.Access.MayLearnOfAbsence(n) != nil {
 		return denial

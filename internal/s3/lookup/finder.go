@@ -120,7 +120,7 @@ func (f *Finder) Missing(id string, err error) error {
 	if f.ReadsObject() {
 		fault = f.HideAbsence(f.Req.Name(), fault)
 	}
-	// A website's visitor may learn that a page is missing, but not that the page has existed.
+	// A website's visitor may learn that a page is missing, but not that the page once existed.
 	if marker, ok := DeleteMarkerIn(err); ok && !f.Website && !errors.Is(fault, s3err.AccessDenied) {
 		h := f.Req.W.Header()
 		h.Set("X-Amz-Delete-Marker", "true")

@@ -151,8 +151,8 @@ type member struct {
 // batch is a set of writes that are hashed together.
 type batch struct {
 	members []*member // guarded by open.mu while the batch is open
-	// hashing is locked from the start until the leader has hashed the batch. A channel would fail in tests, where a
-	// batch can have members from several bubbles of testing/synctest.
+	// hashing is locked from the creation of the batch until the leader has hashed the batch. A channel would fail in
+	// tests, where a batch can have members from several bubbles of testing/synctest.
 	hashing sync.RWMutex
 }
 
@@ -199,7 +199,7 @@ const (
 	savedSize = lengthAt + 8
 )
 
-// batchIsCorrect reports whether a sample batch gives the sums of crypto/md5. A release build checks no
+// batchIsCorrect reports whether a sample batch gives the same sums as crypto/md5. A release build checks no
 // invariants, so a change of the saved state would otherwise cause wrong sums.
 func batchIsCorrect(newHash func() savedHash) bool {
 	if b, err := newHash().AppendBinary(nil); err != nil || len(b) != savedSize {

@@ -75,8 +75,9 @@ func (h Handlers) checkObjectSum(u *upload.Upload, a *objmeta.Attributes, parts 
 	return h.Req.KeepAlive(h.Req.Now(), func() error { return h.verifyContent(u, parts, want) })
 }
 
-// verifyContent reads the parts to verify a checksum that their records do not have. The upload has no checksum
-// type, so the checksum may cover either the full object or the checksums of the parts.
+// verifyContent verifies a checksum by reading the parts, for the case that the parts' records do not have that
+// checksum. The upload has no checksum type, so the checksum may cover either the full object or the checksums of the
+// parts.
 func (h Handlers) verifyContent(u *upload.Upload, parts []*upload.Part, want objectSum) error {
 	ticket, err := h.Budget.Upload(h.Req.Context(), -1, nil)
 	if err != nil {

@@ -133,7 +133,8 @@ func (h Handlers) completed() (*completion, bool) {
 }
 
 // end removes the records of a completed upload and frees its unused parts. If the upload's record cannot be removed
-// now, the removal is repeated in the background, because the upload would be open again once its object is replaced.
+// now, the removal is repeated in the background, because a leftover record would make the upload count as open again
+// after its object is replaced.
 func (h Handlers) end(u *upload.Upload, used map[string]bool) {
 	store, n, id := h.Uploads, u.Name, u.ID
 	if err := store.End(h.Req.Context(), n, id); err == nil {
@@ -148,8 +149,8 @@ func (h Handlers) end(u *upload.Upload, used map[string]bool) {
 	})
 }
 
-// answerCompleted sends the response. It checks want first, because another request may have completed the upload without
-// that checksum.
+// answerCompleted sends the response. It first checks the checksum in the want argument, because another request may
+// have completed the upload without that checksum.
 func (h Handlers) answerCompleted(a *completion, want objectSum) error {
 	if want.algorithm == a.Algorithm && a.Sum != "" && !want.matches(a.Sum) {
 		return want.mismatch()
@@ -269,8 +270,8 @@ func joined(u *upload.Upload, parts []*upload.Part) (*objmeta.Attributes, error)
 	return a, nil
 }
 
-// join makes the parts the content of the object. It fails if the upload has ended, because another
-// request may have completed it, and later writes must not be overwritten.
+// join makes the parts the content of the object. It fails if the upload has ended, because another request may have
+// completed it, and a second completion would overwrite any later writes.
 func (h Handlers) join(u *upload.Upload, parts []*upload.Part, a *objmeta.Attributes, when *objmeta.Expected) (client.Result, error) {
 	one, err := h.Writer.ContentSession().Upload(u.Name)
 	if err != nil {

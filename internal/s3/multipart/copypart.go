@@ -136,9 +136,9 @@ func (h Handlers) sharePart(u *upload.Upload, number int, from *objwrite.Source,
 	return p, nil
 }
 
-// describeRange sets the ETag and the checksum of a part that is a range of the source. required is
-// the upload's checksum algorithm, or "". The range is read only if the upload requires a checksum
-// that the source's attributes do not have.
+// describeRange sets the ETag and the checksum of a part that is a range of the source. The required argument is the
+// upload's checksum algorithm, or "". The range is read only if the upload requires a checksum that the source's
+// attributes do not have.
 func describeRange(s *objwrite.Source, p *upload.Part, required checksum.Algorithm, at, length int64) error {
 	if length == s.Info.Size {
 		p.MD5 = s.Attributes.MD5

@@ -46,11 +46,11 @@ func (h Handlers) sealObject(u *upload.Upload, a *objmeta.Attributes, parts []cl
 		e.Stored += e.Trailer
 	}
 	a.Customer = e
-	return a.Sealed(h.SSE.Object), parts, nil // Without the key, a has no checksums.
+	return a.Sealed(h.SSE.Object), parts, nil // Without the key, the attributes have no checksums.
 }
 
-// appendLayout stores a layout as one more part, and renumbers the parts to make room for it. If the
-// completion fails, the nodes free that part by age.
+// appendLayout stores a layout as one more part, and renumbers the parts to make room for it. If the completion fails,
+// the nodes free that part when it expires.
 func (h Handlers) appendLayout(u *upload.Upload, parts []client.Part, layout []byte) ([]client.Part, error) {
 	if len(parts) == foci.MaxParts {
 		return nil, s3err.InvalidRequest.With("An SSE-C upload whose parts differ in size can have at most %d parts. Upload fewer parts, or parts of one size.", foci.MaxParts-1)

@@ -134,8 +134,8 @@ func (h Handlers) Abort() error {
 	return nil
 }
 
-// discardParts removes the part records of an ended upload in the background, and frees the parts whose
-// record keys are not in keep.
+// discardParts removes the part records of an ended upload in the background, and frees the parts whose record keys are
+// not in the keep argument.
 func (h Handlers) discardParts(u *upload.Upload, keep map[string]bool) {
 	store, n, id := h.Uploads, u.Name, u.ID
 	h.Cleaner.Go(id, func(ctx context.Context) error { return store.Discard(ctx, n, id, keep) })

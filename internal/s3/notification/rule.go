@@ -66,8 +66,8 @@ func (r *Rule) Destination() string {
 	return name
 }
 
-// UsesMinIOFormat reports whether the rule sends the messages of MinIO instead of those of S3. An ARN of MinIO comes from a
-// setup whose receiver expects that format.
+// UsesMinIOFormat reports whether the rule sends the messages of MinIO instead of those of S3. A MinIO-style ARN comes
+// from a setup whose receiver expects that format.
 func (r *Rule) UsesMinIOFormat() bool { return strings.HasPrefix(r.ARN, "arn:minio:") }
 
 // Selects reports whether the rule selects the events with a name, such as [Put].
@@ -148,7 +148,7 @@ func Check(rules []Rule) error {
 	return nil
 }
 
-// isText reports whether JSON and XML return s unchanged.
+// isText reports whether s survives a round trip through JSON and XML unchanged.
 func isText(s string) bool {
 	return utf8.ValidString(s) && !strings.ContainsFunc(s, func(r rune) bool { return unicode.IsControl(r) || r == 0xfffe || r == 0xffff })
 }

@@ -72,12 +72,12 @@ func (s Store) Rules(ctx context.Context, bucket string) ([]Rule, error) {
 	return rulesOf(jobs)
 }
 
-// Edit atomically replaces the rules of a bucket with the result of change, which may be called several times. A new
-// rule covers the writes that begin after Edit has returned.
+// Edit atomically replaces the rules of a bucket with the result of the change function, which may be called several
+// times. A new rule covers the writes that begin after Edit has returned.
 //
-// user makes the change, and is zero for an administrator. Each new or changed rule needs a destination that allows
-// the user or the bucket; otherwise Edit fails with Denied. An unchanged rule keeps its owner, so a user can put back
-// a configuration that includes an administrator's rules.
+// The user argument identifies who makes the change, and is zero for an administrator. Each new or changed rule needs a
+// destination that allows the user or the bucket; otherwise Edit fails with Denied. An unchanged rule keeps its owner,
+// so a user can put back a configuration that includes an administrator's rules.
 func (s Store) Edit(ctx context.Context, bucket string, user job.Owner, change func(old []Rule) ([]Rule, error)) error {
 	return job.Store{Session: s.Session}.EditRules(ctx, bucket, func(oldJobs []job.Job) (jobs []job.Job, err error) {
 		old, err := rulesOf(oldJobs)
@@ -132,10 +132,10 @@ func (s Store) checkRemovals(oldJobs []job.Job, old, rules []Rule) error {
 	return nil
 }
 
-// takesOver reports whether a user who puts an unchanged rule replaces the owner that is recorded in the rule. A named
-// key does not take over rules that were put with its user's own secret, because those rules would then pause when the
-// key ends. A new user does not take over the rules of a removed user of the same name, because clients put back all
-// rules whenever they add a rule.
+// takesOver reports whether a user who puts an unchanged rule becomes the rule's recorded owner. A named key does not
+// take over rules that were put with its user's own secret, because those rules would then pause when the key expires
+// or is removed. A new user does not take over the rules of a removed user of the same name, because clients put back
+// all rules whenever they add a rule.
 func takesOver(user, owner job.Owner) bool {
 	isSameUser := user.Name == owner.Name && !owner.IsRemoved() && (owner.Origin == "" || owner.Origin == user.Origin)
 	return isSameUser && (user.Key == "" || owner.Key != "")

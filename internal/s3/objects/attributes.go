@@ -102,7 +102,8 @@ func (h Reads) objectParts(a *objmeta.Attributes) (*s3xml.ObjectParts, error) {
 	return out, nil
 }
 
-// countHeader parses a header that holds a non-negative integer, and returns absent if there is none.
+// countHeader parses a header that holds a non-negative integer, and returns the absent argument if the header is
+// missing.
 func (h Reads) countHeader(name string, absent int) (int, error) {
 	text := h.Req.HTTP.Header.Get(name)
 	if text == "" {

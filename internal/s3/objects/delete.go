@@ -84,8 +84,9 @@ func (h Deletes) DeleteMany() error {
 	return h.Req.SendXML(http.StatusOK, out)
 }
 
-// forEachKey calls remove for the entries of each key in sequence, and for up to deletesAtOnce keys concurrently. A goroutine serves
-// many keys, because a deletion needs a deep stack, and each new goroutine would have to grow its own.
+// forEachKey calls the remove function for every entry. It handles the entries of one key in sequence, and up to
+// deletesAtOnce keys concurrently. A goroutine serves many keys, because a deletion needs a deep stack, and each new
+// goroutine would have to grow its own.
 func forEachKey(byKey map[string][]int, remove func(entry int)) {
 	keys := make(chan []int, len(byKey))
 	for _, entries := range byKey {
@@ -109,7 +110,7 @@ func (h Deletes) mayDelete(v s3xml.ObjectIdentifier) bool {
 	return foci.ValidateKey(v.Key) == nil && h.Access.May(rights.Write, "DeleteObject", v.VersionID, h.Req.Bucket, v.Key) == nil
 }
 
-// allDenied reports whether the client was allowed to delete none of the keys of a request.
+// allDenied reports whether every key of a request was denied.
 func allDenied(faults []*s3err.Fault) bool {
 	return len(faults) > 0 && !slices.ContainsFunc(faults, func(f *s3err.Fault) bool {
 		// The denials of a watched request are copies with an explanation, so pointers cannot be compared.
@@ -117,10 +118,9 @@ func allDenied(faults []*s3err.Fault) bool {
 	})
 }
 
-// deletionOrder groups the indexes of a request's entries by key. The entries of one key are deleted
-// in sequence, because concurrent changes of a key conflict. Its versions come oldest first, so that no
-// version is made current only to be deleted next. The null version is usually the oldest. Entries
-// without a version ID come last.
+// deletionOrder groups the indexes of a request's entries by key. The entries of one key are deleted in sequence,
+// because concurrent changes of a key conflict. A key's versions come oldest first, so that no version is made current
+// only to be deleted next. The null version is usually the oldest. Entries without a version ID come last.
 func deletionOrder(entries []s3xml.ObjectIdentifier) map[string][]int {
 	rank := func(i int) string {
 		switch id := entries[i].VersionID; id {
@@ -250,7 +250,7 @@ func (h Deletes) removeVersion(n foci.Name, text string, when *objmeta.Expected)
 		if err := when.Validate(&info, objmeta.Of(&info)); err != nil {
 			return false, err
 		}
-		id = client.VersionID(v.Cursor.String()) // "null" could come to mean a newer version.
+		id = client.VersionID(v.Cursor.String()) // The ID "null" could later refer to a newer version.
 	}
 	v, err := h.Locks.DeleteVersion(n, text, id)
 	return v.DeleteMarker, err

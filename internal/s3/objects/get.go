@@ -89,7 +89,8 @@ func (h Reads) Get() error {
 	return nil
 }
 
-// getRange handles a GetObject for a range, for a specific version, with a customer key, in an export or without a ticket.
+// getRange handles a GetObject in any of these cases: the request names a range or a version, it has a customer key,
+// the bucket is an export, or the download has no memory reservation (ticket).
 func (h Reads) getRange(want *objmeta.Range, id string, ticket *limit.Ticket) error {
 	o, err := h.Finder.Find(h.Req.Name(), id)
 	if err != nil {
@@ -250,8 +251,9 @@ func (h Reads) send(status int, size int64, to io.Writer, from io.Reader) {
 	}
 }
 
-// sandboxShared keeps a page that is opened through a link out of the gateway's origin, which all buckets
-// share. Browsers may not show PDF, audio and video in a sandbox, so these types are exempt.
+// sandboxShared sandboxes a page that is opened through a link, so that the page does not run in the gateway's origin.
+// All buckets share that origin. Some browsers do not show PDF, audio and video in a sandbox, so these types are
+// exempt.
 func sandboxShared(h http.Header) {
 	h.Set("X-Content-Type-Options", "nosniff")
 	t, _, err := mime.ParseMediaType(h.Get("Content-Type"))

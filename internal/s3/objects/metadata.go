@@ -167,9 +167,9 @@ func (h Metadata) changeVersion(text string, change func(*objmeta.Attributes)) (
 
 var errChanged = errors.New("the object or the versioning of its bucket changed during the request")
 
-// changeUnversioned changes attributes in an unversioned bucket. The store has no write time for such an
-// object other than its version, so the age is saved in the metadata. The write is conditional,
-// because it must neither apply that age to newer content nor drop a concurrent append.
+// changeUnversioned changes attributes in an unversioned bucket. The only write time of such an object is its version,
+// which this write changes, so the original time is saved in the metadata. The write is conditional, because it must
+// neither apply that time to newer content nor drop a concurrent append.
 func (h Metadata) changeUnversioned(id string, change func(*objmeta.Attributes)) error {
 	o, a, err := h.Finder.Open(h.Req.Name(), id)
 	if err != nil {

@@ -79,8 +79,8 @@ func (l *Locks) PutRetention() error {
 	})
 }
 
-// setRetention changes the retention of a version. A retention that an administrator has set beyond the maximum may be
-// set again unchanged, or shortened.
+// setRetention changes the retention of a version. If an administrator has set a retention beyond the maximum, a client
+// may still repeat that retention or shorten it.
 func (l *Locks) setRetention(s *client.Session, id client.VersionID, lock client.ObjectLock) error {
 	ctx, n := l.Req.Context(), l.Req.Name()
 	refusal := l.CheckMaximum(lock)
@@ -117,7 +117,7 @@ func (l *Locks) PutLegalHold() error {
 	})
 }
 
-// changeLock authorizes the requested lock, sets change.Version, and calls apply.
+// changeLock authorizes the requested lock, sets change.Version, and calls the apply function.
 func (l *Locks) changeLock(lock client.ObjectLock, change *lockChange, apply func() error) (err error) {
 	l.Req.AuditDetail = change
 	if err := l.Access.AuthorizeLock(lock); err != nil {

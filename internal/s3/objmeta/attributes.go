@@ -45,8 +45,8 @@ type Attributes struct {
 	// KMS is set if the request or the bucket chose SSE-KMS.
 	KMS *KMS `json:"s3_kms,omitempty"`
 
-	// Written is the original write time in ns since 1970 if unversioned content was stored again,
-	// and otherwise 0. Earlier releases also set it for versions.
+	// Written is set if unversioned content was stored again, and is otherwise 0. It is the time of the content's first
+	// write, in ns since 1970. Earlier releases also set it for versions.
 	Written int64 `json:"written,omitempty"`
 	// WrittenFor is a checksum of the name of the object for which Written was set, or zero.
 	WrittenFor uint32 `json:"written_for,omitempty"`
@@ -135,8 +135,8 @@ func VersionInfo(bucket string, v *client.ObjectVersion) client.Info {
 	return client.Info{Name: foci.Name{Bucket: bucket, Key: v.Key}, VersionID: v.ID, Written: v.Written, Size: v.Size, Meta: v.Meta, Encryption: v.Encryption}
 }
 
-// metaReserve is how many bytes of metadata a new object leaves free. Tagging needs them for the object's
-// write time, and the record of an open upload needs them for the object's key.
+// metaReserve is how many bytes of metadata a new object leaves free. Tagging needs them for the object's write time,
+// and the record of an open upload needs those bytes for the object's key.
 const metaReserve = foci.MaxKeyLen*4/3 + 128
 
 // Encode encodes the attributes as the metadata of a new object.
@@ -213,7 +213,7 @@ func FromHeaders(h http.Header) (*Attributes, error) {
 // list returns the value of a header that may be sent as several lines.
 func list(h http.Header, name string) string { return strings.Join(h.Values(name), ",") }
 
-// checkText fails if an attribute would not come back unchanged. JSON cannot store invalid UTF-8, and a
+// checkText fails if an attribute could not be returned to a client unchanged. JSON cannot store invalid UTF-8, and a
 // form field can contain characters that a response header cannot.
 func (a *Attributes) checkText() error {
 	for _, h := range [...]struct{ name, value string }{

@@ -10,8 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/s3/ssec"
 )
 
-// KMS holds the SSE-KMS options of an object. They only describe the encryption, which the record's encryption label
-// determines, and they do not apply if a native copy has changed that label.
+// KMS holds the SSE-KMS options of an object. The options are only descriptive: the record's encryption label
+// determines the actual encryption. They do not apply if a copy by a native client has changed that label.
 type KMS struct {
 	Key       string `json:"key"`
 	Context   string `json:"context,omitempty"` // Context is the encryption context as the client sent it.

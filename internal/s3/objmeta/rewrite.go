@@ -11,8 +11,9 @@ import (
 // Rewrite marks a write that stored unversioned content again, with other attributes. In the log, such a write looks like
 // a put. Notification rules and mirrors use the marker to see that the content is not new.
 //
-// Clients copy metadata to other content, so a marker counts only in the write that directly follows the version in the
-// field Of. Any writer can still forge a marker, so a caller that would lose content must compare the content too.
+// Clients copy metadata to other content, so a marker is trusted only if its write directly follows the version in the
+// marker's Of field. Any writer can still forge a marker, so a caller must also compare the content if trusting a
+// forged marker could lose content.
 type Rewrite struct {
 	Of      string `json:"of"`      // Of is the version that the write replaced.
 	Content string `json:"content"` // Content is the write that first stored the content.
@@ -23,7 +24,8 @@ type Rewrite struct {
 const LineageRoom = 512
 
 // EncodeRewrite encodes the changed attributes of the unversioned object that info describes. The object keeps its
-// modification time. The caller must store the same content with the result, on the condition that the object is unchanged.
+// modification time. The caller must store the same content with the returned metadata, on the condition that the
+// object is unchanged.
 func (a *Attributes) EncodeRewrite(ctx context.Context, s *client.Session, info *client.Info) ([]byte, error) {
 	a.KeepAge(info)
 	a.Rewrite = nil

@@ -24,7 +24,7 @@ func ParseTags(text string) (url.Values, error) {
 	return tags, CheckTags(tags, MaxTags, "Object tags cannot be greater than 10")
 }
 
-// CheckTags validates tags. If there are more tags than limit, it fails with limitMessage.
+// CheckTags validates tags. If there are more tags than the limit argument allows, it fails with limitMessage.
 func CheckTags(tags url.Values, limit int, limitMessage string) error {
 	count := 0
 	for name, values := range tags {

@@ -14,8 +14,8 @@ type Expected struct {
 	Absent   bool
 	ETag     string // empty: no condition; "*": the object must exist
 	Size     string
-	Modified *time.Time // Modified is nil without a condition, because a client can send the zero time.
-	Missing  error      // Missing is the error if the object does not exist. If it is nil, the condition then holds.
+	Modified *time.Time // Modified is nil if there is no condition on the time. It is a pointer because a client can send the zero time.
+	Missing  error      // Missing is the error if the object does not exist. If Missing is nil, a missing object meets the condition.
 }
 
 // ExpectedBy parses the conditional headers of a put. It returns nil if there are none.

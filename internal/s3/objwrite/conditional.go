@@ -20,9 +20,9 @@ const MaxAttempts = 32
 // ErrContended is the error of a write that conflicted in all its attempts.
 var ErrContended = s3err.SlowDown.With("The request conflicted repeatedly with concurrent writes to the object. Send the request again.")
 
-// WriteIf calls write with a condition that holds as long as the current version is the one that met
-// the precondition. After a conflict, it checks the precondition and calls write again. If when
-// is nil, it reads nothing and calls write once.
+// WriteIf checks the precondition against the current version. It then calls the write function with a condition that
+// holds as long as that version is current. After a conflict, it repeats both steps. If the when argument is nil,
+// WriteIf reads nothing and calls the write function once.
 func WriteIf(ctx context.Context, session *client.Session, n foci.Name, when Precondition, write func(client.Condition) error) error {
 	if when == nil {
 		return write(client.Condition{})

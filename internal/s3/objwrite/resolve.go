@@ -28,7 +28,7 @@ func (src *Sources) Resolve() error {
 	if !ambiguous || err != nil {
 		return nil // The handler reports a malformed source.
 	}
-	src.Req.HTTP.Header = maps.Clone(src.Req.HTTP.Header) // The received request may share the map.
+	src.Req.HTTP.Header = maps.Clone(src.Req.HTTP.Header) // The request as received may share this header map.
 	chosen, err := src.choose(spaced, literal, id)
 	src.setSource(chosen, id)
 	return err

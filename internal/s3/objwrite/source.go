@@ -46,7 +46,7 @@ type Source struct {
 	pass   *limit.Pass
 }
 
-// ReadRange reads a part of the source within the request's limits on bytes.
+// ReadRange reads a part of the source within the request's limits on bytes per second.
 func (s *Source) ReadRange(at, length int64) (io.ReadCloser, error) {
 	r, err := s.Readable.ReadRange(at, length)
 	if err != nil {

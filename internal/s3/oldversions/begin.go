@@ -14,8 +14,9 @@ import (
 // Why is the reason that the layout's history gives for the steps of a migration.
 const Why = "migration of the versions of an earlier release"
 
-// Begin marks a bucket as migrating, unless the layout already has the bucket's versioning state or no earlier release
-// has set one. The nodes then import the bucket's records. Begin fails with Busy while a backup is being restored.
+// Begin marks a bucket as migrating. It does nothing if the layout already has the bucket's versioning state, or if no
+// earlier release has set a versioning state. Once the bucket is marked, the nodes import its records. Begin fails with
+// Busy while a backup is being restored.
 func (s Store) Begin(ctx context.Context, bucket string) error {
 	if s.Session.Client().Bucket(bucket).Versioning != client.VersioningOff {
 		return nil

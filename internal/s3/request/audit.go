@@ -43,8 +43,8 @@ func (r *Request) AuditKey(key string, f *s3err.Fault) {
 	}
 }
 
-// isDenial reports whether a failure is due to the requester's identity or rights. S3 reports a
-// malformed signature with 400, and some calls that only the owner may make with 405.
+// isDenial reports whether a failure is due to the requester's identity or rights. S3 reports a malformed signature
+// with 400, and uses 405 to deny some calls that only the owner may make.
 func (r *Request) isDenial(f *s3err.Fault) bool {
 	switch f.Status {
 	case http.StatusForbidden:

@@ -53,8 +53,8 @@ func ReadForm(form *multipart.Reader) (map[string]string, *multipart.Part, error
 
 var errFormTooLarge = s3err.InvalidRequest.With("Your POST request fields preceding the upload file were too large.")
 
-// expandFilename replaces ${filename} in all fields, so that the policy tests the values that are stored.
-// The fields may grow by at most room bytes.
+// expandFilename replaces ${filename} in all fields, so that the policy tests the values that are stored. The room
+// argument limits how many bytes the fields may grow.
 func expandFilename(fields map[string]string, filename string, room int64) error {
 	const variable = "${filename}"
 	for name, value := range fields {

@@ -11,10 +11,10 @@ import (
 // KeepAliveEvery is the interval at which a long copy sends keep-alive bytes to its client.
 const KeepAliveEvery = 10 * time.Second
 
-// KeepAlive runs work, which must not use the response. Clients give up on a connection that is
-// silent for about a minute. Like Amazon S3, a long copy therefore sends status 200 early, then
-// spaces, and finally the result or the error document. The early headers have no version ID, because
-// the store assigns the ID when the copy ends. began is when the client started to wait.
+// KeepAlive runs the work function, which must not use the response. Clients give up on a connection that is silent for
+// about a minute. Like Amazon S3, a long copy therefore sends status 200 early, then spaces, and finally the result or
+// the error document. The early headers have no version ID, because the store assigns the ID when the copy ends. The
+// began argument is when the client started to wait.
 func (r *Request) KeepAlive(began time.Time, work func() error) error {
 	wait := KeepAliveEvery - r.Now().Sub(began)
 	if wait <= 0 {

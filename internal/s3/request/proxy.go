@@ -28,7 +28,7 @@ func (r *Request) Secure() bool { return r.Origin.Secure }
 // FindOrigin sets r.Origin. It accepts forwarding headers only from the given proxies.
 func (r *Request) FindOrigin(proxies []netip.Prefix) (err error) {
 	if r.Origin, err = originOf(r.Sent, proxies); r.Origin.forwarded {
-		r.HTTP.TLS = nil // The state describes the proxy's connection, not the client's.
+		r.HTTP.TLS = nil // The TLS state describes the proxy's connection, not the client's.
 	}
 	return err
 }
@@ -39,8 +39,9 @@ func (r *Request) FindOrigin(proxies []netip.Prefix) (err error) {
 // Each proxy appends the address of its own peer to X-Forwarded-For. The client is therefore the last
 // entry that is not a trusted proxy, and the entries before it are the client's own claims.
 //
-// A malformed value from a trusted proxy is an error, because falling back to the proxy's address
-// could satisfy a policy that the client does not. The origin is valid for logs even then.
+// A malformed value from a trusted proxy is an error, because falling back to the proxy's address could satisfy a
+// policy that the client's address would not satisfy. Even after such an error, the returned origin can be used for
+// logs.
 func originOf(r *http.Request, proxies []netip.Prefix) (Origin, error) {
 	o := Origin{addr: parseAddr(r.RemoteAddr), Secure: r.TLS != nil}
 	trusted := func() bool {

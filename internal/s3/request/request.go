@@ -30,7 +30,7 @@ type Request struct {
 	W    *limit.Writer
 	Body *limit.Body   // Body is the body of HTTP.
 	HTTP *http.Request // HTTP is a copy of the received request that handlers may modify.
-	Sent *http.Request // Sent is the request as received, which the signature covers.
+	Sent *http.Request // Sent is the unmodified request as the client sent it, which the signature covers.
 	ID   string
 
 	// The gateway sets the following fields before it calls a handler.
@@ -46,7 +46,7 @@ type Request struct {
 	Client      *account.Client
 
 	// AccessKey is the access key that the request claims, for the audit log. It is empty for an unknown permanent key,
-	// which could contain a secret that was entered in the wrong field.
+	// because that text could contain a secret that was entered in the wrong field.
 	AccessKey string
 	// AuditDetail holds the parameters that the request's line in the audit log shows, or nil.
 	AuditDetail any

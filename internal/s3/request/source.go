@@ -33,8 +33,8 @@ func ParseSource(text string) (n foci.Name, id string, err error) {
 	return n, id, nil
 }
 
-// LiteralSource returns the source that a client means if it does not escape plus signs. It reports false if the text
-// has no plus sign, or if a %2B shows that the client does escape plus signs.
+// LiteralSource returns the source with each plus sign taken literally, as a client that does not escape plus signs
+// intends. It reports false if the text has no plus sign, or if a %2B shows that the client does escape plus signs.
 func LiteralSource(text string) (foci.Name, bool) {
 	path, _, _ := strings.Cut(text, versionSeparator)
 	if !strings.Contains(path, "+") || strings.Contains(strings.ToUpper(path), "%2B") {

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// spellingWriter sends header names in the spelling of AWS. HTTP ignores the case of these names, but some clients do
-// not: samtools searches a response for "ETag:".
+// spellingWriter sends header names with the same capitalization as AWS. HTTP ignores the case of these names, but some
+// clients do not: samtools searches a response for "ETag:".
 //
 // Handlers and the access log use a separate header map with canonical names, because the methods of [http.Header]
 // find no other names. That map reaches the client only through WriteHeader.

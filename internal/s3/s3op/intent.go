@@ -11,9 +11,9 @@ import (
 )
 
 // Many SDKs put the bucket into the host name. If the gateway does not know that host, it takes the first segment of
-// the key for the bucket. An upload then looks like CreateBucket, and a listing like ListBuckets. A success would make
-// the client delete the only copy of a file, so [Operation.CheckIntent] looks for signs that the client meant another
-// call.
+// the key for the bucket. An upload then looks like CreateBucket, and a listing like ListBuckets. After a successful
+// response, the client could delete its only copy of a file that was never stored, so [Operation.CheckIntent] looks for
+// signs that the client meant another call.
 
 // OtherCall returns the given error with a message that explains addressing. The reason is a complete sentence.
 func OtherCall(f *s3err.Fault, reason string) *s3err.Fault {
@@ -43,9 +43,9 @@ var (
 	objectParameters = []string{"versionId", "partNumber", "uploadId"}
 
 	downloadHeaders = []string{"Range", "If-Match", "X-Amz-Checksum-Mode"}
-	// objectHeaders holds, for each call on a bucket, the prefixes of the headers that belong only to the corresponding
-	// call on an object. Content-MD5, Cache-Control and Expect are omitted, because some clients add them to every
-	// request.
+	// objectHeaders maps each call on a bucket to a list of header prefixes. Those headers belong only to the
+	// corresponding call on an object. Content-MD5, Cache-Control and Expect are omitted, because some clients add them
+	// to every request.
 	objectHeaders = map[string][]string{
 		"ListObjects":  downloadHeaders,
 		"HeadBucket":   downloadHeaders,

@@ -191,7 +191,7 @@ func (r *LifecycleRule) parseActions(rule *element) {
 }
 
 // ExpiresNoncurrent reports whether the rule deletes noncurrent versions. As in MinIO, a rule that only says how many
-// versions to keep deletes the others whatever their age.
+// versions to keep deletes all other noncurrent versions regardless of their age.
 func (r *LifecycleRule) ExpiresNoncurrent() bool { return r.NoncurrentDays > 0 || r.KeepNoncurrent > 0 }
 
 // parseExpiration treats zero days, an empty date and "false" as absent, because some clients

@@ -33,7 +33,7 @@ func AddRuleIDs(text []byte, newID func() string) []byte {
 	var (
 		out      []byte
 		copied   int64 // out holds the text up to this offset.
-		from, to int64 // The rule's ID is, or belongs, between these offsets.
+		from, to int64 // These offsets delimit the rule's ID, or the place where it is to be inserted.
 		depth    int
 		inID     bool
 		named    bool

@@ -64,8 +64,8 @@ var queueSchema = schema{
 	"FilterRule":         {"Name", "Value"},
 }
 
-// ReadNotifications reads the body of PutBucketNotificationConfiguration, which may have up to limit rules.
-// It checks the structure, but neither the ARNs nor the names of the events.
+// ReadNotifications reads the body of PutBucketNotificationConfiguration, whose number of rules must not exceed the
+// limit argument. It checks the structure, but neither the ARNs nor the names of the events.
 func ReadNotifications(r io.Reader, limit int) (queues []Queue, err error) {
 	err = read(r, "NotificationConfiguration", func(x *xml.Decoder, start *xml.StartElement) error {
 		switch name := start.Name.Local; {

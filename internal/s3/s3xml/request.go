@@ -69,7 +69,7 @@ type Part struct {
 	Checksums
 }
 
-// ReadComplete reads the body of CompleteMultipartUpload, which may list at most limit parts.
+// ReadComplete reads the body of CompleteMultipartUpload, whose number of parts must not exceed the limit argument.
 func ReadComplete(r io.Reader, limit int) ([]Part, error) {
 	var parts []Part
 	err := read(r, "CompleteMultipartUpload", func(x *xml.Decoder, e *xml.StartElement) error {

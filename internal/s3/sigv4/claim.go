@@ -139,7 +139,8 @@ func (c *Claim) checkTime(now time.Time, expires time.Duration) error {
 
 // Age returns the time since the claim was signed. If the claim does not prove that time, Age returns the longest
 // duration, so that a limit on the age fails closed. Version 2 has no signing time in a URL or a form. Age also checks
-// the time against the clock and the signing key's date, because no other code does so for a form.
+// the signing time against the server's clock and against the signing key's date, because no other code makes those
+// checks for a form.
 func (c *Claim) Age(now time.Time) time.Duration {
 	at, err := time.Parse(timestamp, c.time)
 	if err != nil || !strings.HasPrefix(c.time, c.date) || at.Sub(now) > maxSkew {

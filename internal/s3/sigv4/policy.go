@@ -22,7 +22,7 @@ type Policy struct {
 	fields map[string]string
 }
 
-// signed lists the fields that a form with a version 4 signature must have.
+// signed is the list of fields that a form with a version 4 signature must have.
 var signed = []string{"policy", "x-amz-signature", "x-amz-credential", "x-amz-date", "x-amz-algorithm"}
 
 // ParsePolicy parses the policy in a form's fields and checks the other fields against it. The

@@ -12,11 +12,11 @@ import (
 
 const amzPrefix = "x-amz-"
 
-// signatureParameters carry the signature of a presigned URL and do not stand for headers.
+// signatureParameters carry the signature of a presigned URL and are not query forms of headers.
 var signatureParameters = []string{"x-amz-algorithm", "x-amz-credential", "x-amz-date", "x-amz-expires", "x-amz-signature", "x-amz-signedheaders"}
 
-// Signed reports whether a request claims a signature. Both versions cover the parameters
-// that [MergeQuery] merges.
+// Signed reports whether a request claims a signature. Both signature versions cover the parameters that [MergeQuery]
+// merges.
 func Signed(h http.Header, query url.Values) bool {
 	return h.Get("Authorization") != "" || query.Has("X-Amz-Algorithm") || presignedV2(query)
 }

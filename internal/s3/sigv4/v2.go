@@ -22,9 +22,9 @@ const prefixV2 = "AWS "
 
 // subresources holds the query parameters that a version 2 signature must cover.
 //
-// The set includes every parameter that selects an operation, although clients leave the newer ones,
-// such as "retention", out of their signatures. Otherwise the holder of a URL for PutObject could
-// append "&retention" and call another operation.
+// The set includes every parameter that selects an operation, although clients leave newer parameters, such as
+// "retention", out of their signatures. If the set omitted them, the holder of a URL for PutObject could append
+// "&retention" and call another operation.
 var subresources = func() map[string]bool {
 	all := map[string]bool{}
 	for name := range strings.FieldsSeq(`partNumber versionId select-type storageClass defaultObjectAcl
@@ -83,8 +83,8 @@ func ParseV2(r *http.Request, query url.Values, hostBucket string, now time.Time
 	return c, nil
 }
 
-// CheckCoverage refuses a URL with a version 2 signature if its holder could change the result of the operation. The
-// headers must be the result of [MergeQuery].
+// CheckCoverage refuses a URL with a version 2 signature if the URL's holder could change the operation's result by
+// changing something that is not signed. The headers must be the result of [MergeQuery].
 //
 // The holder can also remove an unsigned parameter, so the parameters of the received request prove nothing: a
 // listing without a prefix may have been signed with a prefix. A signature in a header is exempt, because the client
@@ -111,7 +111,8 @@ func (c *Claim) CheckCoverage(op *s3op.Operation, h http.Header) error {
 		"Presign the URL with version 4 (AWS4-HMAC-SHA256). In boto3, use Config(signature_version='s3v4').", op.Name, omitted)
 }
 
-// uploads lists the operations that write the object in the signed path. Their body is the holder's choice, or is empty.
+// uploads lists the operations that write the object in the signed path. Their body is either empty or chosen by the
+// URL's holder.
 var uploads = []string{"PutObject", "CopyObject", "CreateMultipartUpload", "UploadPart", "UploadPartCopy", "CompleteMultipartUpload"}
 
 // signedPaths returns the spellings of a request's path that a client may have signed. The first is the

@@ -19,7 +19,7 @@ func (s *State) customerKey(prefix string) (*ssec.CustomerKey, error) {
 }
 
 // CheckCustomerKey checks that a customer key, which may be nil, is right for an object. For an SSE-C object, it
-// decrypts the checksums in a and returns the object key.
+// decrypts the checksums in the attributes and returns the object key.
 func CheckCustomerKey(customer *ssec.CustomerKey, info *client.Info, a *objmeta.Attributes) (*ssec.ObjectKey, error) {
 	switch sealed := a.Customer != nil || info.Encryption.Customer; {
 	case !sealed && customer == nil:

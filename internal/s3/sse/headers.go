@@ -52,8 +52,8 @@ func (s *State) CheckHeader(name, value string) (err error) {
 	return err
 }
 
-// requested parses the headers of SSE-S3 and SSE-KMS. key is the name of the master key, or ""
-// if the request asks for neither. kms is nil unless the request asks for SSE-KMS.
+// requested parses the headers of SSE-S3 and SSE-KMS. The key result is the name of the master key, or "" if the
+// request asks for neither. The kms result is nil unless the request asks for SSE-KMS.
 func (s *State) requested() (key string, kms *objmeta.KMS, err error) {
 	h := s.req.HTTP.Header
 	invalid := func(name, why string) (string, *objmeta.KMS, error) {

@@ -21,7 +21,7 @@ func (s *State) BeginUpload(u *upload.Upload) {
 // request that stores a part needs the customer key. As in S3, other requests need the key only if the
 // upload has a checksum algorithm, because the checksums of the parts are encrypted.
 func (s *State) ResumeUpload(u *upload.Upload) error {
-	s.Label = cmp.Or(u.Encryption, s.catalog.DefaultEncryption(s.req.Bucket)) // A default can be set during an upload.
+	s.Label = cmp.Or(u.Encryption, s.catalog.DefaultEncryption(s.req.Bucket)) // The bucket can get a default encryption during an upload.
 	switch err := s.checkRepeated(u); {
 	case err != nil:
 		return err

@@ -21,8 +21,8 @@ type Object struct {
 	size   int64
 }
 
-// Decrypt opens the content that an envelope describes. stored is the actual size of the content in from.
-// Decrypt fails with Corrupt if the envelope does not match that size.
+// Decrypt opens the content that an envelope describes. The stored argument is the actual size of the content in the
+// source. Decrypt fails with Corrupt if the envelope does not match that size.
 func (k *ObjectKey) Decrypt(e *Envelope, from Source, stored int64) (*Object, error) {
 	if stored != e.Stored || e.Trailer < 0 || e.Trailer > min(stored, maxLayout) {
 		return nil, damaged("it has %d bytes instead of %d", stored, e.Stored)
@@ -91,7 +91,7 @@ type decrypter struct {
 	err    error
 }
 
-// next decrypts one block in place, and drops the first skip bytes.
+// next decrypts one block in place, and drops as many leading bytes as the skip argument says.
 func (d *decrypter) next(skip int64) error {
 	size, last := d.layout.describe(d.at)
 	part := d.layout[d.at.run].first + d.at.part

@@ -36,9 +36,9 @@ func (k *ObjectKey) stream(part int, salt []byte) cipher.AEAD {
 	return k.gcm(salt, "part "+strconv.Itoa(part))
 }
 
-// Encrypt returns a reader for the stream that holds size bytes of r, or all of r if size is -1. It also
-// returns the size of the stream, or -1. part is the part number, or 0 for a single-request object.
-// Every call uses a new key, so a part may be encrypted again with other content.
+// Encrypt returns a reader for the stream that holds size bytes of r, or all of r if size is -1. It also returns the
+// size of the stream, or -1. The part argument is the part number, or 0 for a single-request object. Every call uses a
+// new key, so a part may be encrypted again with other content.
 func (k *ObjectKey) Encrypt(part int, r io.Reader, size int64) (io.Reader, int64) {
 	e := &encrypter{from: r, salt: newSalt(), size: size}
 	e.aead = k.stream(part, e.salt)

@@ -162,8 +162,8 @@ func (k *CustomerKey) Open(e *Envelope) (*ObjectKey, error) {
 // ETag returns 16 bytes that identify content with the given MD5 and reveal nothing about the MD5.
 func (k *ObjectKey) ETag(md5Sum []byte) []byte { return k.derive(md5Sum, "etag")[:md5.Size] }
 
-// SealSum encrypts a checksum. A readable checksum would reveal short content, and would confirm a guess
-// of any content.
+// SealSum encrypts a checksum. A readable checksum would reveal short content, and would let an attacker confirm a
+// guess of any content.
 func (k *ObjectKey) SealSum(sum []byte) []byte { return k.seal("checksum", sum) }
 
 // OpenSum reverses [ObjectKey.SealSum]. It fails with Corrupt.

@@ -149,7 +149,7 @@ func (q *Call) set(name, value string) (err error) {
 		}
 	case !slices.Contains(parameters[q.action], name):
 		return q.refuse(name, value)
-	case value == "": // An empty policy or role must not stand for all of the caller's rights.
+	case value == "": // An empty policy or role must not be taken as a request for all of the caller's rights.
 		return s3err.Validation.With("The parameter %s is empty. Give it a value, or remove it.", name)
 	case name == "RoleArn":
 		q.role, err = parseRole(value)

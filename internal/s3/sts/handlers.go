@@ -101,8 +101,9 @@ func (h Handlers) identify(token string, detail *auditDetail) (*openid.Person, e
 	return nil, f.With("%s", detail.Why).Explained(detail.Why)
 }
 
-// issue creates a session for the request's client. If that client is itself a session, the new session keeps its
-// policies and roles, and package account caps the expiry. The person is nil unless the call has a web identity token.
+// issue creates a session for the request's client. If that client is itself a session, the new session keeps the
+// parent session's policies and roles, and package account caps the expiry. The person is nil unless the call has a web
+// identity token.
 func (h Handlers) issue(q *Call, person *openid.Person, detail *auditDetail) (issued *account.Credentials, err error) {
 	parent, want := h.Req.Client, account.SessionRequest{Role: q.role, Name: q.name, Duration: q.duration}
 	if parent.Session != nil {

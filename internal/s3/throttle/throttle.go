@@ -36,7 +36,8 @@ func (t Throttle) Admit(ctx context.Context, c *account.Client, bucket string) (
 	return t.AdmitCopy(ctx, c, bucket, "")
 }
 
-// AdmitCopy is like [Throttle.Admit], and also charges the bucket of a copy's source unless source is empty.
+// AdmitCopy is like [Throttle.Admit], and also charges the bucket of a copy's source unless the source argument is
+// empty.
 func (t Throttle) AdmitCopy(ctx context.Context, c *account.Client, bucket, source string) (*limit.Pass, error) {
 	var rules []limit.Rule
 	var failed error

@@ -20,7 +20,8 @@ import (
 // MaxNames limits the users, and also the buckets, that have counters. A further name replaces the least recently used name.
 const MaxNames = 50_000
 
-// Kinds names the kinds of requests. The last kind covers all operations whose names begin with none of the other kinds.
+// Kinds names the kinds of requests. An operation belongs to the kind with which its name begins. The last kind covers
+// all remaining operations.
 var Kinds = [...]string{"get", "head", "put", "list", "delete", "other"}
 
 // kindOf returns an index into [Kinds].
@@ -77,7 +78,8 @@ func (t Table) Each(visit func(name string, c *Counts)) {
 	}
 }
 
-// Prune removes the counters of the names that list does not return. A name that appears during the call stays.
+// Prune removes the counters of the names that the list function does not return. A name that appears during the call
+// stays.
 func (t Table) Prune(list func() (map[string]bool, error)) error {
 	if t.all == nil || t.all.Len() == 0 {
 		return nil

@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sync/singleflight"
 )
 
-// Fresh lets concurrent callers share a read, for values that must never be stale. A read that is already running may have
-// missed a write that completed before the call, so a caller waits for that read to end, and shares the next one. The zero
-// value is ready for concurrent use.
+// Fresh lets concurrent callers share a read, for values that must never be stale. A read that is already running may
+// have missed a write that completed before the call, so a caller waits for that read to end, and shares the next read.
+// The zero value is ready for concurrent use.
 type Fresh[V any] struct {
 	calls atomic.Uint64 // calls numbers the calls of Do.
 	reads singleflight.Group

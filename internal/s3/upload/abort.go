@@ -54,10 +54,9 @@ func (s Store) Abort(ctx context.Context, u *Upload) error {
 	return s.Discard(ctx, u.Name, u.ID, nil)
 }
 
-// Discard removes the part records of an ended upload to n. It frees the content of the parts whose
-// record keys are not in keep. It is safe if another server is completing the
-// upload: that completion either keeps its parts or fails. After an error, the nodes free the remaining
-// parts by age.
+// Discard removes the part records of an ended upload to n. It frees the content of the parts whose record keys are not
+// in the keep argument. It is safe if another server is completing the upload: that completion either keeps its parts
+// or fails. After an error, the nodes free the remaining parts when they expire.
 func (s Store) Discard(ctx context.Context, n foci.Name, id string, keep map[string]bool) error {
 	ended, err := s.UploadWithID(n, id)
 	if err != nil {
@@ -99,8 +98,8 @@ func (s Store) Discard(ctx context.Context, n foci.Name, id string, keep map[str
 // maxRemovedUploads limits the uploads that RemoveBucket holds in memory.
 const maxRemovedUploads = 10_000
 
-// RemoveBucket calls [client.Client.RemoveBucket], and returns the uploads that the removal aborted.
-// The caller should pass them to [Store.DiscardAll]. The nodes free the parts of any other upload by age.
+// RemoveBucket calls [client.Client.RemoveBucket], and returns the uploads that the removal aborted. The caller should
+// pass them to [Store.DiscardAll]. The nodes free the parts of any other upload when they expire.
 func (s Store) RemoveBucket(ctx context.Context, bucket string, o client.BucketOptions) (aborted []*Upload, err error) {
 	// While a bucket is being created, its removal only cancels the creation.
 	if !o.DryRun && !s.Client().Bucket(bucket).Creating {

@@ -18,8 +18,8 @@ const (
 	firstCleanupPause  = 100 * time.Millisecond // The pause doubles after each attempt.
 )
 
-// Cleaner cleans up after uploads in the background, with one goroutine per task. This is best effort:
-// [Store.Expire] removes any records that remain, and the nodes free unused parts by age.
+// Cleaner cleans up after uploads in the background, with one goroutine per task. This is best effort: [Store.Expire]
+// removes any records that remain, and the nodes free unused parts when they expire.
 type Cleaner struct {
 	running context.Context
 	log     *slog.Logger

@@ -17,8 +17,8 @@ import (
 //
 // Releases before 0.7.0 wrote no pointer, and removed all earlier records. Therefore:
 //
-//  1. If the record that a pointer names still exists, no gateway of an older release has replaced that record, so it
-//     is the latest.
+//  1. If a pointer's record still exists, it is the latest record. A gateway of an older release would have removed it
+//     when it replaced the part.
 //  2. A record that was written by an older release, or by a concurrent or failed upload, may remain beside the latest
 //     record until the upload ends.
 

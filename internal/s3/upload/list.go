@@ -16,8 +16,8 @@ import (
 // last is the greatest character that a key can contain.
 const last = "\U0010ffff"
 
-// Open yields a bucket's open uploads whose keys begin with prefix, ordered by key and then by ID. It
-// starts after the given key. If id is not empty, it starts after the key's upload with that ID.
+// Open yields a bucket's open uploads whose keys begin with prefix, ordered by key and then by ID. It starts after the
+// given key. If id is not empty, it starts after the upload that has the given key and that ID.
 func (s Store) Open(ctx context.Context, bucket, prefix, key, id string) iter.Seq2[*Upload, error] {
 	var from Position
 	if key != "" {

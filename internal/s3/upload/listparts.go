@@ -80,7 +80,8 @@ func listedNumber(fields string) int {
 	return number
 }
 
-// latest returns the current part of a number, given its listed records. It returns nil if the number has no part.
+// latest returns the current part for one part number, given that number's listed records. It returns nil if there is
+// no such part.
 func (s Store) latest(ctx context.Context, id string, r *partRecords) (*Part, error) {
 	if r.hasTombstone || len(r.live) > 1 { // The listing may show a replaced record.
 		if p, err := s.lookUp(ctx, id, r.number); p != nil || err != nil {

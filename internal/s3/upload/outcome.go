@@ -18,10 +18,10 @@ import (
 //
 //  1. Before each attempt to store the object, a completion writes the attempt's limit (the latest timestamp that its
 //     version may have) into the record, by compare-and-set. See [client.Upload.Announce].
-//  2. An abort settles the object up to that limit, so that every announced attempt has either taken effect or never
-//     will. Unless the object then comes from the upload, the abort removes the record by compare-and-set. That removal
-//     fails if another attempt has been announced.
-//  3. An upload whose record has a limit is open only while no version of the object comes from the upload.
+//  2. An abort forces a final outcome for all writes to the object up to that limit, so that every announced attempt
+//     has either taken effect or never will. Unless this upload has then created the object, the abort removes the
+//     record by compare-and-set. That removal fails if another attempt has been announced.
+//  3. An upload whose record has a limit is open only as long as it has created no version of the object.
 //  4. If a completion replaces an object that came from another upload, it ends that upload first. Otherwise rule 3
 //     would treat that upload as open again.
 //
@@ -73,7 +73,8 @@ func (s Store) Cancel(ctx context.Context, u *Upload) error {
 	})
 }
 
-// change calls write, which must change the record by compare-and-set. After a conflict, it reads the record again.
+// change calls the write function, which must change the record by compare-and-set. After a conflict, it reads the
+// record again.
 func (s Store) change(ctx context.Context, u *Upload, write func(*Upload) error) (err error) {
 	for range maxAttempts {
 		if err := write(u); err == nil || foci.KindOf(err) != foci.PreconditionFailed {
@@ -86,12 +87,12 @@ func (s Store) change(ctx context.Context, u *Upload, write func(*Upload) error)
 	return errContended
 }
 
-// requireUncompleted fails with NoSuchUpload if a version of the object comes from the upload.
+// requireUncompleted fails with NoSuchUpload if the upload has created a version of the object.
 func (s Store) requireUncompleted(ctx context.Context, u *Upload) error {
 	if u.Completion.Limit.IsZero() {
 		return nil
 	}
-	// A version of the upload cannot be much older than the upload, whatever the clocks say.
+	// Even with clock skew, a version that the upload has created cannot be much older than the upload.
 	oldest := u.Began.Add(-2 * foci.MaxClockAhead)
 	for v, err := range s.Versions(ctx, u.Name) {
 		switch {
@@ -122,7 +123,8 @@ func (s Store) requireOpen(ctx context.Context, u *Upload) error {
 	return err
 }
 
-// EndReplaced ends the upload with the given ID, whose object is about to be replaced, unless the upload has ended.
+// EndReplaced ends the upload with the given ID, because the object that it created is about to be replaced. It does
+// nothing if the upload has already ended.
 func (s Store) EndReplaced(ctx context.Context, n foci.Name, id string) error {
 	_, err := s.read(ctx, n, id)
 	switch {

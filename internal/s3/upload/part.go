@@ -19,9 +19,9 @@ type Part struct {
 	Sum      string // checksum in the upload's algorithm, or in checksum.Default if the upload has none; may be empty
 	Modified time.Time
 
-	// MasterKey names the key under which [Store.AddPart] encrypts the part's record, or is empty. The
-	// digests of such a part are in the record's metadata, because names are never encrypted and a
-	// checksum reveals short content.
+	// MasterKey names the key under which [Store.AddPart] encrypts the part's record, or is empty. The digests of such
+	// a part are in the record's metadata, and not in its name, because names are never encrypted and a checksum would
+	// reveal short content.
 	MasterKey string
 
 	Record string // Record is the key of a listed part's record.

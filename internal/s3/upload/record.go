@@ -19,8 +19,8 @@ const Reserved = reserved.Bucket
 const (
 	uploads = reserved.Uploads
 	parts   = "part/"
-	end     = "\x01\x01" // end terminates the key and sorts before any continuation of it.
-	clipped = "~"        // clipped precedes the ID if the key was truncated.
+	end     = "\x01\x01" // end terminates the object key. It sorts before every longer key with the same prefix.
+	clipped = "~"        // clipped is the marker that precedes the ID if the key was truncated.
 	idLen   = 32
 )
 

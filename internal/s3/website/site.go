@@ -107,8 +107,9 @@ func (s *Site) Serve() error {
 		s.Req.Key = s.path + s.config.IndexSuffix
 	}
 	if status, location := s.configuredRedirect(0); status != 0 {
-		// As in AWS, the configuration's redirects need no Allow, because they depend on no object. A Deny still applies.
-		// A site that redirects everything has no index suffix, and its root needs a key that "bucket/*" matches.
+		// As in AWS, the configuration's redirects need no Allow, because they depend on no object. A Deny still
+		// applies. A site that redirects everything has no index suffix. A request for its root still needs a key, so
+		// that a Deny on "bucket/*" matches the request.
 		name := foci.Name{Bucket: s.Req.Bucket, Key: cmp.Or(s.Req.Key, "index.html")}
 		if err := s.Access.NotDeniedOn("GetObject", "", name, new(objmeta.Attributes)); err != nil {
 			return err
