@@ -36,8 +36,8 @@ func (c *call) sourceBucket() string {
 	return n.Bucket
 }
 
-// endPass ends the request's use of the rate limits. A website's error document counts as transferred content,
-// regardless of the response's status.
+// endPass ends the request's use of the rate limits. A response with a website's error document counts as a success,
+// regardless of its status, so the request's charge is not refunded.
 func (c *call) endPass() {
 	status := c.req.W.Status
 	if c.site != nil && c.site.SentErrorDocument {

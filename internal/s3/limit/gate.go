@@ -162,7 +162,7 @@ func (g *Gate) scheduleReview() {
 	}
 }
 
-// review moves or evicts slow senders, until enough memory is free for the waiting requests.
+// review moves or evicts slow senders. It stops as soon as that will free enough memory for the waiting requests.
 func (g *Gate) review() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
