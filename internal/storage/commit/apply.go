@@ -51,8 +51,8 @@ func (a *applier) settle(batch *commitBatch, err error) {
 	a.answer(batch, err)
 }
 
-// answer runs the callbacks of the batch, at most once. Callers that sent a duplicate of one of
-// its records get the same result, with dup set on success.
+// answer runs the callbacks of the batch, at most once. Callers that sent a duplicate of a record in the batch get the
+// same result. If the batch succeeded, their callbacks get true for the dup argument.
 func (a *applier) answer(batch *commitBatch, err error) {
 	batch.mu.Lock()
 	first := !batch.finished

@@ -30,7 +30,7 @@ type Originals struct {
 	mu        sync.Mutex // guards the fields below and the file
 	sources   []uint64   // content of the file: segments from which records were copied
 	remaining []uint64   // the noted segments that still exist after the compaction or repair that copied from them
-	firstCopy uint64     // firstCopy is the oldest segment that may hold a copy of a record from one of the noted segments that still exist.
+	firstCopy uint64     // firstCopy is the oldest segment that may hold a record copied from an existing source segment.
 	temporary uint64     // temporary is the segment that is noted only while Originals.during runs, or 0.
 }
 

@@ -73,7 +73,7 @@ func (l *logView) Next(v foci.Version) (next *record.Record, err error) {
 		if !at.Entry.Op.IsVersioned() {
 			return true
 		}
-		if at.Entry.IsHeaderless() { // The empty lineage of such a record would wrongly imply that version v has lost to another ballot.
+		if at.Entry.IsHeaderless() { // The entry's empty lineage would wrongly imply that version v lost to another ballot.
 			return false
 		}
 		var r *record.Record

@@ -31,7 +31,7 @@ type segmentSums struct {
 	next uint32 // next is the offset up to which the log has been summed.
 
 	log      [numClasses]uint64 // log covers all records.
-	retained [numClasses]uint64 // retained is the sum of the log's records, without the records that the backend has forgotten.
+	retained [numClasses]uint64 // retained covers the records that the backend has not forgotten.
 	rows     [numClasses]uint64 // rows covers the index rows that point into the segment.
 }
 

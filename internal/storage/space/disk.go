@@ -31,14 +31,14 @@ func New(fs vfs.FS, dir string, reserve, batchBytes int64) *Disk {
 	return &Disk{fs: fs, dir: dir, reserve: reserve, batchBytes: batchBytes, pool: new(Pool)}
 }
 
-// Share makes a new Disk a member of a pool. The function size measures the files of all members.
+// Share makes a new Disk a member of a pool. The size argument is a function that measures the files of all members.
 func (d *Disk) Share(p *Pool, size func() (int64, error)) {
 	d.pool, d.size = p, size
 	p.Remeasure() // The directory may be on another disk than before.
 }
 
-// Usage returns the size and the free space within the limit, both including the reserve. The batches that other
-// backends are writing count as used. It returns false if the disk cannot be measured.
+// Usage returns the disk's size and its free space, both capped by the size limit and both including the reserve. The
+// batches that other backends are writing count as used space. It returns false if the disk cannot be measured.
 func (d *Disk) Usage() (total, free uint64, ok bool) {
 	others := uint64(max(d.pool.claimed.Load()-d.claimed.Load(), 0))
 	u, err := d.fs.GetDiskUsage(d.dir)
@@ -111,8 +111,8 @@ func (d *Disk) Check(bytes int64) error {
 	return e
 }
 
-// Explain changes the error for a full disk to blame other files if less than a sixteenth of the reserve is free. The
-// backend's own writes never use that last part of the reserve.
+// Explain adds a likely cause to the error for a full disk. If less than a sixteenth of the reserve is free, the error
+// says that other files have filled the disk. The backend's own writes never use that last part of the reserve.
 func (d *Disk) Explain(e *foci.Error) *foci.Error {
 	if u, err := d.fs.GetDiskUsage(d.dir); err == nil && int64(u.AvailBytes) < d.Reserve()/16 {
 		e.Err, e.Fix = foci.ErrNoReserve, "free space by removing other files, because deleting objects needs space too; writes then resume automatically"

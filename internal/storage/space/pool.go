@@ -9,7 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/base/wait"
 )
 
-// The files of a limited disk are measured again after measurePause, plus measureFactor times the duration of the last measurement.
+// The files of a disk with a size limit are measured again after measurePause, plus measureFactor times the duration of
+// the last measurement.
 const (
 	measurePause  = time.Second
 	measureFactor = 100

@@ -21,10 +21,10 @@ import (
 //     has the same limit.
 //   - Small metadata records of a file system may use three quarters of the reserve.
 //   - Small records that a deletion needs may use seven eighths of the reserve.
-//   - Revocations may use a further thirty-second. Deletions must not use that part, because any user could fill it
-//     with tombstones.
-//   - Items that set [commit.Item.Reserved] have no limit here. They write almost nothing or, like compaction,
-//     check the free space themselves.
+//   - Revocations may use a further 1/32 of the reserve. Deletions must not use that part, because any user could fill
+//     it with tombstones.
+//   - Items that set [commit.Item.Reserved] have no limit here. Each such item either writes almost nothing, or comes
+//     from a caller such as compaction that checks the free space itself.
 //
 // The rest is left for the index, because compaction cannot remove a segment without flushing
 // the index.

@@ -48,8 +48,8 @@ func (d *complianceDates) raise(bucket string, date time.Time) {
 }
 
 // RecentCompliance returns the latest end date of compliance retention for a bucket's versions. It considers only the
-// locks that the backend has stored since it was opened. These include the locks that an earlier scan of the backend
-// has missed.
+// locks that the backend has stored since it was opened. The result therefore covers any lock that arrived too late for
+// an earlier scan of the backend.
 func (b *Backend) RecentCompliance(bucket string) time.Time {
 	b.compliance.mu.Lock()
 	defer b.compliance.mu.Unlock()

@@ -10,13 +10,13 @@ import (
 	"github.com/foci-store/foci/internal/storage/pace"
 )
 
-// DamageSearch finds the records in the damaged ranges that have no readable headers, such as the missing end of a
-// segment. Only the index lists those records. Anti-entropy compares indexes, so it cannot notice that the records are
-// lost.
+// DamageSearch identifies the records in damaged ranges of the log where no header is readable, such as the missing end
+// of a segment. Only the index lists those records. Anti-entropy compares indexes, so it cannot notice that the records
+// are lost.
 //
-// A search scans the index once, and reads nothing from the log. It lists one record at a time, so that a caller who repairs each
-// record needs only one scan, however many records are lost. A range leaves the damage list only after all its records have been
-// listed, so an interrupted search loses nothing.
+// A search scans the index once, and reads nothing from the log. It adds one record at a time to the damage list. If
+// the caller repairs each record before it asks for the next, one scan is enough for any number of lost records. A
+// range leaves the damage list only after all its records have been listed, so an interrupted search loses nothing.
 //
 // A DamageSearch is not safe for concurrent use.
 type DamageSearch struct {

@@ -34,11 +34,12 @@ type Garbage struct {
 	manifests  *history.ManifestTracker
 	listings   *manifestListings
 	destroyed  *destroyed.List
-	// settled is where the log ended when a [LeftoverScan] last found nothing to do. Only the collector's sweep uses
-	// it.
+	// settled is the position of the log's end at the last [LeftoverScan] that found nothing to do. Only the
+	// collector's sweep uses it.
 	settled segment.Pos
-	// leftoverBytes is the size of the tombstones, emptied chunks and erasures that the last scan has counted, less those that were
-	// destroyed since. The value can be negative, because the scan has not counted the newer records.
+	// leftoverBytes is the size of the tombstones, emptied chunks and erasures that the last scan has counted, less
+	// those that were destroyed since. The value can be negative, because records that arrived after the scan are
+	// subtracted when they are destroyed, but were never counted.
 	leftoverBytes atomic.Int64
 	isCounted     bool // isCounted reports that leftoverBytes includes a scan. Only the collector's sweep uses it.
 }
@@ -46,8 +47,8 @@ type Garbage struct {
 // isDestroyable reports whether the index has only a tombstone or an emptied chunk.
 func isDestroyable(s *index.Summary) bool { return index.OnlyTombstone(s) || index.OnlyEmptied(s) }
 
-// OnlyTombstone reports whether the object consists of only the tombstone or emptied chunk with version v, or is
-// absent and covered by a watermark of at least v.
+// OnlyTombstone reports whether the object's only record is the tombstone or emptied chunk with version v. It also
+// reports true if the object is absent and its watermark is at least v.
 //
 // Kinds of errors: NotReady, Corrupt (damaged index), Closed.
 func (g *Garbage) OnlyTombstone(id foci.ID, v foci.Version) (bool, error) {
@@ -85,10 +86,10 @@ func (g *Garbage) replacedIn(id *foci.ID) ([]uint64, error) {
 // commit writes all ranges to the index.
 const maxWatermarkRanges = 16
 
-// rangeToRaise returns the prefix range whose watermark must rise before the tombstones are destroyed. A
-// raise restarts the repairs of old records in its range, so the range normally spans only the
-// given ids, which the garbage collector picks close together. Once there are maxWatermarkRanges watermark
-// ranges, the result spans all ids, which merges the ranges that have older watermarks.
+// rangeToRaise returns the prefix range whose watermark must rise before the tombstones are destroyed. Raising a
+// watermark makes the running repairs of old records in its range start over. The range therefore normally spans only
+// the given ids, which the garbage collector picks close together. Once there are maxWatermarkRanges watermark ranges,
+// the result spans all ids instead. That raise merges the ranges that have older watermarks.
 func (g *Garbage) rangeToRaise(ids []foci.ID) (from, to uint64) {
 	if len(g.reader.Visible().Watermarks().Ranges()) >= maxWatermarkRanges {
 		return 0, math.MaxUint64
@@ -113,9 +114,9 @@ func (g *Garbage) raiseAbove(ids []foci.ID, versions []foci.Version, watermark f
 }
 
 // Destroy deletes tombstones and emptied chunks. It first raises the watermark of their id range to the version of the
-// newest tombstone, so that a late repair cannot bring back deleted data. gone reports which
-// objects no longer exist; an object that has received another record is kept. If the index is
-// rebuilt, a destroyed tombstone reappears until compaction removes its segment, unless it is in the [destroyed.List].
+// newest tombstone, so that a late repair cannot bring back deleted data. The gone result reports which objects no
+// longer exist; an object that has received another record is kept. If the index is rebuilt, a destroyed tombstone
+// reappears until compaction removes its segment, unless it is in the [destroyed.List].
 //
 // Kinds of errors: Busy, ReadOnly, NotReady, Closed.
 func (g *Garbage) Destroy(ids []foci.ID, versions []foci.Version) (gone []bool, err error) {
@@ -142,7 +143,8 @@ func (g *Garbage) Destroy(ids []foci.ID, versions []foci.Version) (gone []bool, 
 	return gone, g.commitDestruction(items, ended)
 }
 
-// commitDestruction adds the entries of the items to the [destroyed.List], and then commits the items. Each item sends its result to ended.
+// commitDestruction adds the entries of the items to the [destroyed.List], and then commits the items. Each item sends
+// its result to the ended channel.
 func (g *Garbage) commitDestruction(items []commit.Item, ended <-chan error) (err error) {
 	var listed []destroyed.Entry
 	for i := range items {
@@ -183,8 +185,8 @@ func (g *Garbage) withCompactor(f func() error) error {
 	return f()
 }
 
-// destroyItem returns the item that destroys an object whose tombstone has version v, or nil if there is nothing to do. The
-// item sets gone, and then sends its result to ended.
+// destroyItem returns the item that destroys an object whose tombstone has version v, or nil if there is nothing to do.
+// The item's callback sets *gone, and then sends its result to the ended channel.
 func (g *Garbage) destroyItem(id *foci.ID, v foci.Version, gone *bool, ended chan<- error) (*commit.Item, error) {
 	r, seen, err := g.reader.AnyRecord(id)
 	switch {
@@ -231,7 +233,8 @@ func destroyedEntries(x *index.Index, id *foci.ID, s *index.Summary) (all []dest
 	return all, err
 }
 
-// confirmDestroyed succeeds only if none of the erasures that have left the index can return.
+// confirmDestroyed succeeds only if no destroyed erasure can reappear in the index, for example after a crash or an
+// index rebuild.
 func (g *Garbage) confirmDestroyed() error {
 	if g.destroyed.MayBeUnflushed() {
 		if err := g.destroyed.Flush(g.health.FlushIndex); err != nil {

@@ -20,8 +20,9 @@ type erasures struct {
 	spent map[foci.Version]index.Placed // spent holds the erasures that no record needs, by version ID.
 }
 
-// erasuresOf finds an object's spent erasures; see [versionset.Mentions]. It reads the log only if some erased version has
-// no record left. An object with an unreadable header has no spent erasures. The caller must have entered the reader.
+// erasuresOf finds an object's spent erasures, which are the erasures that no record needs; see [versionset.Mentions].
+// It reads the log only if some erased version has no record left. An object with an unreadable header has no spent
+// erasures. The caller must have called Enter on the reader.
 func (g *Garbage) erasuresOf(id *foci.ID) (e erasures, err error) {
 	err = reader.RetryIfMoved(func() error {
 		var headers []index.Placed
@@ -50,7 +51,8 @@ func (g *Garbage) erasuresOf(id *foci.ID) (e erasures, err error) {
 	return e, err
 }
 
-// erasuresWithoutRecords returns the erasures whose versions have neither a record nor a Keep fact, and the object's versioned records.
+// erasuresWithoutRecords returns the erasures whose versions have neither a record nor a Keep fact. It also returns the
+// object's versioned records.
 func (g *Garbage) erasuresWithoutRecords(id *foci.ID) (all map[foci.Version]index.Placed, versioned []index.Placed, err error) {
 	s, _, err := g.reader.Index().Object(id)
 	if err != nil || s.Versions.Erased == 0 || !s.ReplicaState.BaseOp.IsVersioned() {
@@ -142,7 +144,8 @@ func (g *Garbage) DestroyErasures(all []wire.Tombstone) (gone []bool, err error)
 	return gone, g.commitDestruction(items, ended)
 }
 
-// dropItem returns the item that destroys one record below an object's base. The item sets gone, and then sends its result to ended.
+// dropItem returns the item that destroys one record below an object's base. The item's callback sets *gone, and then
+// sends its result to the ended channel.
 func dropItem(id foci.ID, n foci.Name, at *index.Placed, gone *bool, ended chan<- error) commit.Item {
 	rec := &segment.Record{Kind: segment.Object}
 	rec.ID, rec.Name, rec.Entry = id, n, at.Entry
@@ -173,8 +176,8 @@ func (g *Garbage) ForgetErasure(n foci.Name, e record.Erasure) error {
 	return g.dropHistory(id, n, func(at *index.Placed) bool { return at.Entry.Version == fact })
 }
 
-// ImpliedKeeps returns the Keep facts that an object's readable headers imply for the versions that e covers. Each replica that
-// receives such a header stores its fact.
+// ImpliedKeeps returns the Keep facts that an object's readable record headers imply. It returns only the facts about
+// the versions that e erases. Each replica that receives such a header also stores the implied fact.
 //
 // Kinds of errors: NotReady, Corrupt (damaged index), Closed.
 func (g *Garbage) ImpliedKeeps(id foci.ID, e record.Erasure) (all []record.Keep, err error) {

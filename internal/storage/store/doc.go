@@ -16,8 +16,8 @@
 // A record with an encryption label is encrypted before it is queued and decrypted when it is served
 // (package atrest).
 //
-// A large record may be stored as a shard or stub; see [record.Form]. A write can replace one form by
-// another. Only [reads.Forms], [reads.API.Inspect] and [wire.FetchStored] show forms.
+// A large record may be stored as a shard or stub; see [record.Form]. A write can replace one form by another. Only
+// [reads.Forms], [reads.API.Inspect] and [wire.FetchStored] reveal the form in which a record is stored.
 //
 // Two types from other packages appear throughout: a [record.ReplicaState] summarizes this replica's
 // records of one object, and a [ring.TokenRange] is an interval of object id prefixes.

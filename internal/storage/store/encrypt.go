@@ -53,9 +53,9 @@ func (b *Backend) labelOfWrite(s *wire.Store) (record.Encryption, error) {
 	return b.codec.LabelOf(&r), err
 }
 
-// labelOfReplaced returns the encryption label of the stored form that an unlabeled record may replace, so that a
-// replacement never turns ciphertext into plain text. The record may come from a replica that stored it
-// while the bucket had no default key.
+// labelOfReplaced handles a record without an encryption label that may replace a stored form of the same record. It
+// returns the label of that stored form, so that a replacement never turns ciphertext into plain text. The record may
+// come from a replica that stored it while the bucket had no default key.
 func (b *Backend) labelOfReplaced(r *record.Record) (label record.Encryption) {
 	hasForms := r.IsCodable() && (b.dir.MayHold(datadir.ShardRecords) || !r.Shard.IsFull()) || b.dir.MayHold(datadir.LossMarkerRecords)
 	if !b.dir.MayHold(datadir.EncryptedRecords) || !hasForms {

@@ -17,17 +17,17 @@ const (
 	forgetReads = 4
 )
 
-// Forget deletes all objects and chunks in the given token ranges, including their history.
-// Hints for them are kept. Use it for ranges that have moved to other backends: it writes no
-// tombstones and raises no watermark. Compaction reclaims the space later.
+// Forget deletes all objects and chunks in the given token ranges, including their history. Hints for those objects are
+// kept. Use Forget for ranges that have moved to other backends: it writes no tombstones and raises no watermark.
+// Compaction reclaims the space later.
 //
-// Forget works in steps. After each step it calls afterStep, which may block, with the number of
-// objects deleted in that step. Most steps only read, and delete no object. An object that receives a record during its
+// Forget works in steps. After each step it calls afterStep with the number of objects deleted in that step. That
+// function is allowed to block. Most steps only read, and delete no object. An object that receives a record during its
 // deletion is kept, but may lack noncurrent versions.
 //
-// After a successful call, neither a restart nor an index rebuild brings the objects back, because
-// replay ignores the records in these ranges whose epoch is lower than cutoffEpoch. A layout of
-// that epoch or a later one may assign the ranges to the backend again.
+// After a successful call, neither a restart nor an index rebuild brings the objects back. Replay ignores a record in
+// these ranges if the record's epoch is lower than cutoffEpoch. A layout of that epoch or a later one may assign the
+// ranges to the backend again.
 //
 // Kinds of errors: Canceled, ReadOnly, NotReady, Closed; Corrupt, at the end, if objects
 // were left because none of their records can be read.

@@ -13,8 +13,8 @@ import (
 // Erasing an object takes one batch, whose memory grows with the number of records.
 const maxErasedRecords = 1024
 
-// shrink calls [forgetRun.dropVersions], and returns the row that the object's erase must still find. r is
-// any record of the object, and s is the object's row.
+// shrink calls [forgetRun.dropVersions], and returns the object's expected row. The later erase of the object succeeds
+// only if the object still has that row. r is any record of the object, and s is the object's row.
 func (f *forgetRun) shrink(r *record.Record, s *index.Summary) (reader.CachedRow, error) {
 	if err := f.dropVersions(r, s); err != nil {
 		return reader.CachedRow{}, err

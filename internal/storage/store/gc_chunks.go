@@ -69,8 +69,9 @@ func (g *Garbage) IsCurrentChunk(chunk *record.Record) bool {
 	return err == nil && found && s.ReplicaState.Base == chunk.Version && s.ReplicaState.Size > 0
 }
 
-// LiveUploads reports for each upload whether its object's content or one of its versions certainly references the
-// upload. It reads only the upload rows of the index, in order. If the result is false, [Garbage.ReferencesUpload] decides.
+// LiveUploads reports for each upload whether the upload is known to be referenced, either by its object's current
+// content or by one of the object's versions. It reads only the upload rows of the index, in order. A false result is
+// inconclusive, so call [Garbage.ReferencesUpload] for that upload.
 //
 // Kinds of errors: NotReady, Corrupt (damaged index), Closed.
 func (g *Garbage) LiveUploads(all []wire.Upload) ([]bool, error) {

@@ -11,9 +11,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/index"
 )
 
-// LacksVersions reports for each version ID whether the version is erased or unknown on this backend. It reads only the index.
-// The second half of each object's ID is ignored. If refuse is set, LacksVersions first raises the watermark, so that
-// a missing version cannot arrive later.
+// LacksVersions reports for each version ID whether the version is erased or unknown on this backend. It reads only the
+// index. The second half of each object's ID is ignored. If the refuse argument is true, LacksVersions first raises the
+// watermark, so that a missing version cannot arrive later.
 //
 // Kinds of errors: Busy, ReadOnly, NotReady, Corrupt (damaged index), Closed.
 func (g *Garbage) LacksVersions(all []wire.Tombstone, refuse bool) ([]bool, error) {

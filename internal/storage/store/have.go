@@ -6,8 +6,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Have reports whether the backend has a version of an object, in a stored form that satisfies the argument sent; see
-// [record.Shard.Satisfies].
+// Have reports whether the backend has a version of an object. The stored form must satisfy the form in the sent
+// argument; see [record.Shard.Satisfies].
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
 func (b *Backend) Have(id foci.ID, v foci.Version, h record.Hash, sent record.Shard) (wire.HaveState, error) {

@@ -43,8 +43,8 @@ type Erasures struct {
 	IDs  []foci.Version
 }
 
-// agedNote is the content of [datadir.AgedFile]. The versions of emptied chunks and erasures are those of the deleted data. Only
-// their positions in the log show how long ago the data was deleted.
+// agedNote is the content of [datadir.AgedFile]. An emptied chunk or an erasure has the version of the deleted data, so
+// its version does not show when the data was deleted. Only its position in the log shows that.
 type agedNote struct {
 	Time int64       `json:"time"`
 	End  segment.Pos `json:"end"`
@@ -69,7 +69,7 @@ type LeftoverScan struct {
 
 // BeginLeftovers begins a scan for the leftover records that are at least as old as the grace period. The upload of an
 // emptied chunk must also be older than uploadAge. The result is nil if the last scan began less than a grace period
-// ago, or if nothing has changed since a scan whose leftovers were all handled.
+// ago. It is also nil if the caller has handled all leftovers of an earlier scan, and nothing has changed since then.
 func (g *Garbage) BeginLeftovers(grace, uploadAge time.Duration) *LeftoverScan {
 	end, ok := g.dir.VisibleEnd()
 	if !ok {
@@ -101,8 +101,8 @@ func (g *Garbage) agedPath() string { return g.opts.FS.PathJoin(g.opts.Dir, data
 // Done reports whether the scan is complete.
 func (s *LeftoverScan) Done() bool { return s.done }
 
-// Finish requests the compaction of the segments whose compaction would free many index rows. isComplete reports that
-// the caller has handled all leftovers that the scan found.
+// Finish asks the compactor to rewrite each segment whose compaction would free many index rows. isComplete reports
+// that the caller has handled all leftovers that the scan found.
 func (s *LeftoverScan) Finish(isComplete bool) {
 	g := s.garbage
 	for _, number := range g.compaction.Originals().Segments() {
@@ -247,8 +247,9 @@ type LockRecord struct {
 	Base foci.Version
 }
 
-// LockRecords returns up to limit lock records that sort after the given name, and that have not changed for a grace period. The
-// order is also that of the protected objects' IDs. next is the name at which to continue, or zero at the end.
+// LockRecords returns up to limit lock records that sort after the given name, and that have not changed for a grace
+// period. The records are sorted by name, which also sorts them by the IDs of the objects that they protect. The next
+// result is the name at which to continue, or zero at the end.
 //
 // Kinds of errors: NotReady, Corrupt (damaged index), Closed.
 func (s *LeftoverScan) LockRecords(after foci.Name, limit int) (found []LockRecord, next foci.Name, err error) {

@@ -95,8 +95,8 @@ func (g *Garbage) isKept(id *foci.ID, v, cutoff foci.Version) (bool, error) {
 	return g.history.KeepsRecord(id, &seen.Row, &at, cutoff)
 }
 
-// Manifests returns the payload of a manifest record, or nil if the record is gone. A damaged manifest record counts as gone once
-// it has expired, because it would otherwise keep its own segment and its chunks forever.
+// Manifests returns the payload of a manifest record, or nil if the record is gone. A damaged manifest record counts as
+// gone once it has expired. Otherwise neither its segment nor its chunks could ever be freed.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
 func (g *Garbage) Manifests(id foci.ID, v foci.Version) (manifests record.ManifestList, err error) {

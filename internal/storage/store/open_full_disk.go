@@ -105,8 +105,8 @@ func (b *Backend) serveFromMemory(x *index.Index, files *vfs.Waiting) error {
 	return nil
 }
 
-// promote waits for the attempt, then replaces the in-memory index with the real one.
-// birth is the disk generation that the node has validated.
+// promote waits for the attempt to open the index on disk, and then replaces the in-memory index with that index. birth
+// is the disk generation that the node has validated.
 func (b *Backend) promote(a *openAttempt, birth foci.Birth) {
 	var r openResult
 	select {

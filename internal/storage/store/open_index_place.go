@@ -16,7 +16,8 @@ import (
 type IndexPlace struct {
 	// Root is the directory in which the index gets a subdirectory.
 	Root string
-	// Avoid, if not nil, is the error that [Backend.CheckIndexDevice] has returned. The index then leaves Root.
+	// Avoid, if not nil, is the error that [Backend.CheckIndexDevice] has returned. The index then moves out of the
+	// Root directory.
 	Avoid error
 	// FS holds Root and any former place of the index. Nil means [Options.FS].
 	FS vfs.FS
@@ -89,8 +90,8 @@ func (b *Backend) canLeaveDevice() bool {
 	return b.indexFS != nil && b.opts.Index.Avoid == nil && b.place.Problem == nil
 }
 
-// blameDevice returns an error if the external device has made an attempt fail or wait for space. r is the attempt's
-// result, or nil if the attempt is still waiting.
+// blameDevice returns an error if an attempt to open the index has failed, or is waiting for space, because of the
+// external device. r is the attempt's result, or nil if the attempt is still waiting.
 func (b *Backend) blameDevice(r *openResult) error {
 	if r != nil && (r.err == nil || foci.KindOf(r.err) == foci.Closed) || !b.canLeaveDevice() {
 		return nil

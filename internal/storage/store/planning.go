@@ -13,7 +13,8 @@ const defaultReserve = 64 * mib
 // SizeSample describes a random sample of a bucket's live records.
 type SizeSample = reads.SizeSample
 
-// SpaceAt returns the result that [Backend.DiskSpace] would have for a new backend on the disk of an existing directory.
+// SpaceAt measures the disk that holds an existing directory. It returns what [Backend.DiskSpace] would return for a
+// new backend on that disk.
 func SpaceAt(fs vfs.FS, dir string) wire.DiskSpace {
 	return space.New(fs, dir, defaultReserve, 0).Report()
 }

@@ -7,10 +7,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/reader"
 )
 
-// Prepare promises a ballot, unless the backend has promised or stored something newer. The
-// response has the replica state and the object's log from its base. Prepare waits until the object's
-// earlier writes are durable and included. It needs an fsync of its own at most once every few
-// seconds.
+// Prepare promises a ballot, unless the backend has promised or stored something newer. The response has the replica
+// state and the object's log from its base. Prepare waits until the object's earlier writes are durable, so the
+// response includes those writes. It needs an fsync of its own at most once every few seconds.
 //
 // Kinds of errors: the same as for Put.
 func (b *Backend) Prepare(m *wire.Prepare, sender share.Who) (*wire.PrepareReply, error) {

@@ -14,8 +14,9 @@ import (
 // Put reads the index and may block on the disk. The caller must have validated the record with
 // [record.Record.Check]. Setting s.Checked saves Put from recomputing the id.
 //
-// The record may be a shard or stub. If its version is stored in another form, [erasure.Replaces] decides
-// between a replacement and a duplicate. A Reform write of an absent record is a duplicate too.
+// The record may be a shard or stub. If its version is stored in another form, [erasure.Replaces] decides between a
+// replacement and a duplicate. If s.Reform is set and the backend lacks the record, the write also counts as a
+// duplicate.
 //
 // Put encrypts a record that has an encryption label, or whose bucket has a default key. If the key is
 // unavailable, Put stores nothing; see [atrest.ErrNoKey].
@@ -87,16 +88,15 @@ func hasStorableForm(r *record.Record) bool {
 	return r.IsCodable()
 }
 
-// Shed fails the queued records that no worker has taken, which releases their memory. None of
-// them has reached the log, so err may be of a kind that means "not applied". Records that a
-// worker has taken stay pending, and so do layout seals. Shed does no I/O.
+// Shed fails the queued records that no worker has taken, which releases their memory. None of those records has
+// reached the log, so the caller is allowed to pass an error whose kind means "not applied". Records that a worker has
+// taken stay pending, and so do layout seals. Shed does no I/O.
 func (b *Backend) Shed(err error) { b.queue.Shed(err) }
 
-// Adopt switches the backend to the layout of epoch e. From then on, a write fails with StaleLayout
-// and [commit.Sealed] if its epoch is lower than ownedSince(prefix of its id), which is the epoch in which
-// the owners of that prefix last changed. When Adopt returns, the epoch is durable and every write
-// admitted earlier is visible. A reader therefore sees everything that older layouts will ever
-// store here.
+// Adopt switches the backend to the layout of epoch e. The ownedSince function returns the epoch in which the owners of
+// an id prefix last changed. From then on, a write whose epoch is lower than that result for its id fails with
+// StaleLayout and [commit.Sealed]. When Adopt returns, the epoch is durable and every write admitted earlier is
+// visible. A reader therefore sees every write that this backend will ever accept under an older layout.
 //
 // Adopting the current epoch writes no record, and adopting a lower epoch changes nothing.
 // Between startup and the first call, the epoch in the log applies to all ids. Adopt may use

@@ -14,9 +14,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// Repairable returns the damaged records whose id and version are known, which a repair requires.
-// [Integrity.NewSearch] finds the others. more reports that the list overflowed; a scrub lists the
-// remaining records once some have been repaired.
+// Repairable returns the damaged records whose id and version are known, because a repair needs both.
+// [Integrity.NewSearch] identifies the remaining damaged records. The more result reports that the damage list has
+// overflowed. A scrub then lists the omitted records once some listed records have been repaired.
 func (g *Integrity) Repairable() (known []damage.Record, more bool) {
 	listed, over := g.bad.All()
 	known = listed[:0]
@@ -49,8 +49,9 @@ func (g *Integrity) Triage(bad *damage.Record) (reads.Need, error) {
 // Dismiss stops reporting a damaged record that belongs to deleted data. Reads of the record still fail with Corrupt.
 func (g *Integrity) Dismiss(bad *damage.Record) { g.bad.Dismiss(bad.Segment, bad.Offset) }
 
-// Verify reads a record, and reports whether it is intact. It adds a damaged record or a loss marker to the damage list, and removes
-// an intact record from the list, because a read can also fail for a transient reason.
+// Verify reads a record, and reports whether it is intact. It adds a damaged record or a loss marker to the damage
+// list. It removes an intact record from that list, because the record may have been listed after a transient read
+// error.
 func (g *Integrity) Verify(id foci.ID, v foci.Version) (intact bool) {
 	_, at, err := g.reads.NeedOf(id, v)
 	if err != nil {

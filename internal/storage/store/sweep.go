@@ -21,7 +21,8 @@ type Placement interface {
 	Retains(bucket string) bool
 	// Unaffected reports whether all rows with this set number are certainly correct and retained.
 	Unaffected(set uint32) bool
-	// MayReceive reports whether the backend may hold new copies of a bucket that it does not retain.
+	// MayReceive reports whether the backend might already hold new copies of a bucket's records, although it does not
+	// retain the bucket's older records.
 	MayReceive(bucket string) bool
 	// Moving returns the bucket that is moving to other groups if the change concerns only that bucket, and ""
 	// otherwise.
@@ -31,12 +32,13 @@ type Placement interface {
 // SweptAt returns the epoch of the last complete [Ranges.Sweep]. It is 0 if there was none since the index was built.
 func (r *Ranges) SweptAt() foci.Epoch { return foci.Epoch(r.sweptAt.Load()) }
 
-// Sweep gives every index row the set number of its bucket. It also deletes the objects of the buckets that the backend
-// does not retain, unless their records have at least the given epoch. It returns the number of deleted objects.
-// Neither a restart nor an index rebuild brings those objects back.
+// Sweep gives every index row the set number of its bucket, which identifies the set of groups that stores the bucket.
+// It also deletes the objects of the buckets that the backend does not retain. An object stays if its records have the
+// given epoch or a later one. It returns the number of deleted objects. Neither a restart nor an index rebuild brings
+// those objects back.
 //
 // The backend and [Options.Buckets] must have reached the epoch. The afterStep argument has the same meaning as in
-// [Ranges.Forget]. It needs a writable disk only if it changes a row. Only one sweep may run at a time.
+// [Ranges.Forget]. Sweep needs a writable disk only if it changes a row. Only one sweep may run at a time.
 //
 // Kinds of errors: Canceled, Busy, ReadOnly, NotReady, Closed.
 func (r *Ranges) Sweep(ctx context.Context, epoch foci.Epoch, p Placement, afterStep func(objects int)) (dropped int, err error) {

@@ -43,12 +43,13 @@ type leafPart struct {
 
 // partSum returns the sum of the objects in a part of a leaf.
 //
-// The leaves divide the whole ring, so a leaf holds more objects in a larger cluster, and reading a part from the index
-// is expensive. partSum can usually skip that read. A part usually ends where the backend's own token range ends. The
-// rest of the leaf is then empty, so the part's sum equals the leaf's sum.
+// The leaves of the digest tree divide the whole ring, of which the backend owns only a share. In a larger cluster,
+// each of the backend's leaves therefore holds more objects, and reading a part of a leaf from the index is expensive.
+// partSum can usually skip that read. A part usually ends where the backend's own token range ends. The rest of the
+// leaf is then empty, so the part's sum equals the leaf's sum.
 //
-// If the last objects in the rest of the leaf are dropped concurrently, the result still includes
-// them. Like a concurrent write, that can make equal replicas look different, but not the reverse.
+// If the last objects in the rest of the leaf are dropped concurrently, the result still includes them. Like a
+// concurrent write, that can make equal replicas look different. It cannot make different replicas look equal.
 func (k *Keeper) partSum(w digest.Which, p *leafPart) (sum record.Sum, err error) {
 	var rest []ring.TokenRange
 	if p.First > p.leaf.First {

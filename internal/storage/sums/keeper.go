@@ -63,9 +63,9 @@ func New(cfg Config, set uint32) *Keeper {
 	return &Keeper{cfg: cfg, set: set, gate: make(chan struct{}, 1), grow: make(chan struct{}, 1), stop: make(chan struct{})}
 }
 
-// Start starts the keeper. indexPos is the log position that the index has reached. No object has
-// changed between lastChangePos and indexPos; pass zero if no such position is known. Start uses
-// the saved sums if they were saved at lastChangePos, and scans the index otherwise.
+// Start starts the keeper. indexPos is the log position that the index has reached. lastChangePos is a position after
+// which no object has changed, or zero if no such position is known. Start uses the saved sums if they were saved at
+// lastChangePos, and scans the index otherwise.
 func (k *Keeper) Start(indexPos, lastChangePos segment.Pos) {
 	k.tree, k.at = k.load(lastChangePos), indexPos
 	k.scan.Go(k.run)

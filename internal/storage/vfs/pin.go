@@ -20,13 +20,13 @@ var ErrDisplaced = errors.New("the directory was unmounted, moved or deleted")
 
 var errReleased = errors.New("the directory has been closed")
 
-// Pin is a file system that binds all paths below one directory to that directory, even if the directory's path later
-// leads elsewhere. If the disk is unmounted lazily, new files therefore still go to the disk, and not into the empty
-// mount point.
+// Pin is a file system that is tied to one directory. Paths below the directory keep leading into that same directory,
+// even if the directory's path later leads elsewhere. If the disk is unmounted lazily, new files therefore still go to
+// the disk, and not into the empty mount point.
 //
-// On Linux, a Pin keeps the directory open and resolves paths through /proc/self/fd. Elsewhere it checks the path before
-// each call, which leaves a short race. A Pin binds only the paths of [OS]. On any file system, it reports the device's
-// errors and closes the files that its users have abandoned.
+// On Linux, a Pin keeps the directory open and resolves paths through /proc/self/fd. Elsewhere it checks the path
+// before each call, which leaves a short race. A Pin binds paths only if it wraps [OS]. Whichever file system it wraps,
+// it reports the device's errors and closes the files that its users have abandoned.
 type Pin struct {
 	FS
 	dir      string
@@ -155,7 +155,8 @@ func (a *anchor) use(f func() error) (err error) {
 	return err
 }
 
-// note reports an error of the device, and restores the caller's paths in any error.
+// note reports err if it comes from the device. In any error, it also replaces the internal alias paths by the caller's
+// paths.
 func (p *Pin) note(name string, err error) error {
 	if err == nil || err == io.EOF {
 		return err

@@ -53,7 +53,8 @@ func newWaiting(fs FS, s *space) *Waiting {
 	return &Waiting{FS: fs, space: s, cut: make(chan struct{})}
 }
 
-// Child returns a Waiting that shares w's disk state but has its own Cut and Plain.
+// Child returns a Waiting that shares w's disk state. A call of Cut or Plain on one of the two does not affect the
+// other.
 func (w *Waiting) Child() *Waiting { return newWaiting(w.FS, w.space) }
 
 // On is like Child for another file system.

@@ -90,9 +90,9 @@ func (c *Certificates) configure(l *certSet) {
 	l.listen.NextProtos = l.dialMember.NextProtos
 }
 
-// memberProtocol is the ALPN name by which a node says that it expects a member of its own cluster. This name is all
-// that a node with another key learns about the caller, because the caller ends the handshake before it shows its
-// certificate.
+// memberProtocol is the ALPN name by which a node says that it expects a member of its own cluster. If the listening
+// node has another cluster key, the caller ends the handshake before it sends its own certificate. This name is then
+// all that the listening node learns about the caller.
 const memberProtocol = "foci-member"
 
 // maxChain is the longest certificate chain that a peer may present, including

@@ -64,11 +64,11 @@ func (c *Credentials) For(cluster string, node foci.NodeID, role foci.Role) (*Cr
 	return &Credentials{keys: c.keys, tls: certs}, nil
 }
 
-// Deny loads a deny list, which names the certificates and identities to reject, from a file. A file
-// that does not exist denies nothing. Deny fails with Invalid if the file exists and cannot be used.
+// Deny loads a deny list, which names the certificates and identities to reject, from a file. If the file does not
+// exist, the list is empty. Deny fails with Invalid if the file exists and cannot be used.
 //
-// The file is read again when it changes. If it cannot be used then, the last valid list stays in
-// force, and the error is logged and returned by [Certificates.DenyError].
+// The file is read again when it changes. If the changed file cannot be used, the last valid list stays in force, and
+// the error is logged and returned by [Certificates.DenyError].
 func (c *Credentials) Deny(fs files.FS, path string) error {
 	return c.denyBy(denyFile{fs: fs, path: path})
 }

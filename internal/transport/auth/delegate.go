@@ -12,9 +12,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
-// Delegate returns the credentials of a client on whose behalf this process connects to the cluster. The
-// caller must have authenticated that client. The private key exists only in memory, and the credentials follow
-// the authorities and the deny list of c. Delegate fails with Denied if this process cannot sign certificates.
+// Delegate returns the credentials of a client on whose behalf this process connects to the cluster. The caller must
+// have authenticated that client. The private key exists only in memory, and the credentials always use the current
+// authorities and deny list of c. Delegate fails with Denied if this process cannot sign certificates.
 func (c *Certificates) Delegate(name string, r rights.Rights) (*Credentials, error) {
 	if err := CheckClientName(name); err != nil {
 		return nil, err

@@ -2,10 +2,9 @@
 // key, certificates, their renewal, the deny file and the cluster's revocations.
 // Package handshake applies them to connections.
 //
-// A certificate names a member (a node or a node client), which serves and
-// sends requests, or a client, which only sends them. A client's credential
-// never authenticates a member. Certificates come from one of two kinds of
-// authority:
+// A certificate names either a member or a client. A member, which is a node or a node client, serves requests and
+// sends them. A client only sends requests. A client's credential never authenticates a member. Certificates come from
+// one of two kinds of authority:
 //
 //   - The authority derived from the cluster key. Every holder of the key signs
 //     its own certificate, and can issue client credentials.

@@ -25,8 +25,8 @@ func ChainExpiries(what, owner string, chain ...[]byte) (all []report.Expiry) {
 	return all
 }
 
-// BundleExpiry describes the trusted authority in PEM text that expires last. The other authorities may be unused, as they are
-// after a rotation.
+// BundleExpiry parses the trusted authorities in PEM text, and describes the authority that expires last. It ignores
+// the other authorities, because they might be unused, as after a rotation.
 func BundleExpiry(what, owner, text string) []report.Expiry {
 	authorities, _ := parseCertificates([]byte(text)) // A malformed bundle has no known end.
 	return ChainExpiries(what, owner, lastToExpire(authorities))
@@ -41,7 +41,7 @@ func lastToExpire(all []*x509.Certificate) []byte {
 }
 
 // TokenExpiries describes the words of a secret that are JSON Web Tokens with an expiry. It does not verify them. The
-// argument stored is the time at which the secret was stored.
+// stored argument is the time at which the secret was stored.
 func TokenExpiries(what, owner, secret string, stored time.Time) (all []report.Expiry) {
 	limit := float64(time.Date(lastYear, 1, 1, 0, 0, 0, 0, time.UTC).Unix())
 	for word := range strings.FieldsSeq(secret) {
@@ -61,9 +61,9 @@ func TokenExpiries(what, owner, secret string, stored time.Time) (all []report.E
 }
 
 // Expiries describes the stored certificate of this process, and the authorities on which the certificate in use
-// depends. A renewal that could not be stored does not count, because the next process starts from the file. The result
-// omits a node's certificate file if that file holds the certificate in use, which [Certificates.Ends] describes. The
-// receiver may be nil.
+// depends. A renewal that could not be stored does not count, because the next process starts from the file. If a
+// node's certificate file holds the certificate that is in use, the result omits that file, because [Certificates.Ends]
+// already describes the certificate. The receiver may be nil.
 func (c *Certificates) Expiries() (all []report.Expiry) {
 	if c == nil {
 		return nil

@@ -12,8 +12,8 @@ const (
 )
 
 // lifetimeOf returns the time from a certificate's issue to its expiry. It assumes that the validity starts clockSkew
-// before the issue. Another authority may not backdate its certificates, so the result is not positive for a
-// short-lived certificate from such an authority.
+// before the issue. Some other authorities do not backdate their certificates. For a short-lived certificate from such
+// an authority, the result is zero or negative.
 func lifetimeOf(c *x509.Certificate) time.Duration { return c.NotAfter.Sub(c.NotBefore) - clockSkew }
 
 // renewalDue reports whether two thirds of a certificate's lifetime have passed.

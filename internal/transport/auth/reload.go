@@ -103,8 +103,8 @@ func (c *Certificates) current() *certSet {
 }
 
 // hasNewKeys reports whether the cluster keys have changed since the last reload; c.mu is held. It has no rate limit,
-// because [Keys] already limits how often the key file is checked. A second delay here would let a node report keys that
-// its handshakes do not use yet.
+// because [Keys] already limits how often the key file is checked. With a second rate limit here, a node could report
+// new keys while its handshakes still use the old keys.
 func (c *Certificates) hasNewKeys(now time.Time) bool {
 	s, ok := c.source.(*keySource)
 	return ok && !slices.Equal(s.keys.All(now), s.stamped)
@@ -178,8 +178,8 @@ func (c *Certificates) DialMember(conn net.Conn) Conn {
 	return Conn{tls.Client(conn, c.current().dialMember), c, x509.ExtKeyUsageServerAuth}
 }
 
-// IsRejectedAsMember reports whether the handshake of an accepted connection has failed with err because the caller
-// has used [Certificates.DialMember], and distrusts this node's certificate. Nothing proves who the caller is.
+// IsRejectedAsMember examines the handshake error of an accepted connection. It reports whether the caller has used
+// [Certificates.DialMember] and has then rejected this node's certificate. Nothing proves who the caller is.
 func (c Conn) IsRejectedAsMember(err error) bool {
 	// Package tls has no exported type for a received alert.
 	alert, ok := errors.AsType[*net.OpError](err)

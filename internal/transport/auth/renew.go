@@ -76,9 +76,9 @@ func (c *Certificates) NewRenewal() (*Renewal, error) {
 	return &Renewal{wire.Renew{PublicKey: public}, key}, nil
 }
 
-// Adopt installs and stores a renewed certificate. If storing fails, it logs the error and uses the
-// certificate until the process exits. It fails with Denied if the certificate is for another identity
-// or is not signed by an authority that is already trusted, because only a trusted authority may
+// Adopt installs and stores a renewed certificate. If storing fails, it logs the error and uses the certificate until
+// the process exits. It fails with Denied if the certificate is for another identity. It also fails with Denied unless
+// an authority that is already trusted has signed the certificate, because only a trusted authority is allowed to
 // introduce new authorities.
 func (c *Certificates) Adopt(r *Renewal, a *wire.Renewed) error {
 	l, err := c.parseRenewal(r, a)

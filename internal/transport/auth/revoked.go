@@ -13,10 +13,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
-// A process refuses the peers on two lists. Its deny file can name any peer. The cluster's revocations apply only to
-// clients, and never to a client that connects with the cluster key. Any administrator can add a revocation. Without
-// these exceptions, an administrator could stop the cluster for good, or lock out the only person who can lift the
-// revocation.
+// A process refuses the peers on two lists. The first list is its deny file, which can name any peer. The second list
+// holds the cluster's revocations, to which any administrator can add an entry. Revocations therefore never apply to
+// members, or to a client that connects with the cluster key. Without these exceptions, an administrator could stop the
+// cluster for good, or lock out the only person who can lift the revocation.
 //
 // An entry is a line of a deny file in its canonical spelling: "name client/NAME" or "serial HEX".
 

@@ -23,13 +23,15 @@ import (
 //  2. The nodes find the old authority's certificate and the endorsement in [SuccessionFile].
 //  3. A node presents the endorsement with its own certificate, so that an old client trusts the node. The node in turn
 //     accepts the client's certificate from the old authority.
-//  4. The client notices that the node has another authority, and renews its credential as in a rotation.
+//  4. The client notices that the node's authority differs from its own, and renews its credential as it would after a
+//     key rotation.
 //
 // These invariants keep the old key from regaining its former power:
 //
-//  1. The old authority never authenticates a node, or a client that is exempt from revocations.
-//  2. Only a client with a credential file follows an endorsement. The nodes of the old cluster, which may still run,
-//     therefore never accept a restored copy as a member.
+//  1. The old authority never authenticates a node. It also never authenticates a client that is exempt from
+//     revocations.
+//  2. Only a client with a credential file trusts an endorsement. The nodes of the old cluster might still be running,
+//     and this rule keeps them from accepting a node of the restored cluster as a member.
 //  3. A succession ends when its endorsement expires, by which time every old credential has expired. A rotation of the
 //     new key also ends it.
 
@@ -39,8 +41,8 @@ const successionLife = certificateLife + clockSkew
 // succession is one former authority, and its endorsement of the present authority.
 type succession struct{ former, endorsement *x509.Certificate }
 
-// SuccessionFile returns the path of the optional file that accompanies a cluster key file, with the text of [Succession].
-// Nodes that share a key file through links also share this file.
+// SuccessionFile returns the path of an optional file that accompanies a cluster key file. That file holds the result
+// of [Succession]. Nodes that share a key file through links also share this file.
 func SuccessionFile(keyFile string) string {
 	if target, err := filepath.EvalSymlinks(keyFile); err == nil {
 		keyFile = target
@@ -48,8 +50,8 @@ func SuccessionFile(keyFile string) string {
 	return keyFile + ".former.pem"
 }
 
-// Succession returns the text that lets the nodes with the key next take over the clients of the former keys. The text
-// holds no secret.
+// Succession returns the text that lets nodes with a new key, given in the next argument, accept the clients of the
+// former keys. The text holds no secret.
 func Succession(former []Key, next Key, now time.Time) ([]byte, error) {
 	if len(former) > MaxKeys {
 		return nil, foci.Errorf(foci.Invalid, "a cluster has at most %d keys at a time, not %d", MaxKeys, len(former))
@@ -150,7 +152,8 @@ func (l *certSet) endorsed() tls.Certificate {
 	return own
 }
 
-// isInherited reports whether a chain that the trusted authorities reject is valid through a succession.
+// isInherited reports whether a succession makes a certificate chain valid, although no trusted authority has signed
+// the chain.
 func (c *Certificates) isInherited(l *certSet, chain []*x509.Certificate, options x509.VerifyOptions, now time.Time) bool {
 	isIssuedBy := func(authority *x509.Certificate) bool {
 		options.Roots, options.Intermediates = x509.NewCertPool(), nil

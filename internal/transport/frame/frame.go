@@ -53,8 +53,8 @@ const (
 // Type identifies the kind of a frame.
 type Type uint8
 
-// These are the frame types. Hello, request and cancel go from the dialling side to the listening
-// side; welcome, refuse, reply and goaway go back; the others go both ways.
+// These are the frame types. The dialling side sends hello, request and cancel frames. The listening side sends
+// welcome, refuse, reply and goaway frames. Both sides send the remaining types.
 const (
 	Hello   Type = 1  // first frame of a channel; carries a Hello
 	Welcome Type = 2  // accepts the channel; carries a Welcome

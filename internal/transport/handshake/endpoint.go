@@ -25,7 +25,8 @@ type Config struct {
 	Now             func() int64
 	// HasChannel reports whether a channel to or from the given incarnation of a node is open.
 	HasChannel func(foci.NodeID, foci.Incarnation) bool
-	// Invited serves a connection that begins with [InvitedFirst]. If Invited is nil, such connections are refused.
+	// Invited is a function that serves each connection that begins with [InvitedFirst]. If the function is nil, such
+	// connections are refused.
 	Invited func(net.Conn) error
 }
 

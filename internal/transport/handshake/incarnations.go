@@ -41,10 +41,9 @@ type incarnationRecord struct {
 	at            int64 // nanoseconds since 1970
 }
 
-// expired returns the incarnation that is recorded for a node. The second result is true if
-// that incarnation is newer than inc, but is unauthenticated and older than
-// unauthenticatedTTL. The caller must then forget the record, unless a channel of that
-// incarnation is still open.
+// expired returns the incarnation that is recorded for a node. The second result is true if that incarnation is newer
+// than inc, is unauthenticated, and was last seen more than unauthenticatedTTL ago. The caller must then forget the
+// record, unless a channel of that incarnation is still open.
 func (n *incarnations) expired(node foci.NodeID, inc foci.Incarnation, now int64) (foci.Incarnation, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

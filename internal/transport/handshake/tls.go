@@ -25,8 +25,8 @@ const InvitedFirst = 'J'
 // ErrInvited is the result of [Endpoint.Accept] after [Config.Invited] has served the connection.
 var ErrInvited = errors.New("the connection has served an invitation")
 
-// ErrForeignNode is the result of [Endpoint.Accept] for a caller that claims to be a data node, expects a member of its
-// cluster at this address, and distrusts this node's certificate. The claim is not authenticated.
+// ErrForeignNode is the result of [Endpoint.Accept] for a caller that has rejected this node's certificate. That caller
+// claims to be a data node, and expects a member of its own cluster at this address. The claim is not authenticated.
 var ErrForeignNode = foci.Errorf(foci.Denied, "a node with another cluster key expects a member of its cluster at this address")
 
 // dialTLS runs the dialling side of TLS if this process has a certificate. It returns the peer's

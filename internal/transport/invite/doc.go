@@ -5,7 +5,7 @@
 // incarnation, so a restart invalidates all secrets. It is therefore enough for the [Host] to remember the used secrets
 // in memory.
 //
-// The exchange runs on the node's port for other nodes:
+// The exchange uses the port on which the node accepts connections from other nodes:
 //
 //  1. The new machine sends a greeting and the public part of the secret, which ends with a tag.
 //  2. The node sends one byte that says whether the tag is valid. Only a valid tag lets a peer start a TLS handshake.

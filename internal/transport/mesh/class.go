@@ -7,10 +7,9 @@ import (
 
 // ClassConfig configures the channels of one class.
 type ClassConfig struct {
-	// Tables ranks the route tables. The class uses the first listed table that the
-	// peer also has and that is healthy, and falls back to the unlisted tables. The
-	// bulk and recovery classes spread requests over equally good tables by
-	// measured throughput. Empty means the peer's order.
+	// Tables ranks the route tables. The class uses the first listed table that the peer also has and that is healthy,
+	// and falls back to the unlisted tables. The bulk and recovery classes spread requests over equally good tables by
+	// measured throughput. If the list is empty, the class uses the tables in the peer's order.
 	Tables foci.Tables
 
 	// DSCP is the DSCP value, from 0 to 63, for the packets of the class. Packets are marked in both

@@ -50,9 +50,8 @@ type Config struct {
 
 	// Links selects how the loss of one channel affects the rest of its link.
 	Links LinkMode
-	// Eager opens all channels to a member immediately and keeps them open. Without
-	// Eager, only the ping and state channels are opened immediately, and the
-	// others on first use.
+	// Eager opens all channels to a member immediately and keeps them open. If the field is false, only the ping and
+	// state channels are opened immediately, and the other channels are opened on first use.
 	Eager   bool
 	Classes [foci.NumClasses]ClassConfig
 
@@ -88,10 +87,9 @@ type Listener struct {
 	Table foci.Table
 }
 
-// PeerState is the state of a peer. A peer is Up while a channel to it is open.
-// When the last channel is lost, the peer is Suspect for at most a second while
-// it is redialled, and Down if that fails. Requests to a suspect peer wait for
-// the outcome, so a caller with another path should use that path.
+// PeerState is the state of a peer. A peer is Up while a channel to it is open. When the last channel is lost, the peer
+// is dialled again, and is Suspect for at most a second meanwhile. If that dial fails, the peer is Down. Requests to a
+// suspect peer wait for the outcome, so a caller with another path should use that path.
 type PeerState = link.State
 
 // PeerEvent is a change of the state of a peer.

@@ -62,7 +62,7 @@ type Link struct {
 	removed  bool
 
 	located    chan struct{}                // located is closed and replaced when the peer gets a new location.
-	guessFirst map[foci.Table]time.Duration // guessFirst holds, for each route table, the time until which a location is dialed before the advertised address.
+	guessFirst map[foci.Table]time.Duration // guessFirst says, per route table, until when a known IP address is dialed before the advertised one.
 }
 
 func newLink(m *Mesh, p Peer) *Link {
@@ -218,10 +218,9 @@ func (l *Link) markClosing(ch *stream.Client) {
 	l.mu.Unlock()
 }
 
-// pick returns the channel for the next request: the first channel that is not
-// busy, or else the least loaded. It returns the channel given in the avoid argument only if
-// no other is open. In both fallback cases it also starts opening another
-// channel, if the class has a free slot.
+// pick returns the channel for the next request: the first channel that is not busy, or else the least loaded. It
+// returns the channel given in the avoid argument only if no other channel is open. If it has to return a busy channel
+// or the channel to avoid, it also starts opening another channel, if the class has a free slot.
 func (l *Link) pick(class foci.Class, avoid link.Conn) *stream.Client {
 	list := l.open[class].Load()
 	if list == nil || len(*list) == 0 {

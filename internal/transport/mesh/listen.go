@@ -11,9 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/transport/interfaces"
 )
 
-// listen binds all addresses, or none on error. It is not an error if no interface has an address
-// yet, provided that at least one other address is bound: followInterfaces binds the missing
-// address when it appears.
+// listen binds all addresses, or none on error. An address that is not on any interface yet is not an error, provided
+// that at least one other address is bound. followInterfaces binds the missing address when it appears.
 func (m *Mesh) listen() error {
 	m.listeners = make([]net.Listener, len(m.cfg.Listen))
 	var missing error

@@ -19,8 +19,8 @@ const (
 	// guessTimeout limits the TCP connect to a location. A wrong location therefore delays the
 	// failure of a dial only briefly.
 	guessTimeout = time.Second
-	// guessFirstFor is how long a link dials a location first after the advertised address has lost a
-	// race. Without this head start, every new channel would wait for raceStagger.
+	// guessFirstFor applies after a location has connected sooner than the advertised address. For this long, the link
+	// dials a location first. Without this head start, every new channel would wait for raceStagger.
 	guessFirstFor = time.Minute
 )
 
@@ -48,7 +48,7 @@ type attemptResult struct {
 //     route table. A location that arrives during the race joins it, so a dial that hangs on an old IP
 //     address does not delay the channel.
 //  2. A location wins only if the expected node responds from a listener in that route table.
-//  3. The link's state machine sees one dial of the chosen address. If all attempts fail, it gets the
+//  3. The link's state machine sees one dial of the chosen address. If all attempts fail, the state machine gets the
 //     error of that address, so a wrong location leaves no trace in the link's state.
 type race struct {
 	link   *Link
@@ -75,8 +75,8 @@ func (l *Link) openChannel(ctx context.Context, slot link.Slot, addr route.Addre
 }
 
 // names returns the DNS names whose locations can be dialed instead of addr, and a Go channel that is closed when the
-// peer gets a new location. If addr is an IP address, such as that of a seed, names returns the DNS names in its route
-// table, because addr is as likely to be out of date as those names.
+// peer gets a new location. If addr is an IP address, such as that of a seed, the result has the peer's DNS names in
+// the same route table. Such an address is as likely to be out of date as those names.
 func (l *Link) names(addr route.Address) (names []route.Address, located <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

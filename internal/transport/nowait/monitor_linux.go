@@ -17,11 +17,10 @@ var (
 	alarm = time.AfterFunc(monitorSleep, func() { armed.Store(false) })
 )
 
-// armMonitor runs before each raw call, so that the caller can still be
-// preempted afterwards. Preemption is done by the runtime's monitor, which in
-// an idle process sleeps until an ordinary system call or the earliest timer it
-// knows of. armMonitor therefore sets a timer, and makes an ordinary call so
-// that the monitor sees the timer.
+// armMonitor runs before each raw call, so that the caller can still be preempted afterwards. The runtime's monitor
+// does the preemption. In an idle process, the monitor sleeps until the next ordinary system call, or until the
+// earliest timer that it knows of is due. armMonitor therefore sets a timer, and makes an ordinary call so that the
+// monitor sees the timer.
 func armMonitor() {
 	if armed.Load() || !armed.CompareAndSwap(false, true) {
 		return

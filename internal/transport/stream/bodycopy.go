@@ -206,9 +206,9 @@ func (b *Body) collected() int64 {
 	return b.read
 }
 
-// shrinkCollected moves a retained body into memory of its own length, if its buffer is more than a
-// quarter larger. A pooled buffer can be four times as large as the body, and the limits count only
-// the body. The body's request must already have its response.
+// shrinkCollected copies a retained body into a buffer of exactly its length, if the present buffer is more than a
+// quarter larger than the body. A pooled buffer can be four times as large as the body, and the limits count only the
+// body. The body's request must already have its response.
 func (b *Body) shrinkCollected() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

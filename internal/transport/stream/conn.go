@@ -175,7 +175,7 @@ func (c *conn) drop(o *outgoing) func() {
 	return after
 }
 
-// written removes a message from the channel's load after the message was sent or dropped. The caller
+// written subtracts a message from the channel's load (see Load) after the message was sent or dropped. The caller
 // holds c.mu.
 func (c *conn) written(o *outgoing) {
 	if !o.done {
@@ -207,9 +207,8 @@ const maxAdvanceCredit = 32 << 20
 // the sender does not wait one round trip per window. It is used for bodies that are received
 // directly into their destination.
 //
-// The channel's part of this credit is recorded in advanceCredit, and consumed deducts it from
-// later grants. The channel's total credit therefore stays correct even if the rest of the
-// body never arrives.
+// The channel's part of this credit is recorded in advanceCredit, and the consumed method deducts that amount from
+// later grants. The channel's total credit therefore stays correct even if the rest of the body never arrives.
 func (c *conn) grantRemainder(b *Body) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

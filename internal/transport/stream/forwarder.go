@@ -28,8 +28,8 @@ import (
 // Invariants:
 //
 //  1. Neither the upload nor a copy ever waits for another copy, because the buffer holds the whole body.
-//  2. A copy starts only after its body is admitted here. An admitted copy at a target therefore waits only for the
-//     client, and never for memory at this node.
+//  2. A copy starts only after this node's admission queue has admitted the body. Once a target has admitted the copy,
+//     the target therefore waits only for the client's upload, and never for memory at this node.
 //  3. The buffer is charged to the requester at all times: first as the request's memory, and then
 //     as a [share.RetainedBody]. Every ticket and every copy request also takes one of the
 //     requester's slots.
@@ -288,8 +288,9 @@ func (f *forwarder) settle(u *upload) {
 	}
 }
 
-// retain keeps a body charged to the requester after the body's request has been answered, for as long as copies need
-// the body. It closes the upload if no copy needs the body, or if the body does not fit. The caller holds mu.
+// retain keeps a body in memory after the body's request has been answered, for as long as copies need the body. The
+// memory stays charged to the requester. It closes the upload if no copy needs the body, or if the body does not fit.
+// The caller holds mu.
 func (f *forwarder) retain(u *upload) (decisions []share.Decision) {
 	if !u.answered {
 		return nil

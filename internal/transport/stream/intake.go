@@ -22,8 +22,8 @@ const queueRetry = 500 * time.Millisecond
 // flow-control credit, it waits in a queue until [share.Intake] admits it. The done callback gets
 // an error of kind Busy if the body cannot be queued.
 //
-// A relayed body is never queued. Its bytes would wait at the relay and use up the credit of
-// the relay's channel, which admitted bodies need. A copy from a forwarder may be queued, because the
+// A relayed body is never queued. Its bytes would wait at the relay and use up the flow-control credit of the relay's
+// channel. Bodies that are already admitted need that credit. A copy from a forwarder may be queued, because the
 // forwarder has its own memory for the body.
 func (in *Incoming) CollectFor(backend foci.BackendID, done func(error)) {
 	if in.distribution != nil {
@@ -70,9 +70,9 @@ func (in *Incoming) CollectFor(backend foci.BackendID, done func(error)) {
 	}
 }
 
-// LeaveIntake removes a request from the admission queue's accounting, so that queued bodies can use
-// its space. Sending the response has the same effect. A handler calls LeaveIntake after the body has arrived, if its
-// response depends on other admissions.
+// LeaveIntake removes a request from the admission queue's accounting, so that queued bodies can use its space. Sending
+// the response has the same effect. A handler calls LeaveIntake once the body has arrived if it cannot respond until
+// other bodies have been admitted.
 func (in *Incoming) LeaveIntake() {
 	if in.ticket == nil || in.leftIntake.Swap(true) {
 		return

@@ -240,11 +240,11 @@ type progress struct {
 	idle      time.Duration // time during which the sender could have sent more but did not
 }
 
-// update returns how long the sender of an arriving request has been idle. remaining is the
-// number of bytes that the request still lacks. credit and channelCredit are the sender's
-// flow-control credit for the stream and the channel. received is the total bytes of long
-// messages received on the channel, arriving is the number of requests arriving on it, and
-// elapsed is the time since the last call.
+// update returns how long the sender of an arriving request has been idle. The remaining argument is the number of
+// bytes that the request still lacks. The credit and channelCredit arguments are the sender's flow-control credit for
+// the stream and the channel. The received argument is the total size of the long messages received on the channel. The
+// arriving argument is the number of requests that are arriving on the channel, and the elapsed argument is the time
+// since the last call.
 //
 // A sender without credit is not idle. A sender that is busy with other messages counts as idle
 // only after this request has missed its round-robin turn; see [roundRobinEvery].

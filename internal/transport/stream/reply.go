@@ -136,10 +136,9 @@ func (s *Server) answerError(id uint32, w *wire.Error) {
 }
 
 const (
-	// neverRefused is the size up to which a reply is never refused for lack of
-	// memory, because an acknowledgement must not turn into Busy. The request limit
-	// bounds the number of such replies, and the channel stops reading when many
-	// are queued.
+	// neverRefused is a size threshold. A reply of at most this size is never refused for lack of memory, because the
+	// acknowledgement of a write must not be replaced by a Busy error. The request limit bounds the number of such
+	// replies, and the channel stops reading when many are queued.
 	neverRefused = 4 << 10
 
 	// sourceCost is the memory charged for a reply from a Source, in addition to

@@ -35,8 +35,8 @@ type Request struct {
 	// are computed while the body is sent.
 	Sums []uint32
 
-	// Stream requests that a reply body longer than one frame be delivered as it
-	// arrives. Otherwise Done is called once the body is complete.
+	// Stream makes the mesh deliver a reply body as it arrives, if the body is longer than one frame. Otherwise Done is
+	// called once the body is complete.
 	Stream bool
 
 	// Reuse allows the body of a long reply to use a pooled buffer, which the receiver frees. See
@@ -216,8 +216,8 @@ func (q *Request) complete(r *Reply, err error) bool {
 	return true
 }
 
-// refused ensures that Done is not called after Send returns err. If Cancel won
-// the race and called Done, refused returns nil.
+// refused ensures that Done is not called after Send returns err. If a concurrent Cancel has already called Done, the
+// method returns nil instead of err.
 func (q *Request) refused(err error) error {
 	if q.finished.CompareAndSwap(false, true) {
 		return err
@@ -287,9 +287,9 @@ func (q *Request) Begin(u *Quota, compressed bool) (ok bool, err error) {
 	return true, nil
 }
 
-// Begun must be called after a successful Begin, with the result of the attempt to queue the
-// request. It releases the quota if the request failed or was canceled, and returns the error
-// that Send should return. If that error is not nil, Done is not called.
+// Begun must be called after each successful call of Begin. Pass it the result of the attempt to queue the request. It
+// releases the quota if the request failed or was canceled, and returns the error that Send should return. If that
+// error is not nil, Done is not called.
 func (q *Request) Begun(err error) error {
 	if err != nil {
 		err = q.refused(err)

@@ -18,11 +18,10 @@ type stream struct {
 	pace      progress  // listening side: progress of the arriving request
 }
 
-// table holds a channel's streams in a slice. A stream ID has the slot in its
-// low bits and a generation in its high bits, which distinguishes replies to
-// earlier users of the slot. The dialling side opens streams and the listening
-// side accepts them. A slot is not reused until its reply has ended, even if
-// the request was canceled.
+// table holds a channel's streams in a slice. A stream ID has the slot in its low bits and a generation in its high
+// bits. The generation keeps a reply to an earlier stream in the same slot from being mistaken for a reply to the
+// current stream. The dialling side opens streams and the listening side accepts them. A slot is not reused until its
+// reply has ended, even if the request was canceled.
 type table struct {
 	slots   []stream
 	free    []uint16 // dialling side: a LIFO stack, so that reused slots are in the CPU cache
