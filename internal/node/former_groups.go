@@ -49,8 +49,9 @@ func (rs *replicaService) memberBackend(in *mesh.Incoming, t *wire.Target, s *wi
 }
 
 // refusesObject applies [replicaService.refusesBucket] to the bucket of an object. If neither the request nor the
-// backend knows the bucket, the request is served: the backend has no record of the object that could spread to other
-// replicas, and it would refuse to store any record that it is sent.
+// backend knows the bucket, the request is served. That is safe, because the backend has no record of the object that
+// could spread to other replicas. If the bucket does not use its group, the backend also refuses to store the missing
+// records.
 func (rs *replicaService) refusesObject(in *mesh.Incoming, b *store.Backend, t *wire.Target, s *wire.Scope, id *foci.ID) bool {
 	l := rs.layout.Load()
 	if l.Regrouped == 0 || l.StoresAllBuckets(t.Group) {

@@ -76,8 +76,8 @@ func (n *Node) ReplaceLost(ctx context.Context, node foci.NodeID, why string) er
 	return err
 }
 
-// checkTakeoverCanFinish refuses to give up a backend if too few of the other groups respond. Otherwise the moves from
-// that backend could neither finish nor be canceled.
+// checkTakeoverCanFinish refuses to give up a backend if too few of the other groups respond. If the backend were given
+// up in that state, the moves from it could neither finish nor be canceled.
 func (ls *layoutService) checkTakeoverCanFinish(ctx context.Context, id foci.BackendID) error {
 	now := ls.layout.Load()
 	if id.IsZero() || now == nil {

@@ -74,7 +74,7 @@ func (ls *layoutService) removeLockedBucket(ctx context.Context, q *status.Chang
 	}
 	if err == nil {
 		next, err = ls.changeLayout(ctx, true, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
-			if l.LastSwitch() > closed.Epoch { // The bucket may have accepted new versions in between.
+			if l.LastSwitch() > closed.Epoch { // The bucket may have been open to new versions in between.
 				return nil, errBucketChanged
 			}
 			return l.EditBuckets().RemoveBucket(name)

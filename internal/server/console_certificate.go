@@ -69,7 +69,7 @@ func (c *consoleCertificate) use(cert, key string) error {
 	return c.load(cert, key)
 }
 
-// load is use for a caller that holds c.mu.
+// load is like the use method, but for a caller that holds c.mu.
 func (c *consoleCertificate) load(cert, key string) error {
 	c.checked = time.Now()
 	pair, err := LoadKeyPair(cert, key)
@@ -83,7 +83,7 @@ func (c *consoleCertificate) load(cert, key string) error {
 
 // get returns the certificate, after reading its files again if that is due.
 func (c *consoleCertificate) get() *tls.Certificate {
-	if c.mu.TryLock() { // One caller reads the files, so the others need not wait for the disk.
+	if c.mu.TryLock() { // One caller reads the files, so the other callers need not wait for the disk.
 		defer c.mu.Unlock()
 		if c.cert == "" || time.Since(c.checked) < certificateCheck {
 			return c.current.Load()
@@ -99,7 +99,7 @@ func (c *consoleCertificate) get() *tls.Certificate {
 const (
 	selfSignedFile  = "console-self-signed.pem"
 	selfSignedLife  = 825 * 24 * time.Hour // Apple's systems refuse a longer lifetime.
-	selfSignedRenew = 90 * 24 * time.Hour  // selfSignedRenew is the remaining lifetime below which a start replaces the certificate.
+	selfSignedRenew = 90 * 24 * time.Hour  // selfSignedRenew is the remaining lifetime below which the server replaces the certificate at startup.
 )
 
 // selfSigned returns the certificate in a file, so that a browser's exception for it survives a restart. It replaces the

@@ -15,9 +15,9 @@
 //
 // # Goroutines
 //
-// Each background task has a goroutine, and so has each address of a listener with several addresses. [Server.Close]
-// waits for them. Two more goroutines reload the settings and check whether a restart would succeed. Close does not
-// wait for those two, because they read the operator's files, which can block.
+// Each background task has a goroutine. A listener with several addresses has one goroutine for each address.
+// [Server.Close] waits for them. Two more goroutines reload the settings and check whether a restart would succeed.
+// Close does not wait for those two, because they read the operator's files, which can block.
 //
 // # Locks
 //

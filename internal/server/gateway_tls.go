@@ -31,12 +31,13 @@ const (
 	gatewayTick = time.Second
 	// gatewayRecheck is the interval at which a node looks for new public addresses and for retired cluster keys.
 	gatewayRecheck = time.Minute
-	// gatewayWait limits how long a start or a stop waits for the keepers. A node must also start before its peers.
+	// gatewayWait limits how long a start or a stop waits for the keepers. A node must be able to start before its
+	// peers do.
 	gatewayWait = 3 * time.Second
 )
 
-// gatewayTLS decides whether a gateway without a certificate file serves HTTPS, and maintains [layout.Gateways]. Every node
-// runs one, so that a rotation of the cluster key does not depend on a running gateway.
+// gatewayTLS decides whether a gateway without a certificate file serves HTTPS, and maintains [layout.Gateways]. Every
+// node runs a gatewayTLS, so that a rotation of the cluster key does not depend on a running gateway.
 type gatewayTLS struct {
 	node      *node.Node
 	keys      *auth.Keys // keys is nil if the cluster has no key.
@@ -53,7 +54,7 @@ type gatewayTLS struct {
 
 	// Only one goroutine at a time uses the fields below.
 	isChoiceStored bool      // isChoiceStored keeps two nodes with opposite settings from endlessly overwriting each other's choice in the layout.
-	pruned         time.Time // pruned is when the node last asked the other nodes for their cluster keys.
+	pruned         time.Time // The pruned field is when the node last asked the other nodes for their cluster keys.
 }
 
 // isAutomatic reports whether a gateway with the given settings follows its own or the cluster's choice of HTTPS. Without a

@@ -33,20 +33,20 @@ var errNoAuthority = foci.Errorf(foci.NotReady, "the cluster has no authority fo
 // issuer issues the certificates of a gateway during the TLS handshakes, so a renewal or a new address needs neither a
 // file nor a quorum.
 //
-// A certificate has only the name that the client has asked for. A client would refuse a certificate with all of the
-// gateway's names if its copy of the authority's certificate is too old to permit one of them.
+// A certificate has only the name that the client has asked for. The client's copy of the authority's certificate may
+// be too old to permit some of the gateway's names. Such a client would refuse a certificate that had all of the names.
 type issuer struct {
 	host hostenv.Host
 	keys *auth.Keys
 	// domains holds the gateway's host names, some of which are wildcards. addresses holds the configured IP addresses.
 	domains, addresses []string
-	// bound holds the hosts at which the gateway listens.
+	// The bound field holds the hosts at which the gateway listens.
 	bound []string
 
 	mu        sync.Mutex
-	stored    *layout.Authority           // stored is the stored form from which the field authority was opened; guarded by mu.
+	stored    *layout.Authority           // The stored field is the stored form from which the authority field was decrypted; guarded by mu.
 	authority *s3ca.Authority             // guarded by mu
-	issued    map[string]*tls.Certificate // issued is indexed by an entry of domains or by a local address; guarded by mu.
+	issued    map[string]*tls.Certificate // The issued map is indexed by an entry of the domains field or by a local address; guarded by mu.
 }
 
 // addNames adds the names under which clients may reach a gateway. It skips the names that no certificate can have.
@@ -176,9 +176,9 @@ func (i *issuer) nameFor(hello *tls.ClientHelloInfo) (name string, isDomain bool
 	return local.Addr().Unmap().WithZone("").String(), false
 }
 
-// translatedAddresses returns the addresses that a client may have dialed through NAT or a container's published port. A
-// handshake does not show such an address. The result omits the machine's own public addresses, which some clients' copies
-// of the authority may not permit.
+// translatedAddresses returns the addresses that a client may have dialed through NAT or a container's published port.
+// A handshake does not show such an address. The result omits the machine's own public addresses, because some clients'
+// copies of the authority might not permit those addresses.
 func (i *issuer) translatedAddresses() []string {
 	return slices.DeleteFunc(append([]string{ipv4Loopback, "::1"}, i.addresses...), func(text string) bool {
 		ip := netip.MustParseAddr(text)

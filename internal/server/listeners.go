@@ -43,7 +43,7 @@ import (
 type listeners struct {
 	host      hostenv.Host
 	inherited *inherited
-	exact     *exactNetwork // exact is nil if a wildcard stands for all addresses of both families.
+	exact     *exactNetwork // The exact field is nil if a wildcard stands for all addresses of both families.
 
 	metrics *metrics.Server // nil if metrics are not served
 	s3      *s3.Server      // nil if S3 is not served
@@ -96,7 +96,7 @@ func LoadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 // open starts the listeners that c configures. If c has no S3 address, it tries to serve S3 at
 // fallbackS3Addr, and continues without S3 if that address is in use.
 //
-// Unless prepare is nil, open calls it before the S3 gateway opens. Since prepare may wait for a quorum, the
+// If the prepare function is not nil, it runs before the S3 gateway opens. That function may wait for a quorum, so the
 // metrics, the probes and the console open first. The console waits if it cannot know the gateway's port in advance.
 func (f *listeners) open(c *settings.Node, fallbackS3Addr string, served *node.Node, creds *auth.Credentials,
 	token *metrics.Token, log *slog.Logger, prepare func() error,

@@ -39,8 +39,8 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 }
 
 // Survive removes the lost hardware from the cluster to which the disks in cfg belong, after cfg.Disks.Confirm has
-// agreed. It runs the node without listeners, and stops the node before it returns. For each disk that the node does not
-// use, Survive calls unused with the reason.
+// agreed. It runs the node without listeners, and stops the node before it returns. For each disk that the node does
+// not use, Survive calls the "unused" callback with the reason.
 func Survive(ctx context.Context, cfg Config, unused func(why error)) error {
 	s := &Server{cfg: cfg}
 	given, err := cfg.given()

@@ -10,8 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// These constants limit how long a source scans its index for one page. One applies while the disk serves clients, and
-// the other while it does not.
+// These constants limit how long a source scans its index for one page. The shorter limit applies while the disk also
+// serves clients.
 const (
 	sharedScanTime = 5 * time.Millisecond
 	idleScanTime   = 50 * time.Millisecond

@@ -133,9 +133,8 @@ func (s *logSource) readOutline(f *wire.Fetch) (wire.FetchReply, error) {
 	return log, err
 }
 
-// salvage reads a log after its fetch has failed with the given Corrupt error. It returns that error only if the log
-// needs a loss marker and the requester has not allowed loss markers. Damage in expired history therefore blocks no
-// requester.
+// salvage reads a log after its fetch has failed with the given Corrupt error. It returns that error if the log needs a
+// loss marker and the requester has not allowed loss markers. Damage in expired history therefore blocks no requester.
 func (s *logSource) salvage(f *wire.Fetch, damage error) (wire.FetchReply, []byte, error) {
 	log, body, err := s.b.Salvage(f)
 	isComplete := err == nil && !slices.ContainsFunc(log.Entries, func(e wire.FetchedEntry) bool { return e.Shard.Form.IsLossMarker() })

@@ -35,7 +35,7 @@ type Change struct {
 	Copy   client.CopyOptions
 }
 
-// The function sealed lets a session copy objects that have a customer's key.
+// sealed holds the options that let a session copy objects that have a customer's key.
 var sealed = peer.Options{CustomerSealed: true}
 
 // Apply performs the change.

@@ -140,7 +140,7 @@ func (r *Runner) Run(ctx context.Context, versions iter.Seq2[client.ObjectVersio
 func (r *Runner) objects(versions iter.Seq2[client.ObjectVersion, error]) iter.Seq2[*object, error] {
 	return func(yield func(*object, error) bool) {
 		var o *object
-		var newer time.Time // The variable newer is when the previous version of the listing was added.
+		var newer time.Time // This is the time at which the previous version of the listing was added.
 		for v, err := range versions {
 			switch {
 			case err != nil:

@@ -32,7 +32,7 @@ func (r *reader) checkStoredExpiries(ctx context.Context) (_ []doctor.Finding, e
 }
 
 // checkClients examines the caller's credential, and the members outside the layout, such as gateways. Such members may
-// leave at any time, so a silent member is not a failure.
+// leave at any time, so a member that does not respond is not a failure.
 func (r *reader) checkClients(ctx context.Context) (found []doctor.Finding, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, guestWait)
 	defer cancel()

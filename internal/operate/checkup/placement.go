@@ -29,9 +29,11 @@ type Placement struct {
 	// Advice names a default redundancy that suits the disks better, and also the command for the conversion if there
 	// is room for it.
 	Advice string `json:"advice,omitempty"`
-	// SmallObjects says what the full copies of small objects cost in buckets with a code, if that is notable.
+	// SmallObjects says how much space the full copies of small objects take in erasure-coded buckets. It is set only
+	// if that space is significant.
 	SmallObjects string `json:"small_objects,omitempty"`
-	// ManyReplicas names a bucket that has the default replicas of a wide code, and the command that converts the bucket.
+	// ManyReplicas names a bucket that has many replicas because a wide default code has raised the default number of
+	// replicas. It also names the command that converts the bucket.
 	ManyReplicas string `json:"many_replicas,omitempty"`
 }
 

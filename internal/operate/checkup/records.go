@@ -31,13 +31,14 @@ import (
 // readTimeout keeps a bucket without a quorum from delaying the other findings.
 const readTimeout = 5 * time.Second
 
-// Records holds the results of the checks that make requests of their own. The zero value means that none has run.
+// Records holds the results of the checks that make requests of their own. The zero value means that no such check has
+// run.
 type Records struct {
 	jobs         []job.Status
 	repositories backupplan.Known
 	healing      *manage.HealingStatus   // healing is nil if the check of healing has failed.
 	usage        map[string]client.Usage // usage is nil unless a bucket has versions or a quota, and the usage could be read.
-	results      []result                // results has one entry for each row of checks.
+	results      []result                // The results field has one entry for each row of the checks table.
 }
 
 type result struct {
@@ -65,7 +66,8 @@ const (
 // the findings that it has.
 var checks = []struct {
 	name string
-	// stored reports that the check reads objects. Without a quorum it is skipped, instead of waiting for its timeout.
+	// The stored field reports that the check reads objects. Without a quorum it is skipped, instead of waiting for its
+	// timeout.
 	stored bool
 	run    func(*reader, context.Context) ([]doctor.Finding, error)
 }{
@@ -118,7 +120,7 @@ var errNoQuorum = foci.Errorf(foci.NoQuorum, "the users and settings have no quo
 // errPending is the result of a check that has not run yet.
 var errPending = errors.New("the check is still running")
 
-// result returns the result of a row of checks.
+// result returns the result of one row of the checks table.
 func (r *Records) result(row int) result {
 	if r.results == nil {
 		return result{err: errPending}

@@ -68,8 +68,8 @@ func (o *Observation) repairs() []Repair {
 
 // conversions describes the buckets whose copies become shards, or whose shards become copies or other shards.
 //
-// While a disk is out, a coded bucket keeps new data as full copies. That backlog looks like a conversion that is stuck,
-// but nobody has started it, and it ends with the disk's failure.
+// While a disk is out of service, a coded bucket keeps new data as full copies. That backlog looks like a conversion
+// that is stuck, but nobody has started it, and it disappears once the disk's failure is resolved.
 func conversions(changes []manage.GroupChange) (all []Repair) {
 	var running []manage.GroupChange
 	var kept int64

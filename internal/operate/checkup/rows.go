@@ -127,7 +127,8 @@ func (r Repair) String() string {
 	return text
 }
 
-// healingText names the settings, the maintenance that ends last, the work, and the delay that ends first.
+// healingText describes healing's settings, the maintenance that ends last, the running work, and the delay that ends
+// first.
 func healingText(h *manage.HealingStatus) string {
 	if h == nil {
 		return "unknown"
@@ -239,7 +240,8 @@ func (s *Summary) skippedText() string {
 	return strings.Join(names, ", ")
 }
 
-// roughly rounds a duration up to one unit, so that an age never seems lower than it is.
+// The function roughly rounds a duration up to a whole number of a single unit, so that an age never seems lower than
+// it is.
 func roughly(d time.Duration) string {
 	unit, name := 24*time.Hour, "day"
 	switch {

@@ -8,7 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 )
 
-// compression is the value of the setting compress.
+// compression is the value of the "compress" setting.
 type compression client.Compression
 
 const compressAll = compression(client.CompressionAll)
@@ -31,8 +31,8 @@ func (c *compression) UnmarshalText(text []byte) error {
 // compressesEncrypted reports whether the bucket both compresses and encrypts new objects by default.
 func (b *bucket) compressesEncrypted() bool { return b.Compress == compressAll && b.Encryption != "" }
 
-// planCompression must precede [bucketChange.planEncryption]. Otherwise a change that turns "all" off and encryption on
-// would compress encrypted objects between the two steps.
+// planCompression must precede [bucketChange.planEncryption]. Otherwise a change that ends the compression setting
+// "all" and also turns encryption on would compress encrypted objects between the two steps.
 func (b *bucketChange) planCompression(context.Context) error {
 	if b.next.compressesEncrypted() && !b.old.compressesEncrypted() {
 		b.risk("the compressed lengths of new objects reveal something about their encrypted content")

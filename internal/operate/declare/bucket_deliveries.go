@@ -92,8 +92,8 @@ func (b *bucketChange) planLogging(ctx context.Context) error {
 	return nil
 }
 
-// checkLogger fails unless the state lets the user of a logging setting list the bucket and write to the target.
-// [accesslog.Set] makes the final decision, but can examine only the stored records.
+// checkLogger checks the user that a logging setting names. It fails unless, in the given state, that user may list the
+// bucket and write to the target. [accesslog.Set] makes the final decision, but can examine only the stored records.
 func (s *state) checkLogger(name string, l *logging) error {
 	if target, exists := s.Buckets[l.TargetBucket]; !exists || target.Export != nil {
 		return invalid("%s is not a bucket of objects", l.TargetBucket)

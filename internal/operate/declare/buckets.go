@@ -58,7 +58,7 @@ type bucket struct {
 	Logging       *logging          `yaml:"logging"`
 	Notifications []eventRule       `yaml:"notifications"`
 
-	creating       bool // creating reports whether the bucket is not usable yet.
+	creating       bool // The creating field is true while the bucket is not usable yet.
 	degradedPolicy bool // degradedPolicy reports whether the gateways cannot enforce the policy as it is written.
 }
 
@@ -79,7 +79,7 @@ const (
 	suspended = string(client.VersioningSuspended)
 )
 
-// buckets implements kind. It does not implement remover, so buckets are never pruned.
+// buckets implements the kind interface. It does not implement the remover interface, so buckets are never pruned.
 type buckets struct{}
 
 func (c *cluster) catalog() *catalog.Catalog {

@@ -43,7 +43,8 @@ func (d *Declaration) Add(name, dir string, text []byte) error {
 	return nil
 }
 
-// claimResources records the places of a file's resources, and fails if a resource already has a place.
+// claimResources records the file and the line at which each of a file's resources is declared. It fails if a resource
+// has already been declared.
 func (d *Declaration) claimResources(f *file) error {
 	if d.places == nil {
 		d.places = map[[2]string]string{}
@@ -76,5 +77,5 @@ func (d *Declaration) filesWith(section string) (found []*file) {
 	return found
 }
 
-// at adds the file's name and the position of a node to an error.
+// The at method adds the file's name and the position of a YAML node to an error.
 func (f *file) at(n *yaml.Node, err error) error { return fmt.Errorf("%s: %w", f.name, at(n, err)) }

@@ -30,7 +30,7 @@ type endpoint struct {
 	url string
 
 	stamp      time.Time // stamp is the value for [secretSlot].
-	secretMade time.Time // secretMade is when the secret was stored. Unlike stamp, it changes when a credential is renewed.
+	secretMade time.Time // secretMade is when the secret was stored. Unlike the stamp field, it changes when a credential is renewed.
 }
 
 func (v endpoint) secretTimes() []time.Time { return []time.Time{v.secretMade} }
@@ -137,7 +137,7 @@ func (k destinations) plan(ctx context.Context, p *Plan, e *entry, old, next end
 	return nil
 }
 
-// store creates or changes a destination. text is the result of [Plan.newSecret].
+// store creates or changes a destination. The text argument is the result of [Plan.newSecret].
 func (destinations) store(ctx context.Context, p *Plan, e *entry, from, to endpoint, text *string) (err error) {
 	store, secret := destination.NewStore(p.session), new(p.destinationSecrets[e.name])
 	hasSecret := text != nil && *text != ""

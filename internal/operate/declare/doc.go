@@ -16,7 +16,8 @@
 // but its state is partial: the state holds only the resources that are needed to validate the change (see selection.go).
 // A request carries its secrets as strings, so its plan never reads a file or an environment variable.
 //
-// To add a kind of resource, implement the interface kind, and add the kind to state and to sections.
+// To add a kind of resource, implement the kind interface, and add the new kind to the state struct and to the sections
+// list.
 //
 // The package has no goroutines that outlive a call. cluster.mu is never held with another lock.
 package declare

@@ -72,7 +72,7 @@ func (r *Request) Execute(ctx context.Context, cl *client.Client, why string, o 
 	}
 }
 
-// watch reads the request's resource, and seals the client's watch.
+// watch reads the request's resource, and seals the client's watch, so that later reads are not recorded.
 func (r *Request) watch(ctx context.Context, cl *client.Client) (*Resource, error) {
 	w := peer.OptionsOf(cl).Watch
 	defer w.Seal()
@@ -98,7 +98,7 @@ func (r *Request) overtakes(first, later *Plan) bool {
 		return true
 	}
 	planned := first.byID[r.target()].Differences
-	if slices.Contains(planned, Difference{"disabled", "true", "false"}) { // The request enables a user, whom someone may have disabled again meanwhile.
+	if slices.Contains(planned, Difference{"disabled", "true", "false"}) { // The request enables a user, and someone may have disabled that user again meanwhile.
 		return true
 	}
 	return slices.ContainsFunc(later.byID[r.target()].Differences, func(d Difference) bool { return !slices.Contains(planned, d) })

@@ -13,8 +13,8 @@ var (
 )
 
 // WithoutFlags adapts a command-line message for use in the API or in a form. It drops each remedy that suggests a
-// command with flags. It replaces each remaining flag with the result of rename, which gets the flag's name without the
-// leading hyphens.
+// command with flags. It replaces each remaining flag with the result of the rename function, which gets the flag's
+// name without the leading hyphens.
 func WithoutFlags(message string, rename func(flag string) string) string {
 	return flagName.ReplaceAllStringFunc(commandWithFlag.ReplaceAllString(message, ""), func(match string) string {
 		name, _, _ := strings.Cut(match[len(" --"):], " ")

@@ -214,7 +214,7 @@ func (b backup) copyTo(s *backupplan.Spec, interval *time.Duration) {
 	s.At, *interval = b.At, time.Duration(b.Interval)
 }
 
-// keepsLess reports whether b expires any backups that the schedule old keeps.
+// keepsLess reports whether schedule b expires any backups that the old schedule keeps.
 func (b backup) keepsLess(old backup) bool {
 	before := schedule.Retention(old.Keep).Counts()
 	for i, count := range schedule.Retention(b.Keep).Counts() {

@@ -14,8 +14,9 @@ import (
 	"github.com/foci-store/foci/internal/s3/iam"
 )
 
-// barrier names a policy that denies everything and exists only during a run. It serves as the meet (see phases.go) when
-// a holder gains or loses a policy or a user group that has both an Allow and a Deny.
+// barrier names a policy that denies everything and exists only during a run. A policy or a user group can have both an
+// Allow and a Deny. When a holder gains or loses such a policy or user group, the barrier serves as the meet (see
+// phases.go).
 const barrier = "foci-apply-in-progress"
 
 const (
@@ -72,8 +73,9 @@ func splitPolicy(text document) (s statements, ok bool) {
 	return s, true
 }
 
-// meetOfDocuments returns a policy with the Allow statements that both policies have, and the Deny statements of either.
-// It returns open if no statement remains, and closed if the statements cannot be combined.
+// meetOfDocuments returns a policy with the Allow statements that both policies have, and the Deny statements of
+// either. It returns the open argument if no statement remains, and the closed argument if the statements cannot be
+// combined.
 func meetOfDocuments(old, next, open, closed document) document {
 	a, okOld := splitPolicy(old)
 	b, okNext := splitPolicy(next)
@@ -99,7 +101,7 @@ func meetOfDocuments(old, next, open, closed document) document {
 	return document(text)
 }
 
-// meetOfRights returns the rights that two valid texts share.
+// meetOfRights returns the rights that two valid lists of rights have in common.
 func meetOfRights(old, next string) string {
 	a, _ := rights.Parse(old)
 	b, _ := rights.Parse(next)
@@ -152,8 +154,9 @@ func (p *Plan) versionsOf(name string, wasAttached bool) (texts iam.Attachments)
 	return texts
 }
 
-// meetOfLists returns the meet of two lists of policies or user groups, with at most limit names. It reports false if there
-// is no meet. textsOf returns every policy that a name stands for during the run.
+// meetOfLists returns the meet of two lists of policies or user groups, with no more names than the limit argument
+// allows. It reports false if there is no meet. The textsOf function returns every policy that a name stands for during
+// the run.
 func meetOfLists(old, next []string, limit int, textsOf func(name string) iam.Attachments) ([]string, bool) {
 	meet := common(old, next)
 	for _, name := range slices.Concat(without(old, next), without(next, old)) {

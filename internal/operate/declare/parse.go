@@ -21,7 +21,7 @@ import (
 // MaxSize limits one file of a declaration, in bytes.
 const MaxSize = 4 << 20
 
-// none is the value of an optional mapping that is absent, as in "website: none".
+// The constant none is the value of an optional mapping that is absent, as in "website: none".
 const none = "none"
 
 // parse parses the text of one file.
@@ -83,7 +83,7 @@ func syntaxHint(text string) string {
 
 func invalid(format string, args ...any) error { return foci.Errorf(foci.Invalid, format, args...) }
 
-// at adds the position of a node to an error.
+// The function at adds the position of a YAML node to an error.
 func at(n *yaml.Node, err error) error {
 	if err == nil {
 		return nil
@@ -174,7 +174,7 @@ func decodeScalar(n *yaml.Node, v reflect.Value) error {
 	return nil
 }
 
-// eachPair calls do for the keys and values of a mapping, and refuses repeated keys.
+// eachPair calls the do function for the keys and values of a mapping, and refuses repeated keys.
 func eachPair(n *yaml.Node, do func(key, value *yaml.Node) error) error {
 	seen := map[string]int{}
 	for i := 0; i+1 < len(n.Content); i += 2 {

@@ -22,22 +22,22 @@ import (
 //  2. While records move from their meets to their new values, the cluster grants no more than the new state.
 //  3. Gateways cache the records, so the plan pauses between these phases.
 //
-// Most changes only narrow or only widen, and need one write. A mixed change does both, so its meet briefly takes away
-// access that both states grant. If no access decision depends on two mixed changes, the plan skips the meets, and
-// makes each mixed change with one write between the two phases.
+// Most changes only narrow or only widen, and need one write. A mixed change both narrows and widens, so its meet
+// briefly takes away access that both states grant. If no access decision depends on two mixed changes, the plan skips
+// the meets, and makes each mixed change with one write between the two phases.
 
 // phase orders the steps of a plan.
 type phase int
 
 const (
-	preparing  phase = iota // preparing creates and protects resources, and grants nothing.
-	narrowing               // narrowing takes access away, and stops jobs.
-	switching               // switching makes mixed changes with one write each.
+	preparing  phase = iota // The preparing phase creates and protects resources, and grants nothing.
+	narrowing               // The narrowing phase takes access away, and stops jobs.
+	switching               // The switching phase makes mixed changes with one write each.
 	widening                // widening grants access.
-	starting                // starting sets up everything that needs the new access, such as jobs.
-	expiring                // expiring sets lifecycle rules, when versioning and mirrors are in place.
-	concluding              // concluding weakens protection, and removes resources that have become unused.
-	moving                  // moving starts changes of groups, which keep the layout busy.
+	starting                // The starting phase sets up everything that needs the new access, such as jobs.
+	expiring                // The expiring phase sets lifecycle rules, when versioning and mirrors are in place.
+	concluding              // The concluding phase weakens protection, and removes resources that have become unused.
+	moving                  // The moving phase starts changes of groups, which keep the layout busy.
 )
 
 type action func(context.Context) error
@@ -57,8 +57,9 @@ func (p *Plan) add(when phase, e *entry, run action) {
 // and the later steps of the same phase and section must not depend on that setting.
 func (p *Plan) batching() *client.Client { return peer.With(p.cl, peer.Options{Batch: &p.batch}) }
 
-// runSteps runs the steps in order, except that batched settings take effect together. A batch ends with its phase and its
-// section, because the creation of a bucket needs its prefix's new quota, and a grant needs the bucket's protection.
+// runSteps runs the steps in order, except that batched settings take effect together. A batch is committed at the end
+// of each phase and each section, because later steps depend on it. The creation of a bucket needs its prefix's new
+// quota, and a grant needs the bucket's protection.
 func (p *Plan) runSteps(ctx context.Context) error {
 	var batched []id
 	commit := func() error {
@@ -99,11 +100,11 @@ type mixedChange struct {
 	entry *entry
 	// class is the record's category, such as users. An access decision depends on at most one record of each class.
 	class string
-	// direct skips the meet. narrow and widen are nil if the record has no meet.
+	// The direct field makes the change without a meet. The narrow and widen fields are nil if the record has no meet.
 	direct, narrow, widen action
 }
 
-// changeAccess plans the change of a record on which access decisions depend. The function set must write through the
+// changeAccess plans the change of a record on which access decisions depend. The set callback must write through the
 // session that it receives.
 func changeAccess[T any](
 	p *Plan, e *entry, class string, old, meet, next T, set func(ctx context.Context, s *client.Session, from, to T) error,

@@ -39,7 +39,7 @@ func storedPolicy(text []byte) document {
 	return document(clean)
 }
 
-// declaredPolicy returns old if the declared policy differs from it only in white space.
+// declaredPolicy returns the old policy if the declared policy differs from it only in white space.
 func declaredPolicy(old, next document) document {
 	if compact([]byte(old)) == compact([]byte(next)) {
 		return old

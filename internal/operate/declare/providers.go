@@ -223,7 +223,7 @@ func (providers) check(p *Plan, e *entry, old, next provider) error {
 	}
 	audiences := func(v provider) []string { return without(append([]string{v.ClientID}, v.Audiences...), []string{""}) }
 	for name, other := range p.next.Providers {
-		// The store compares the provider with the others as they are at that moment.
+		// The store compares the provider with the other providers as they are at that moment.
 		for _, o := range []provider{other, p.old.Providers[name]} {
 			if name != e.name && o.Issuer == next.Issuer && len(common(audiences(o), audiences(next))) > 0 {
 				return e.refuse("", "provider %s has the same issuer and audience: add rules to that provider, or use another audience", name)

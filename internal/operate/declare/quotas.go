@@ -60,7 +60,8 @@ func (quotas) plan(_ context.Context, p *Plan, e *entry, old, next prefixQuota) 
 	return nil
 }
 
-// ifChanged returns nil for a limit that stays, so that a step does not overwrite another client's change to that limit.
+// ifChanged returns nil for a limit that does not change, so that a step does not overwrite another client's change to
+// that limit.
 func ifChanged(old, next int64) *int64 {
 	if old == next {
 		return nil

@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/throttle"
 )
 
-// role is a role for users and OpenID people.
+// role is a role that users, and people who log in through OpenID, can have.
 type role struct {
 	Rights         string   `yaml:"rights"`
 	Policies       []string `yaml:"policies"`

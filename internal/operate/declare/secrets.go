@@ -113,9 +113,9 @@ func (p *Plan) newSecret(ctx context.Context, s secretSlot, r *secretRef) (*stri
 }
 
 // An administrator cannot read the secrets of users and providers. To recognize an unchanged secret, the cluster keeps
-// an HMAC of each secret that a plan has stored. The HMAC's key is sealed, so an attacker with a disk or a backup
-// cannot test guesses of a secret. A node opens the key as it opens the secret of a destination, under a name that no
-// destination can have.
+// an HMAC of each secret that a plan has stored. The HMAC's key is encrypted, so an attacker with a disk or a backup
+// cannot test guesses of a secret. A node decrypts that key in the same way as the secret of a destination. The key has
+// a name that no destination can have.
 //
 // Each HMAC has its own record, so the cost of a new secret does not grow with the number of secrets.
 const (
@@ -131,7 +131,7 @@ type digestKey struct {
 	Sums map[string][]byte `json:"sums,omitempty"`
 }
 
-// digests holds the record and its opened key.
+// digests holds the record and its decrypted key.
 type digests struct {
 	stored  digestKey
 	version foci.Version
@@ -156,7 +156,8 @@ func sumTable(s *client.Session) table.Table[[]byte] {
 	return t
 }
 
-// openDigests reads the key once. If the key is missing or lost, it starts with a new key, which matches no digest.
+// openDigests reads the key once. If the key is missing or lost, it starts with a new key, under which no stored digest
+// matches.
 func (p *Plan) openDigests(ctx context.Context) error {
 	if p.digests.key != nil {
 		return nil

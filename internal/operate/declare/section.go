@@ -122,14 +122,14 @@ type entry struct {
 	id
 	Edit
 	file      *file
-	key, node *yaml.Node // key and node locate the resource in the file.
+	key, node *yaml.Node // The key and node fields locate the resource in the file.
 	plan      action     // plan validates the resource and adds its steps.
 }
 
 func (e *entry) isNew() bool { return e.Action == Create }
 
-// changed reports whether the resource is new, or has a setting that changes. Other resources are not validated, so
-// a cluster always accepts its own printed state.
+// The changed field reports whether the resource is new, or has a setting that changes. Other resources are not
+// validated, so a cluster always accepts its own printed state.
 func (e *entry) changed() bool { return e.isNew() || len(e.Differences) > 0 }
 
 // has reports whether the declaration has a setting.
@@ -155,7 +155,8 @@ func (e *entry) refuse(setting, format string, args ...any) error {
 	return e.fail(setting, invalid(format, args...))
 }
 
-// refuseRemoval returns the error for a resource that is still in use. pronoun refers to the resource in the message.
+// refuseRemoval returns the error for a resource that is still in use. The pronoun argument is the word by which the
+// message refers to the resource.
 func (e *entry) refuseRemoval(because, pronoun, remedy string) error {
 	if e.file.isRequest {
 		return foci.Errorf(foci.PreconditionFailed, "%v cannot be removed, because %s: %s first", e.id, because, remedy)

@@ -20,7 +20,7 @@ import (
 // unless it needs all of them. The other kinds are always read in full.
 type selection struct {
 	names []string // names lists the selected resources. An empty list sets no restriction.
-	after string   // after selects only the names that sort after it.
+	after string   // The after field selects only the names that sort after its value.
 	limit int      // limit is the page size, or zero for no limit.
 }
 
@@ -44,8 +44,8 @@ func (s selection) records(ctx context.Context, c *cluster, prefix string) iter.
 // readsAtOnce is the number of resources that [readRecords] reads concurrently.
 const readsAtOnce = 16
 
-// readRecords returns at least the selected resources of a kind that has one record for each resource. It skips the names
-// that check refuses, and those for which get fails with NotFound.
+// readRecords returns at least the selected resources of a kind that has one record for each resource. It skips a name
+// if the check function refuses it, or if the get function fails with NotFound.
 func readRecords[T any](
 	ctx context.Context, c *cluster, s selection, prefix string, check func(name string) error, get func(name string) (T, error),
 ) (map[string]T, error) {
@@ -122,7 +122,7 @@ func (c *cluster) fetch(ctx context.Context, references []reference) error {
 	return nil
 }
 
-// readAround reads a resource, and all resources of the kinds that ignore selections.
+// readAround reads a resource, and also all resources of the kinds that are always read in full.
 func (c *cluster) readAround(ctx context.Context, target id) error {
 	for _, s := range sections {
 		if _, noun, _ := s.describe(); !isSelective(noun) {

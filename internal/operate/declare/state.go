@@ -67,11 +67,12 @@ type kind[T any] interface {
 	read(ctx context.Context, c *cluster, s selection) (map[string]T, error)
 	// blank returns the default settings of a new resource.
 	blank() T
-	// normalize gives declared settings the form in which read will return them.
+	// normalize gives declared settings the form in which the read method will return them.
 	normalize(e *entry, old T, next *T)
 	// references lists the resources that a resource needs.
 	references(name string, v T) []reference
-	// plan validates a declared resource, and adds the steps and risks of its changes. For a new resource, old is blank.
+	// plan validates a declared resource, and adds the steps and risks of its changes. For a new resource, the old
+	// argument is the result of the blank method.
 	plan(ctx context.Context, p *Plan, e *entry, old, next T) error
 }
 
@@ -124,16 +125,17 @@ func graphOf(s *state) graph {
 type cluster struct {
 	cl      *client.Client
 	session *client.Session
-	// printing selects the printed form, which has references to secrets, and omits the default groups.
+	// The printing field selects the printed form, which has references to secrets, and omits the default groups.
 	printing bool
-	// partial reports that old has only the resources that one request needs. The printed form then has no references to secrets.
+	// The partial field reports that the old state has only the resources that one request needs. The printed form then
+	// has no references to secrets.
 	partial bool
 
 	old         state
 	jobs        []job.Job
 	limits      map[throttle.Subject]limit // limits is empty if the state is partial.
 	fileSystems map[string]bool
-	// stored is set only while a range of buckets is being read.
+	// The stored field is set only while a range of buckets is being read.
 	stored storedSettings
 
 	mu    sync.Mutex // mu guards notes, because resources are read concurrently.

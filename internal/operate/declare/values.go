@@ -171,8 +171,8 @@ func shown(v reflect.Value) string {
 	return oneLine(encode(v))
 }
 
-// withChanges applies the differences between the arguments from and to to a copy of present, field by field. A step
-// therefore keeps another administrator's concurrent changes to the other fields.
+// withChanges compares its "from" and "to" arguments field by field, and applies the differences to a copy of the
+// present value. A step therefore keeps another administrator's concurrent changes to the other fields.
 func withChanges[T any](present, from, to T) T {
 	before, after := fieldsOf(reflect.ValueOf(from)), fieldsOf(reflect.ValueOf(to))
 	for i, f := range fieldsOf(reflect.ValueOf(&present).Elem()) {

@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/accesslog"
 )
 
-// CheckedLogs limits how many access logs are examined although they have not lost a line yet. The limit keeps the
+// CheckedLogs limits how many of the access logs that have not lost a line yet are examined. The limit keeps the
 // periodic checks cheap.
 const CheckedLogs = 100
 

@@ -14,7 +14,7 @@ func (e *examination) authFiles(n *inspect.NodeStatus) {
 	}
 }
 
-// lockedOut returns the finding for a secret that the nodes cannot decrypt. The step replaces the secret.
+// lockedOut returns the finding for a secret that the nodes cannot decrypt. The given remedy step replaces the secret.
 func lockedOut(subject Subject, secret string, replace remedy.Step) Finding {
 	return New(SecretLocked, subject, secret+" is encrypted with a cluster key that the nodes do not have",
 		do("recover the secrets with the old key or the recovery key: see %v", see("foci help cluster-key recover")),

@@ -21,7 +21,7 @@ type Context struct {
 	// Usage has the usage of each bucket. It may be nil unless a bucket is versioned.
 	Usage map[string]client.Usage
 	// IsDataMissing reports that the working disks may lack some data. A disk that has failed, or that healing has
-	// written off, may then hold the only copy.
+	// given up on, may then hold the only copy.
 	IsDataMissing bool
 	// Outage says why reads or writes fail, or is empty.
 	Outage string
@@ -63,8 +63,8 @@ func OutageFinding(why string) Finding {
 	return f
 }
 
-// addLastResort adds the last resort for a failure that leaves an automatic cluster no majority: one of two machines is
-// silent, or the only machine lacks half of its disks.
+// addLastResort adds the last resort for a failure that leaves an automatic cluster without a majority. Either one of
+// two machines does not respond, or the only machine lacks half of its disks.
 func (c *Context) addLastResort(f *Finding) {
 	switch {
 	case !c.Layout.IsAutomatic():

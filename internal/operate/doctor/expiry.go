@@ -13,8 +13,8 @@ import (
 
 const (
 	day = 24 * time.Hour
-	// expiryNotice is how long before its end a certificate or a credential is reported. Foci and ACME clients renew 30
-	// days before the end.
+	// expiryNotice is how long before its expiry a certificate or a credential is reported. Foci and ACME clients renew
+	// 30 days before the expiry.
 	expiryNotice = 14 * day
 	// authorityNotice is longer than a credential's lifetime, because each client must connect once to receive the new authority.
 	authorityNotice = 180 * day
@@ -111,7 +111,7 @@ func expiryFinding(node string, x report.Expiry, now time.Time) Finding {
 	if x.What == report.ExpiringS3Certificate {
 		f.Code = S3CertificateExpired
 	}
-	return f.qualified("expired") // The variant creates a new finding, which sends another alert.
+	return f.qualified("expired") // A different variant counts as a new finding, so another alert is sent.
 }
 
 // RunningOut returns the findings for a node's certificates and directories. The node need not be in the layout.

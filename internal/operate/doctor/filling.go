@@ -45,8 +45,8 @@ func (e *examination) nodeDirectory(n *inspect.NodeStatus) {
 	}
 }
 
-// indexDirectories reports each nearly full index_dir once. An index that cannot be written leaves its device, which
-// indexPlace reports.
+// indexDirectories reports each nearly full index_dir once. If an index cannot be written, the node moves it off its
+// device, and indexPlace reports that.
 func (e *examination) indexDirectories(n *inspect.NodeStatus) {
 	reported := map[string]bool{}
 	for i := range n.Node.Backends {

@@ -40,7 +40,7 @@ type Finding struct {
 
 	// variant separates the findings that have the same code and subject.
 	variant string
-	// wait is the reason why healing is waiting, if the finding reports such a reason. Otherwise it is zero.
+	// The wait field is the reason why healing is waiting, if the finding reports such a reason. Otherwise it is zero.
 	wait manage.HealingWait
 	// isShared reports that the finding stands for several disks, of which the subject is only the first.
 	isShared bool
@@ -161,7 +161,7 @@ func MarkedText(step remedy.Step) string {
 	return step.Text
 }
 
-// addSteps appends options. It never writes to the former slice, which copies of the finding share.
+// addSteps appends options. It never writes to the existing slice, because copies of the finding share that slice.
 func (f *Finding) addSteps(steps ...remedy.Step) {
 	f.SetSteps(append(f.Steps[:len(f.Steps):len(f.Steps)], steps...)...)
 }

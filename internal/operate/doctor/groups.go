@@ -17,9 +17,10 @@ import (
 // safeGroups is the smallest number of groups whose quorum survives a failure.
 const safeGroups = 3
 
-// Groups finds unused groups, nodes that hold too many groups of an erasure code, and replicated buckets that depend on one
-// node although the cluster has enough nodes to avoid that. The remedies do not rely on nodes that are reported as down.
-// The result includes the findings of [Places]. [Planned] examines the automatically placed buckets instead.
+// Groups finds three problems. The first is an unused group. The second is a node that holds too many groups of an
+// erasure code. The third is a replicated bucket that depends on one node, although the cluster has enough nodes to
+// avoid that. The remedies do not rely on nodes that are reported as down. The result includes the findings of
+// [Places]. [Planned] examines the automatically placed buckets instead.
 func Groups(l *layout.Snapshot, nodes []inspect.NodeStatus) (found []Finding) {
 	p := newPlacement(l, nodes)
 	for _, g := range p.unused {
@@ -44,7 +45,7 @@ func Unused(l *layout.Snapshot, nodes []inspect.NodeStatus, g foci.Group) (Findi
 type placement struct {
 	*layout.Snapshot
 	nodesOf map[foci.Group][]foci.NodeID
-	working map[foci.NodeID]bool // working holds the storage nodes that are up and not leaving.
+	working map[foci.NodeID]bool // The working field holds the storage nodes that are up and not leaving.
 	unused  []foci.Group
 	hasData map[foci.Group]bool
 }
@@ -72,8 +73,8 @@ func (p *placement) isDown(g foci.Group) bool {
 	return slices.ContainsFunc(p.nodesOf[g], func(n foci.NodeID) bool { return !p.working[n] })
 }
 
-// extend adds candidates to the chosen groups until there are n groups. Each added group is up and shares no node
-// with the others. Earlier candidates are preferred. The result is sorted, or nil if no such choice exists.
+// extend adds candidates to the chosen groups until there are n groups. Each added group is up and shares no node with
+// the other chosen groups. Earlier candidates are preferred. The result is sorted, or nil if no such choice exists.
 func (p *placement) extend(chosen, candidates []foci.Group, n int) []foci.Group {
 	if len(chosen) == n {
 		return slices.Sorted(slices.Values(chosen))
@@ -161,7 +162,7 @@ func (p *placement) adviseUse(g foci.Group) remedy.Step {
 	return do("move a bucket to the group with %v", setGroups("NAME", layout.GroupList(own)))
 }
 
-// fragileBuckets returns a finding for each set of groups that loses its quorum with one node. It skips the buckets
+// fragileBuckets returns a finding for each set of groups that loses its quorum if one node fails. It skips the buckets
 // whose placement is changing, and those with erasure coding.
 func (p *placement) fragileBuckets() (found []Finding) {
 	if len(p.working) < safeGroups {

@@ -63,8 +63,8 @@ func Healing(s *manage.HealingStatus, nodes []inspect.NodeStatus) (found []Findi
 	return found
 }
 
-// vacantBackends finds the vacant backends of a running node that healing cannot put back into service, because their
-// disks are missing.
+// vacantBackends finds the vacant backends of a running node whose disks are missing. Healing cannot put those backends
+// back into service.
 func vacantBackends(s *manage.HealingStatus, n *inspect.NodeStatus) (found []Finding) {
 	for i := range n.Vacant {
 		b := &n.Vacant[i]
@@ -82,7 +82,7 @@ func vacantBackends(s *manage.HealingStatus, n *inspect.NodeStatus) (found []Fin
 		switch {
 		case b.Dir == "": // The node has started without the disk and has no record of its path, so the node watches no path.
 			steps = remedy.Only("mount the disk or a blank disk, and restart the node with that disk in its list")
-		case b.Disk == report.DiskEmpty: // A blank disk may be mounted already, which the node cannot recognize.
+		case b.Disk == report.DiskEmpty: // A blank disk may already be mounted, but the node cannot tell.
 			steps = remedy.Steps{do("mount the disk or a blank disk"), do("if a blank disk is mounted, run %v", refillDisk(b.ID))}
 		}
 		f := New(DiskVacant, diskOf(n, b), why, append(steps, do("to do without the disk, run %v", removeDisk(b.ID)))...)
@@ -97,8 +97,9 @@ func (f *Finding) isFailure() bool {
 	return slices.Contains([]Code{NodeDown, DiskOut, DiskHung, DiskReadOnly, DiskFailing, DiskVacant}, f.Code)
 }
 
-// mergeWaits removes the findings that only say why healing cannot rebuild a failed disk or node, and adds their reasons
-// to the failure's finding. A wait that an operator has caused, such as a maintenance, is a problem of its own.
+// mergeWaits looks for findings that only say why healing cannot rebuild a failed disk or node. It removes them, and
+// adds their reasons to the finding about the failure itself. A wait that an operator has caused, such as a
+// maintenance, is a problem of its own.
 func mergeWaits(found []Finding) []Finding {
 	var kept, waits []Finding
 	for _, f := range found {
@@ -138,8 +139,8 @@ func (f *Finding) isCausedBy(failure Finding) bool {
 	return failure.isFailure() && (w.Node == "" || w.Node == s.Node && (s.Type == OfNode || s.Disk == w.Backend))
 }
 
-// addHealing adds healing's past or planned actions to a finding about a disk, or about a silent or stuck node. It also
-// explains a stalled placement.
+// addHealing adds healing's past or planned actions to a finding about a disk, or about an unresponsive or stuck node.
+// It also explains a stalled placement.
 func (c *Context) addHealing(f *Finding) {
 	s, l := c.Healing, c.Layout
 	switch {
@@ -175,7 +176,7 @@ func widestPlacement(l *layout.Snapshot) (widest topology.UsedPlacement) {
 	return widest
 }
 
-// neededDisks returns the start of a remedy that names the bucket which needs the most disks.
+// neededDisks returns the start of a remedy. The text names the bucket that needs the most disks.
 func neededDisks(l *layout.Snapshot) string {
 	p := widestPlacement(l)
 	if len(p.Groups) <= 1 {
@@ -199,7 +200,8 @@ func (c *Context) addDiskHealing(f *Finding) {
 	f.addSteps(outlook(c.Healing, c.Layout, f.Subject.Node, id, func(b *layout.Backend) bool { return b.ID == id || b.Disk == id })...)
 }
 
-// addNodeHealing completes the remedy for a node that is down or stuck. The verb says what brings the node back.
+// addNodeHealing completes the remedy for a node that is down or stuck. The verb argument says what brings the node
+// back.
 func (c *Context) addNodeHealing(f *Finding, verb string) {
 	i := slices.IndexFunc(c.Disks, func(n inspect.NodeStatus) bool { return n.Name == f.Subject.Node })
 	if i < 0 {

@@ -68,8 +68,8 @@ func (e *examination) keeperVote(n *inspect.NodeStatus, l *manage.LayoutStatus, 
 	}
 }
 
-// outOfSync reports only the worst pair of backends, because one bad disk is in a pair with most other disks. It ignores a
-// pair whose delay has a cause that foci status shows anyway, such as a node that is down.
+// outOfSync reports only the worst pair of backends, because one bad disk forms a pair with most other disks. It
+// ignores a pair if foci status already shows the cause of the pair's delay, such as a node that is down.
 func (e *examination) outOfSync(nodes []inspect.NodeStatus, l *manage.LayoutStatus, now time.Time) {
 	type disk struct {
 		name   string
@@ -116,7 +116,7 @@ func (e *examination) outOfSync(nodes []inspect.NodeStatus, l *manage.LayoutStat
 		f := e.add(ReplicasOutOfSync, Subject{Type: "replicas"},
 			fmt.Sprintf("%s have not been synchronized for %s, so some objects may lack a copy", pair, display.Duration(worst.Truncate(time.Minute))),
 			do("for the cause, see %v; fix the cause, and synchronize the disks with %v", see("foci repair status"), runRepair))
-		// A round can take hours in a very large cluster. Each doubling of the time is a new risk, which must be
+		// A round can take hours in a very large cluster. Each doubling of the time counts as a new risk, which must be
 		// accepted again.
 		f.Risks = gradedRisks(riskSlowRounds.of(), bits.Len64(uint64(worst/maxUnsynced)))
 	}

@@ -29,8 +29,8 @@ func (e *examination) lostLayout(n *inspect.NodeStatus, isAutomatic bool) {
 		lose("if no such layout exists, restore a backup into a new cluster on other disks")).Detail = detail
 }
 
-// damageRemedy returns the remedy for a disk with damaged records. They need not be the disk's fault, because a new replica
-// also counts the records that were damaged on every source.
+// damageRemedy returns the remedy for a disk with damaged records. The damage need not be the disk's fault, because a
+// new replica also counts the records that were damaged on every source.
 func damageRemedy(b *report.BackendReport) remedy.Steps {
 	if b.Irreparable == 0 {
 		return remedy.Steps{

@@ -16,8 +16,9 @@ const spreadAndWait remedy.Command = "foci layout spread --wait"
 
 var singleMachineRemedy = do("keep a backup or a mirror on another machine")
 
-// Places finds the machines and zones whose loss stops a bucket that survives the loss of any node. The finding is only a
-// note if the risk is probably deliberate: a cluster on one machine, or with too few zones.
+// Places finds the machines and zones whose loss would stop a bucket, even though the bucket survives the loss of any
+// single node. The finding is only a note if the risk is probably deliberate: a cluster on one machine, or with too few
+// zones.
 func Places(l *layout.Snapshot, places layout.Places) (found []Finding) {
 	machines := map[string]bool{}
 	for _, b := range l.Backends {
@@ -103,7 +104,7 @@ func correctNames(place string) remedy.Step {
 // maxNamedPlaces limits the length of a finding.
 const maxNamedPlaces = 3
 
-// crowdedKeepers reports a machine with a majority of the keepers, if other keepers would avoid that.
+// crowdedKeepers reports a machine with a majority of the keepers, if choosing other nodes as keepers would avoid that.
 func crowdedKeepers(l *layout.Snapshot, places layout.Places) (found []Finding) {
 	keepers, on := l.KeeperIDs(), map[string]int{}
 	for _, k := range keepers {

@@ -110,7 +110,7 @@ func openChoice(t *capacity.Trade) *Finding {
 	return &f
 }
 
-// missingReplicas describes default replicas that the operator has asked for, and that do not exist.
+// missingReplicas reports that the cluster has fewer default replicas than the operator has asked for.
 func (h *hardware) missingReplicas(have int) *Finding {
 	want := h.Automatic.Replicas
 	f := bucketFinding(LowRedundancy, true, "", fmt.Sprintf("objects, users and settings have %d of %d replicas", have, want))

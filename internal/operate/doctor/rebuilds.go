@@ -16,8 +16,8 @@ const (
 	whyNoCopy  = "a failed disk is not rebuilt, because a bucket has too few copies on other disks"
 )
 
-// Rebuilds returns a finding for each group that holds too much data to leave room for a rebuild. The groups that were
-// set up without a spare disk share a note, and so do the groups that hold the only copy of a bucket.
+// Rebuilds returns a finding for each group that holds too much data to leave room for a rebuild. One note covers all
+// groups that were set up without a spare disk. Another note covers all groups that hold the only copy of a bucket.
 func Rebuilds(s *manage.HealingStatus) (found []Finding) {
 	var noSpare, noCopy []foci.Group
 	for _, g := range s.Gaps {

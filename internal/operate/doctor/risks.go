@@ -8,7 +8,8 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 )
 
-// Risk is the key of one thing that can go wrong, and that an operator may accept. No message shows a key.
+// Risk is a key that identifies one possible failure. An operator may accept the risk of that failure. No message shows
+// a key.
 type Risk string
 
 // riskFormat builds the keys of one type of risk. Never change a format. A layout stores a hash of the kind and the key
@@ -92,8 +93,8 @@ func (f *Finding) markBucketAccepted(bucket string) {
 	f.markAccepted("foci bucket set " + bucket + " --accept-low-redundancy=false")
 }
 
-// failureRisks returns the risks for a subject that a single failure makes unavailable. That failure may also destroy
-// the subject's data.
+// failureRisks returns the risks for a subject that would become unavailable after a single failure. That failure may
+// also destroy the subject's data.
 func failureRisks(subject Risk, losesData bool) []Risk {
 	if losesData {
 		return []Risk{riskStops.of(subject), riskLosesData.of(subject)}

@@ -10,9 +10,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
-// A disk is slow if its service time is slowDiskFactor times the median of the other disks, and the disk is not just of a
-// slower type. To rule out a slower type, the service time must reach either brokenServiceTime, which no healthy disk
-// does, or both degradedServiceTime and degradedFactor times the disk's best service time.
+// A disk is slow if its service time is slowDiskFactor times the median of the other disks, and the disk is not just of
+// a slower type. Either of two tests rules out a slower type. In the first, the service time reaches brokenServiceTime,
+// which no healthy disk does. In the second, it reaches both degradedServiceTime and degradedFactor times the disk's
+// own best service time.
 const (
 	slowDiskFactor      = 5
 	brokenServiceTime   = 100 * time.Millisecond
@@ -28,7 +29,7 @@ func (e *examination) slowDisks(nodes []inspect.NodeStatus) {
 		return
 	}
 	slices.Sort(times)
-	peers := times[(len(times)-2)/2] // For any disk slower than this value, the value is the lower median of the other disks.
+	peers := times[(len(times)-2)/2] // If a disk is slower than this value, the value equals the lower median of the other disks.
 	eachMeasuredDisk(nodes, func(n *inspect.NodeStatus, b *report.BackendReport) {
 		degraded := b.ServiceTime >= max(degradedServiceTime, degradedFactor*b.BestServiceTime)
 		if b.ServiceTime < slowDiskFactor*peers || b.ServiceTime < brokenServiceTime && !degraded {

@@ -69,8 +69,8 @@ func addSpace(b *report.BackendReport) (steps remedy.Steps) {
 	return steps
 }
 
-// pausedConversion reports the first disk on which a conversion lacks more space than compaction can free. A conversion
-// pauses briefly on most small disks, until compaction has removed the old shards.
+// pausedConversion reports the first disk on which a conversion is short of space, and compaction cannot free enough. A
+// conversion pauses briefly on most small disks, until compaction has removed the old shards.
 func (e *examination) pausedConversion(nodes []inspect.NodeStatus, l *manage.LayoutStatus) {
 	disks, reports := topology.DiskIDs(l), topology.ReportsByID(nodes)
 	for _, c := range l.Conversions {
@@ -135,7 +135,7 @@ func (c *Context) fitDeletion(f *Finding) {
 		return
 	}
 	var total int64
-	var oldest, largest string // oldest has the most old versions, and largest has the most data.
+	var oldest, largest string // The "oldest" bucket has the most old versions, and the "largest" bucket has the most data.
 	for _, name := range slices.Sorted(maps.Keys(c.Usage)) {
 		u := c.Usage[name]
 		total += u.Bytes + u.VersionBytes

@@ -12,9 +12,9 @@ import (
 
 const helpRemove remedy.Lookup = "foci help disk remove"
 
-// problemOf returns a node's reason for refusing requests or writes. The text omits the directory, which the finding
-// names, and the node's advice, which the steps replace. If the node's release does not report these parts separately,
-// problemOf returns the complete text.
+// problemOf returns a node's reason for refusing requests or writes. The text omits the directory, because the finding
+// names it. The text also omits the node's advice, because the finding's steps replace that advice. If the node's
+// release does not report these parts separately, problemOf returns the complete text.
 func problemOf(b *report.BackendReport, complete string) string {
 	return cmp.Or(b.Refusal.Problem, complete)
 }

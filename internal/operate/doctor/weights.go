@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	minUsableFraction = 0.8  // minUsableFraction is the part of a group's space that its weights must make usable.
+	minUsableFraction = 0.8  // minUsableFraction is the fraction of a group's space that must be usable with the group's weights.
 	minWeightChange   = 0.05 // minWeightChange is the smallest relative change that is worth a move.
 	maxWeightCommands = 8
 )
@@ -31,9 +31,9 @@ type weighed struct {
 
 func (w weighed) sizePerWeight() float64 { return w.size / float64(w.Weight) }
 
-// unfitWeights finds the groups in which one disk is full long before the others. It skips a group while data moves in
-// the group, or while the size of one of its disks is unknown. It also skips the groups that share a file system with
-// another group, because no weights of a single group are right for that disk.
+// unfitWeights finds the groups in which one disk is full long before the other disks. It skips a group while data
+// moves in the group, or while the size of one of its disks is unknown. It also skips the groups that share a file
+// system with another group, because no weights of a single group are right for that disk.
 func (p *placement) unfitWeights(nodes []inspect.NodeStatus) (found []Finding) {
 	reports, skipped := topology.ReportsByID(nodes), map[foci.Group]bool{}
 	for _, m := range p.Moves {
@@ -83,8 +83,9 @@ func (p *placement) weightsOf(g foci.Group, backends []weighed) []Finding {
 	return []Finding{f}
 }
 
-// weightCommands returns the commands that set each backend's weight to its size divided by unit. If unit is the
-// fullest disk's size per weight, the commands only raise weights, and no disk becomes fuller than the fullest disk is.
+// weightCommands returns the commands that set each backend's weight to its size divided by the unit argument. If that
+// unit is the fullest disk's size divided by its weight, the commands only raise weights, and no disk becomes fuller
+// than the fullest disk is.
 func weightCommands(backends []weighed, unit float64) remedy.Step {
 	for _, b := range backends {
 		unit = max(unit, b.size/ring.MaxWeight)

@@ -138,8 +138,9 @@ func (b *Bucket) changeRedundancy(ctx context.Context, cl *client.Client, last B
 	return err
 }
 
-// CreateBucket creates a bucket as the S3 call CreateBucket does, unless the bucket exists. If created is true, an
-// error means that the bucket may lack the default erasure code. reason is recorded in the layout's history.
+// CreateBucket creates a bucket as the S3 call CreateBucket does, unless the bucket exists. If the created result is
+// true and there is an error, the bucket may lack the default erasure code. The reason argument is recorded in the
+// layout's history.
 func CreateBucket(ctx context.Context, s *client.Session, name, reason string) (created bool, err error) {
 	switch _, err := s.RegisterBucket(ctx, name); {
 	case foci.KindOf(err) == foci.PreconditionFailed:

@@ -3,9 +3,9 @@
 // The cluster keeps a record of the declaration that was last applied to each user and bucket. [Apply] changes only the
 // fields in which the present declaration differs from that record. An administrator's change therefore lasts until the
 // declaration of the same field changes, and a user or bucket that an administrator has removed stays removed. Once a
-// declaration has replaced a key, only the node or the Helm release that declared the current key can bring the old key
-// back, because another node's variables may be outdated. [DisableUnlisted] disables the users that were removed from
-// the values of a Helm release.
+// declaration has replaced a key, another node's variables may be outdated and still hold the old key. Only the node or
+// the Helm release that declared the current key can therefore bring the old key back. [DisableUnlisted] disables the
+// users that were removed from the values of a Helm release.
 //
 // Every write is a compare-and-set or is idempotent, so several nodes may apply the same declaration at once.
 //

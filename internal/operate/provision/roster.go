@@ -22,17 +22,17 @@ type Roster struct {
 type departure string
 
 const (
-	// disabling is stored before the user is disabled. Another node, or a later attempt, would otherwise conclude that an
-	// administrator has disabled the user.
+	// The state disabling is stored before the user is disabled. Another node, or a later attempt, would otherwise
+	// conclude that an administrator has disabled the user.
 	disabling departure = "disabling"
-	// disabled means that the deployment has disabled the user.
+	// The state disabled means that the deployment has disabled the user.
 	disabled departure = "disabled"
 	// wasDisabled means that the user was already disabled. Only an administrator enables such a user.
 	wasDisabled departure = "was-disabled"
 )
 
-// DisableUnlisted disables the users that the roster's release has created, and that the roster lacks. It disables a user
-// once for each departure, so an administrator can enable the user again.
+// DisableUnlisted disables each user that the roster's release has created but that is missing from the roster. It
+// disables a user once for each departure, so an administrator can enable the user again.
 //
 // DisableUnlisted continues past a damaged record, which it logs. It is safe to repeat, and fails with PreconditionFailed
 // if another node has changed a record first.

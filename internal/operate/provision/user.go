@@ -36,7 +36,8 @@ func (u *User) Check() error {
 type userRecord struct {
 	Rights string         `json:"rights"`
 	Secret sealing.Secret `json:"secret"`
-	// Replaced holds the latest secrets that Secret has replaced, newest first. ReplacedBy is the source of Secret.
+	// Replaced holds the latest secrets that Secret has replaced, newest first. ReplacedBy names the node or the Helm
+	// release that declared Secret.
 	Replaced   []sealing.Secret `json:"replaced,omitempty"`
 	ReplacedBy string           `json:"replaced_by,omitempty"`
 	// Adopted reports that the user existed before the first declaration. Such a user is never removed.
@@ -133,7 +134,8 @@ func (r *userRecord) hasFlags(next userRecord) bool {
 	return !r.Retired && r.Departure == "" && r.Root == next.Root && r.Release == next.Release
 }
 
-// addUser creates a declared user that does not exist, unless its name was removed. The user's record changes from last to next.
+// addUser creates a declared user that does not exist, unless its name was removed. The arguments named last and next
+// are the user's record before and after the change.
 func (a applier) addUser(ctx context.Context, u User, last *userRecord, next userRecord, version foci.Version, sameSecret bool) error {
 	users := account.Users{Session: a.session}
 	removed, err := users.WasRemoved(ctx, u.Name)
@@ -199,8 +201,9 @@ func (a applier) findUser(ctx context.Context, name string) (*account.User, erro
 	return user, err
 }
 
-// compareSecret reports whether the declared secret is the record's present secret, or else one of its replaced secrets.
-// If the cluster key that opens the record is lost, the user's own secret is lost too, and both results are false.
+// compareSecret reports whether the declared secret is the record's present secret, or else one of its replaced
+// secrets. If the cluster key that decrypts the record is lost, the user's own secret is lost too, and both results are
+// false.
 func (a applier) compareSecret(ctx context.Context, r *userRecord, u User) (isSame, isReplaced bool, err error) {
 	if len(r.Secret.Sealed) == 0 {
 		return false, false, nil

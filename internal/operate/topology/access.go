@@ -89,8 +89,8 @@ func isPaused(l *layout.Snapshot, groups []foci.Group, needed int) bool {
 // linkingTime is how long a node may take after its start to get its links.
 const linkingTime = 10 * time.Second
 
-// A viewpoint is a running node, with the running nodes that it reaches neither directly nor through a relay. The
-// node's gateway cannot use those nodes, although they respond to this process.
+// A viewpoint is a running node together with the other running nodes that it cannot reach, either directly or through
+// a relay. The node's gateway cannot use those nodes, although they respond to this process.
 type viewpoint struct {
 	node      foci.NodeID
 	unreached []foci.NodeID
@@ -99,7 +99,7 @@ type viewpoint struct {
 // viewpoints returns the distinct viewpoints that remain after the nodes have stopped. A connected cluster has none.
 func (c *stopCheck) viewpoints() (all []viewpoint) {
 	var running []foci.NodeID
-	unlinked := map[foci.NodeID][]foci.NodeID{} // unlinked has an entry for each node that has run long enough to open its links.
+	unlinked := map[foci.NodeID][]foci.NodeID{} // The unlinked map has an entry for each node that has run long enough to open its links.
 	for i := range c.Nodes {
 		if n := &c.Nodes[i]; n.Node != nil && !slices.Contains(c.stopped, n.ID) {
 			running = append(running, n.ID)
@@ -146,7 +146,7 @@ func (c *stopCheck) checkViewpoints(placements [][]string) {
 	}
 }
 
-// CutOff returns the name of a node that a partition keeps from reaching a quorum, or "".
+// CutOff returns the name of a node that cannot reach a quorum because of a partition, or "".
 func (s *ClusterState) CutOff() string {
 	c := &stopCheck{ClusterState: s}
 	c.findHandicaps()

@@ -181,7 +181,7 @@ func RedundancyText(p layout.Placement) string {
 	return display.Plural(len(p.Groups), "replica")
 }
 
-// FirstOf returns at most n texts, followed by a text that counts the others.
+// FirstOf returns at most n texts, followed by a text that counts the omitted texts.
 func FirstOf(texts []string, n int) []string {
 	if len(texts) <= n {
 		return texts

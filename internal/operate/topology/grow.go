@@ -8,10 +8,11 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 )
 
-// The functions in this file place the nodes that add themselves to a manual cluster, such as the pods of the Helm chart.
-// Their argument want is the number of default groups to which the cluster grows.
+// The functions in this file place the nodes that add themselves to a manual cluster, such as the pods of the Helm
+// chart. In each function, the want argument is the number of default groups to which the cluster grows.
 
-// growthGroups returns the default groups in ascending order. It adds the lowest other numbers until there are want groups.
+// growthGroups returns the default groups in ascending order. If there are fewer than the want argument asks for, it
+// adds the lowest group numbers that are not in the list.
 func growthGroups(l *layout.Layout, want int) []foci.Group {
 	groups := slices.Clone(l.DefaultGroups)
 	for g := foci.Group(1); len(groups) < want; g++ {
@@ -23,15 +24,15 @@ func growthGroups(l *layout.Layout, want int) []foci.Group {
 	return groups
 }
 
-// GroupByOrdinal assigns numbered nodes to the groups in turn. The nodes with the lowest numbers thus cover all
-// groups, and the others can leave without a loss of redundancy.
+// GroupByOrdinal assigns numbered nodes to the groups in turn. The nodes with the lowest numbers thus cover all groups,
+// and the other nodes can leave without a loss of redundancy.
 func GroupByOrdinal(l *layout.Layout, want, ordinal int) foci.Group {
 	groups := growthGroups(l, want)
 	return groups[ordinal%len(groups)]
 }
 
 // LightestGroup returns the group whose backends have the lowest total weight. That is a new group while the cluster
-// has fewer than want groups.
+// has fewer groups than the want argument.
 func LightestGroup(l *layout.Layout, want int) foci.Group {
 	weights := map[foci.Group]uint64{}
 	for i := range l.Backends {
@@ -73,8 +74,8 @@ func SpareGroups(l *layout.Layout) []foci.Group {
 	})
 }
 
-// WiderGroups returns the default groups together with the unused groups, up to want groups. It returns nil if that
-// adds no group.
+// WiderGroups returns the default groups together with the unused groups, up to the number in the want argument. It
+// returns nil if that adds no group.
 //
 // The result includes the groups that other nodes have created. Of two nodes that join at once, the later node
 // therefore requests a superset of the earlier request, and the cluster refuses the earlier request if it arrives last.

@@ -35,8 +35,8 @@ func FailuresText(n int) string {
 	return fmt.Sprint(n)
 }
 
-// PlaceRows returns a table row for each tolerance of machine or zone failures, as far as the nodes report their places.
-// The argument kept names what survives without a quorum, such as "the data".
+// PlaceRows returns a table row for each tolerance of machine or zone failures, as far as the nodes report their
+// places. The text in the kept argument names what survives without a quorum, such as "the data".
 func PlaceRows(before, after report.Tolerance, kept string) (rows [][]string) {
 	add := func(effect string, before, after int) {
 		rows = append(rows, []string{effect, FailuresText(before), FailuresText(after)})
@@ -60,7 +60,8 @@ func RoomText(bytes int64) string {
 	return display.Size(bytes).String()
 }
 
-// HasLessRoom reports whether a change costs room. It ignores small differences, which the uneven shares of the ring cause.
+// HasLessRoom reports whether a change reduces the room for new data. It ignores small differences, which come from
+// uneven shares of the ring.
 func HasLessRoom(r report.Room) bool { return r.After >= 0 && r.After < r.Before-r.Before/10 }
 
 // NeedsConfirmation reports whether a layout change lowers the redundancy or overfills a disk. The impact may be nil.
@@ -177,7 +178,8 @@ func DefaultGroupsLimit(isAutomatic bool, stated, objects report.Tolerance) stri
 	return text + " on the default groups; to protect them better, see foci help layout groups"
 }
 
-// withGroups predicts the groups that a dry run has chosen but not placed, and adds their backends to the inventory.
+// withGroups predicts the placement of the groups that a dry run has chosen but not placed, and adds their backends to
+// the inventory.
 func withGroups(l *layout.Snapshot, p layout.Placement, inventory status.Inventory) (*layout.Snapshot, error) {
 	if l.HasGroups(p.Groups) {
 		return l, nil

@@ -21,10 +21,10 @@ func PlacesOf(nodes []inspect.NodeStatus) layout.Places {
 	return places
 }
 
-// domainNamer returns a function that names a node's failure domain. The domains are the zones if two conditions hold:
-// every node with a known machine has a zone, and for each count in groupCounts, spreading that many groups over the
-// zones puts no more groups in one domain than spreading them over the machines. Otherwise the domains are the
-// machines.
+// domainNamer returns a function that names a node's failure domain. The domains are the zones if two conditions hold.
+// First, every node with a known machine has a zone. Second, the zones spread the groups as well as the machines do:
+// for each count in groupCounts, the fullest zone would get no more groups than the fullest machine. Otherwise the
+// domains are the machines.
 func domainNamer(places layout.Places, nodes []foci.NodeID, groupCounts ...int) func(foci.NodeID) string {
 	machines, zones := map[layout.Domain]bool{}, map[layout.Domain]bool{}
 	useZones := true
@@ -41,7 +41,7 @@ func domainNamer(places layout.Places, nodes []foci.NodeID, groupCounts ...int) 
 	return func(n foci.NodeID) string { return fmt.Sprint(places.MachineOf(n)) }
 }
 
-// holding stands for the backends that one node has in one group.
+// A holding is the set of backends that one node has in one group.
 type holding struct {
 	node     foci.NodeID
 	group    foci.Group

@@ -122,8 +122,8 @@ func RemoveNode(l *manage.LayoutStatus, node string) (*Request, error) {
 	return RemoveNodes(l, []string{node}, false)
 }
 
-// RemoveNodes returns the request that removes several nodes in one change. If lost is true, the change does
-// not wait for the data of those nodes.
+// RemoveNodes returns the request that removes several nodes in one change. If the lost argument is true, the change
+// does not wait for the data of those nodes.
 func RemoveNodes(l *manage.LayoutStatus, nodes []string, lost bool) (*Request, error) {
 	var ids []foci.NodeID
 	var names []string

@@ -10,8 +10,8 @@ import (
 
 // Safety describes the present redundancy of a cluster.
 type Safety struct {
-	// Access is that of the worst bucket. Bucket names that bucket, or else the bucket that tolerates the fewest
-	// failures. Bucket is empty for the default groups.
+	// Access is the availability of the worst bucket. Bucket names that bucket, or else the bucket that tolerates the
+	// fewest failures. Bucket is empty for the default groups.
 	Access Access
 	Bucket string
 	// Tolerance has the lowest count of any bucket for each kind of failure. The counts are never negative. They are
@@ -23,8 +23,8 @@ type Safety struct {
 	Reduced bool
 }
 
-// Safety computes the failures that the cluster tolerates now. The argument disks has the same value for the backends
-// that share a disk, and may lack backends. Where a fact is unknown, the result errs towards fewer failures.
+// Safety computes the failures that the cluster tolerates now. The disks argument maps all backends that share a disk
+// to the same value. It need not list every backend. Where a fact is unknown, the result errs towards fewer failures.
 func (s *ClusterState) Safety(disks map[foci.BackendID]uint64) Safety {
 	c := &safetyCheck{stopCheck: stopCheck{ClusterState: s}, places: PlacesOf(s.Nodes), damaged: map[foci.BackendID]bool{}}
 	c.findHandicaps()

@@ -36,8 +36,9 @@ func SpaceAdvice(b *client.Bucket, r *manage.Redundancy) (why, remedy string) {
 	return why, remedy
 }
 
-// SmallObjects says what the full copies of small objects cost, if that is a tenth of the size of all buckets on disk.
-// It counts only the buckets whose minimum size can be lowered, and names the command for the bucket that wastes the most.
+// SmallObjects says how much space the full copies of small objects take, if that is at least a tenth of the size of
+// all buckets on disk. It counts only the buckets whose minimum size can be lowered, and names the command for the
+// bucket that wastes the most.
 func SmallObjects(l *layout.Snapshot, buckets map[string]manage.Redundancy) string {
 	var used, wasted, most float64
 	var worst string
@@ -60,8 +61,8 @@ func SmallObjects(l *layout.Snapshot, buckets map[string]manage.Redundancy) stri
 		display.Size(wasted), 100*wasted/used, worst, display.Size(record.MinCodable), s.Code.Data)
 }
 
-// ManyReplicas names a bucket that has the default replicas of a wide default code. A Go program's first write creates such
-// a bucket. The result is empty if there is none.
+// ManyReplicas names a bucket that has many replicas because a wide default code has raised the default number of
+// replicas. A Go program's first write creates such a bucket. The result is empty if there is none.
 func ManyReplicas(l *layout.Snapshot, buckets map[string]manage.Redundancy) string {
 	p, replicas := l.DefaultErasure, len(l.GroupsOf(""))
 	if p == nil || !p.Code.IsWide() || replicas <= defaultReplicas {

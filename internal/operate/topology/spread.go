@@ -22,7 +22,8 @@ type NodeMove struct {
 	From     foci.Group       `json:"from"`
 	To       foci.Group       `json:"to"`
 	Backends []foci.BackendID `json:"backends"`
-	// Later reports that the move waits for another move, because group From would otherwise have no backend.
+	// The Later field reports that the move waits for another move, because the group in the From field would otherwise
+	// have no backend.
 	Later bool `json:"later,omitempty"`
 }
 
@@ -131,7 +132,7 @@ func configuredDir(nodes []inspect.NodeStatus, id foci.BackendID) string {
 	return ""
 }
 
-// StoppedDrains returns the backends that a reservation is to replace, but that are not being drained.
+// StoppedDrains returns the backends that are not being drained, although a reservation is waiting to replace them.
 func StoppedDrains(l *layout.Snapshot) (stopped []foci.BackendID) {
 	for _, r := range l.Reservations() {
 		if old := l.Backend(r.Old); old != nil && !slices.ContainsFunc(l.Moves, func(m layout.Move) bool { return m.Group == old.Group }) {

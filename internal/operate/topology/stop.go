@@ -32,8 +32,8 @@ type StopVerdict struct {
 	WaitFor      []string `json:"wait_for,omitempty"` // WaitFor lists the conditions that must end first.
 	Warnings     []string `json:"warnings,omitempty"` // Warnings lists the effects that do not forbid the stop.
 
-	// Needed reports that a bucket or the keepers would stop working without the nodes, although a healthy cluster
-	// could spare them.
+	// The Needed field reports that a bucket or the keepers would stop working without the nodes, although a healthy
+	// cluster could spare them.
 	Needed bool `json:"-"`
 	// NeededLater reports that a bucket or the keepers have already stopped working, and will need the nodes once they
 	// recover. One missed status request has the same effect as an outage.
@@ -53,16 +53,16 @@ func (v *StopVerdict) Why() string {
 
 func shortList(texts []string) string { return strings.Join(FirstOf(texts, maxListed), "; ") }
 
-// A handicap is a condition that keeps a backend from standing in for another backend.
+// A handicap is a condition that keeps a backend from taking a stopped backend's place in quorums.
 type handicap uint8
 
 const (
-	unavailable handicap = 1 << iota // unavailable means that the backend is down, has failed or is being refilled.
+	unavailable handicap = 1 << iota // The handicap unavailable means that the backend is down, has failed or is being refilled.
 	takingOver                       // takingOver means that the backend is out of quorum for the token ranges of its move.
-	lagging                          // lagging means that the backend is out of quorum for unknown token ranges or objects.
+	lagging                          // The handicap lagging means that the backend is out of quorum for unknown token ranges or objects.
 	readOnly
-	incomplete // incomplete means that the backend lacks shards.
-	damaged    // damaged means that the backend has damaged records, which another backend may have intact.
+	incomplete // The handicap incomplete means that the backend lacks shards.
+	damaged    // The handicap damaged means that the backend has damaged records, which another backend may have intact.
 	keyless    // keyless means that the backend's node lacks a master key.
 	stopping
 
@@ -74,15 +74,15 @@ type stopCheck struct {
 	*ClusterState
 	stopped   []foci.NodeID
 	handicaps map[foci.BackendID]handicap
-	causes    map[foci.BackendID]string // causes describes the handicaps other than stopping.
+	causes    map[foci.BackendID]string // The causes field describes the handicaps other than stopping.
 	finalRing *ring.Ring                // finalRing is the ring after all moves.
 
 	verdict   StopVerdict
-	permanent bool // permanent reports that even a healthy cluster cannot spare the nodes.
+	permanent bool // The permanent field reports that even a healthy cluster cannot spare the nodes.
 }
 
-// CheckStop decides whether every token range of every bucket, and of the default groups, keeps a quorum and enough
-// shards without the given nodes, and whether the keepers keep their majority.
+// CheckStop decides whether the cluster works without the given nodes. Every token range of every bucket, and of the
+// default groups, must keep a quorum and enough shards. The keepers must keep their majority.
 //
 // The check is conservative: a manually placed backend that is out of quorum for some token ranges counts as out of
 // quorum for all.
@@ -323,7 +323,7 @@ func (c *stopCheck) markNeeded(works bool) {
 	}
 }
 
-// works reports whether a bucket is available while the nodes still run.
+// works reports whether a bucket is available now, before the nodes in question are stopped.
 func (c *stopCheck) works(bucket string) bool {
 	return c.Layout.BucketTolerance(bucket, c.without(unavailable), nil).Nodes >= 0
 }
@@ -349,7 +349,7 @@ func (c *stopCheck) allUnavailable() (all bool) {
 	return all
 }
 
-// explain lists the conditions that keep the other nodes from standing in for a bucket.
+// explain lists the conditions that keep the other nodes from serving a bucket without the stopping nodes.
 func (c *stopCheck) explain(bucket string, groups []foci.Group, mask handicap) {
 	explained := false
 	for i := range c.Layout.Backends {
@@ -375,8 +375,8 @@ func (c *stopCheck) waitFor(condition string) {
 	}
 }
 
-// checkKeepers refuses a stop that costs the keepers their majority, if waiting would avoid that loss. An unavoidable
-// loss is only a warning, because reads and writes need no keepers.
+// checkKeepers refuses a stop if the keepers would lose their majority and waiting would avoid that loss. An
+// unavoidable loss is only a warning, because reads and writes need no keepers.
 func (c *stopCheck) checkKeepers() {
 	started := slices.ContainsFunc(c.Keepers, func(k manage.KeeperStatus) bool { return k.Joined })
 	keepers := "the keepers"

@@ -118,8 +118,8 @@ func (m *machine) chooseAddresses(p *startup.Plan) []settings.Address {
 	return m.rememberedAddresses(p)
 }
 
-// rememberedAddresses returns the addresses of a start without --addr. Such a start keeps the last addresses, because a
-// machine that fell back to loopback would drop out of its cluster.
+// rememberedAddresses returns the addresses to use when the server starts without --addr. The server then keeps its
+// last addresses, because a machine that fell back to loopback would drop out of its cluster.
 func (m *machine) rememberedAddresses(p *startup.Plan) (all []settings.Address) {
 	texts := strings.Fields(m.vol.state().Addresses)
 	var listed, stored []string
@@ -167,7 +167,7 @@ func (m *machine) isLocal(host string) bool {
 }
 
 // reachableAddresses returns a member's addresses for a start without --addr. A layout from 0.7.0 has the addresses
-// with which the member joined, so it may list a loopback address for the first machine although the other members are
+// with which the member joined, so it may list a loopback address for the first machine even if the other members are
 // on other machines.
 func (m *machine) reachableAddresses(l *layout.Layout, own *layout.Node) []route.Address {
 	for _, other := range l.Nodes {

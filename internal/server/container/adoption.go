@@ -8,7 +8,8 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// offerAdoption prompts the operator if a single machine could start, except that its cluster key is missing.
+// offerAdoption prompts the operator if a missing cluster key is the only thing that keeps a single machine from
+// starting.
 func (m *machine) offerAdoption() error {
 	if m.env.askAdoption == nil || m.facts.Request.Adopts {
 		return nil

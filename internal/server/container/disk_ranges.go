@@ -12,8 +12,8 @@ import (
 // diskRange matches a range such as {1...4}. It also matches the form with two dots, which only some shells expand.
 var diskRange = regexp.MustCompile(`\{([0-9a-z]*)(\.\.\.?)([0-9a-z]*)\}`)
 
-// expandDisks replaces each path that has ranges, such as /disk{1...4}, with the paths that it stands for. It keeps the
-// name of an existing directory.
+// expandDisks replaces each path that has ranges, such as /disk{1...4}, with the paths that it stands for. It does not
+// expand a path that is the name of an existing directory.
 func expandDisks(patterns []string) (disks []string, err error) {
 	for _, pattern := range patterns {
 		paths := []string{pattern}

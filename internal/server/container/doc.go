@@ -5,7 +5,7 @@
 // The caller does the following, in order:
 //
 //  1. Call [PrepareDisks], [PrepareSingle] or [PreparePod]. They carry out the decision of package startup, and put the
-//     cluster key and the layout on the volume. The last two also write [Node.ConfigFile].
+//     cluster key and the layout on the volume. PrepareSingle and PreparePod also write [Node.ConfigFile].
 //  2. Pass the node's settings to [Node.Complete] and its configuration to [Node.Apply], start the node, and call [Node.Check].
 //     Except for a pod, do all this between [Node.Begin] and [Node.End].
 //     Call [Node.Started] before the node's listeners open. The node then adds itself and its new disks to the

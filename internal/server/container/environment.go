@@ -89,8 +89,8 @@ type environment struct {
 	redundancy     capacity.Redundancy
 	hasFlags       bool        // hasFlags reports that the settings come from foci serve or foci survive.
 	isListInFile   bool        // isListInFile reports that the configuration file names the disks.
-	certified      foci.NodeID // certified is the node's ID in the certificate of [tls].
-	keyFile        string      // keyFile is the file from which keys was read.
+	certified      foci.NodeID // The certified field is the node's ID in the certificate of [tls].
+	keyFile        string      // keyFile is the file from which the keys field was read.
 	givenAddresses []settings.Address
 	addresses      []settings.Address            // addresses is the result of [machine.chooseAddresses].
 	confirm        func(*Loss) error             // confirm is [Flags.Confirm].
@@ -226,7 +226,8 @@ func (e *environment) checkJoin() error {
 	return nil
 }
 
-// checkDisks refuses the variables that have no effect without FOCI_DISKS, or with it.
+// checkDisks refuses the variables that would have no effect. Some variables need FOCI_DISKS, and others do not apply
+// if it is set.
 func (e *environment) checkDisks() error {
 	switch {
 	case e.disks == nil && e.redundancy.Replicas > 0:

@@ -76,8 +76,8 @@ func backendDir(disk int) string {
 
 func diskPrefix(disk int) string { return fmt.Sprintf("disk%d/", disk) }
 
-// takePlace adds the node and its new disks to the layout, and calls placed. If the node has created a new group,
-// takePlace then makes that group a default group. It reports whether the node is in the layout.
+// takePlace adds the node and its new disks to the layout, and calls the placed callback. If the node has created a new
+// group, takePlace then makes that group a default group. It reports whether the node is in the layout.
 func (n *Node) takePlace(ctx context.Context, placed func()) bool {
 	if n.config.Role != foci.RoleData.String() {
 		return false
@@ -174,7 +174,7 @@ func (n *Node) newBackend(disk int, group foci.Group) manage.NewBackend {
 // addDisks gives a backend to each disk that has never had one.
 func (n *Node) addDisks(ctx context.Context) error {
 	l, id := n.served.Layout(), n.served.ID()
-	own := l.DisksOf(id) // This includes vacant backends. Healing puts those back into service, so their disks must not get a second backend.
+	own := l.DisksOf(id) // This includes vacant backends. Healing puts vacant backends back into service, so their disks must not get a second backend.
 	if n.disks > max(n.vol.state().Disks, 1) && slices.ContainsFunc(l.Reservations(), func(r layout.Reservation) bool { return r.Node == id }) {
 		return waiting("the node is moving to another group")
 	}
@@ -198,7 +198,7 @@ func (n *Node) addDisks(ctx context.Context) error {
 	return n.vol.update(func(s *volumeState) { s.Disks = n.disks })
 }
 
-// widen starts the change of the default groups that includes the node's group. It starts the change only once, so an
+// widen starts the change that adds the node's group to the default groups. It starts the change only once, so an
 // administrator can cancel it. After a switch to automatic placement, healing decides on the groups.
 func (n *Node) widen(ctx context.Context) error {
 	l := n.served.Layout()

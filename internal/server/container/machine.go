@@ -32,7 +32,7 @@ const (
 type machine struct {
 	*starter
 	plan          *startup.Plan      // plan is the latest plan of the start.
-	remembered    []settings.Address // remembered holds the addresses that the start would have used without --addr.
+	remembered    []settings.Address // The remembered field holds the addresses that the start would have used without --addr.
 	start         Start
 	wasOnLoopback bool // wasOnLoopback is the result of [Node.WasOnLoopback].
 }
@@ -219,7 +219,7 @@ func (m *machine) updateLayout(ctx context.Context) {
 			m.log.Warn("cannot record the node's addresses", "why", err)
 		}
 	}
-	// The removal is refused until the replacement disks serve, so only the node's stop ends the attempts.
+	// The removal is refused until the replacement disks serve, so keep trying until the node stops.
 	_ = retry(ctx, m.log, "cannot remove the lost disks yet", func() error {
 		l := m.served.Layout()
 		lost := slices.DeleteFunc(slices.Clone(m.plan.Surplus), func(id foci.BackendID) bool { return l.Backend(id) == nil })

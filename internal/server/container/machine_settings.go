@@ -38,8 +38,9 @@ func (e *environment) term(variable string) string {
 	return variable
 }
 
-// DefaultDir returns the node's directory for a command without --dir: $XDG_STATE_HOME/foci if that variable is an
-// absolute path, [SystemDir] for root and for a user whose home is SystemDir, and otherwise ~/.local/state/foci.
+// DefaultDir returns the node's directory for a command without --dir. If $XDG_STATE_HOME is an absolute path, the
+// directory is $XDG_STATE_HOME/foci. Otherwise it is [SystemDir] for root and for a user whose home is SystemDir, and
+// ~/.local/state/foci for all other users.
 func DefaultDir(h hostenv.Host) (string, error) {
 	home, err := h.HomeDir()
 	switch state := h.Getenv("XDG_STATE_HOME"); {
@@ -59,8 +60,8 @@ type Flags struct {
 	Join, Secret     string
 	Redundancy       string
 	AllowsSystemDisk bool
-	// AskSystemDisk is nil unless an operator can answer a prompt. It returns an error unless the operator accepts that a
-	// new cluster stores its data in dir. The argument where describes dir, as in "is on the system disk".
+	// AskSystemDisk is nil unless an operator can answer a prompt. It returns an error unless the operator accepts that
+	// a new cluster stores its data in dir. The "where" argument describes dir, as in "is on the system disk".
 	AskSystemDisk func(dir, where string) error
 	// Adopts lets a single machine whose cluster key is lost continue with a new key.
 	Adopts bool
@@ -70,8 +71,8 @@ type Flags struct {
 	Confirm func(*Loss) error
 }
 
-// PrepareDisks prepares the node of foci serve DISK. The argument given holds the settings that the operator has chosen.
-// The caller has checked that those settings suit a list of disks.
+// PrepareDisks prepares the node of foci serve DISK. The "given" argument holds the settings that the operator has
+// chosen. The caller has checked that those settings suit a list of disks.
 func PrepareDisks(ctx context.Context, h hostenv.Host, f *Flags, given settings.Node, log *slog.Logger) (*Node, error) {
 	e := newEnvironment(h.Files())
 	e.hasFlags = true

@@ -48,14 +48,15 @@ type Node struct {
 	machine *machine
 	// pickGroup returns the group in which the node joins a layout, or 0 for automatic placement.
 	pickGroup func(context.Context, *layout.Layout) (foci.Group, error)
-	// declared returns the users and buckets. If some secrets are missing, it returns the rest and an error.
+	// The declared function returns the users and buckets. If some secrets are missing, it returns the rest and an
+	// error.
 	declared func() (*provision.Declaration, error)
 	// upkeep, unless it is nil, runs when the node has started, and then periodically.
 	upkeep func(context.Context)
 
 	probation probation
 
-	served    *node.Node // served is nil until the node has started.
+	served    *node.Node // The served field is nil until the node has started.
 	stopTasks context.CancelFunc
 	tasks     sync.WaitGroup
 }
@@ -108,8 +109,8 @@ func (n *Node) stop() {
 	n.tasks.Wait()
 }
 
-// provision applies the declared users and buckets, unless this node has already applied the same declaration. A node that
-// restarts with an outdated declaration therefore does not revert the changes of a newer one.
+// provision applies the declared users and buckets, unless this node has already applied the same declaration. A node
+// that restarts with an outdated declaration therefore does not revert the changes of a newer declaration.
 func (n *Node) provision(ctx context.Context) {
 	d, err := n.declared()
 	if err != nil {

@@ -71,8 +71,9 @@ func (p *Pod) readZone(ctx context.Context) (zone string, err error) {
 	return zone, nil
 }
 
-// groupByPlace returns the group in which the pod joins a manual cluster. Pods that join at the same moment each make
-// their request conditional on the layout from which they chose, so the later pod sees the earlier pod's group.
+// groupByPlace returns the group in which the pod joins a manual cluster. Each pod makes its request conditional on the
+// layout from which it chose the group. If two pods join at the same moment, the later pod therefore has to choose
+// again, and sees the earlier pod's group.
 //
 // The pod waits for a while if the place of a node is unknown. If a group is still empty, it also waits for the other
 // new pods, because a pod on a machine of its own should become the first member of that group.

@@ -51,7 +51,7 @@ type Pod struct {
 
 	joiningSince time.Time // joiningSince is when the pod first tried to choose its group in a running cluster.
 
-	registered  bool      // registered reports whether this process has registered as a founder.
+	registered  bool      // The registered field reports whether this process has registered as a founder.
 	reachedAPI  time.Time // reachedAPI is when the pod last read its Secret from the Kubernetes API.
 	certificate []byte    // certificate is the S3 gateway's certificate at the last check.
 }
@@ -112,7 +112,8 @@ func PreparePod(ctx context.Context, h hostenv.Host, dir string, log *slog.Logge
 	return p, vol.write(settings.File, text)
 }
 
-// config returns a pod's configuration file. The argument generated reports whether the pods have created the cluster.
+// config returns a pod's configuration file. The "generated" argument reports whether the pods have created the
+// cluster.
 func (s *podSpec) config(pod string, generated bool) ([]byte, *settings.Node, error) {
 	template, err := files.ReadTextFile(files.OS(), s.Config, maxFile)
 	if err != nil {
@@ -198,8 +199,8 @@ func (podKind) describe(*startup.Plan) (*layout.Plan, error) {
 }
 
 // group returns the pod's group, or 0 in an automatic cluster. The pod's zone determines the group if the release has
-// zones, and otherwise the pod's machine does.
-// For the empty layout of a new cluster, the result is only a preference; see [Pod.plan].
+// zones. Otherwise the pod's machine determines the group. For the empty layout of a new cluster, the result is only a
+// preference; see [Pod.plan].
 func (p *Pod) group(ctx context.Context, l *layout.Layout) (foci.Group, error) {
 	if l.IsAutomatic() {
 		return 0, nil

@@ -11,12 +11,14 @@ import (
 	"github.com/foci-store/foci/internal/manage"
 )
 
-// Drain returns when the pod may stop. A pod may stop at once, unless the cluster cannot spare the pod (see [hold]), or
-// the pod is surplus, which means that lowering replicas has scaled it away.
+// Drain returns when the pod may stop. A pod may stop at once, except in two cases. One is that the cluster cannot
+// spare the pod (see [hold]). The other is that the pod is surplus, which means that a lower "replicas" value has
+// scaled it away.
 //
-// A surplus pod removes the surplus nodes from the layout, and keeps serving until its data has moved to the remaining pods.
-// If the cluster refuses the removal, for example because it would lose a replica, the pod keeps serving until replicas is
-// raised again or an administrator has acted. Drain works for every way of scaling, because it needs no Helm hook.
+// A surplus pod removes the surplus nodes from the layout, and keeps serving until its data has moved to the remaining
+// pods. If the cluster refuses the removal, for example because it would lose a replica, the pod keeps serving until
+// the "replicas" value is raised again or an administrator has acted. Drain works for every way of scaling, because it
+// needs no Helm hook.
 //
 // If the kubelet kills the pod first, the pod's volumes still hold its data.
 //
@@ -60,8 +62,8 @@ func (p *Pod) drainSurplus(ctx context.Context, replicas int) {
 	})
 }
 
-// awaitReplicas returns the desired number of pods. It returns 0, which skips the drain, for the first pod or if it
-// gives up on the API.
+// awaitReplicas returns the desired number of pods. It returns 0 for the first pod, and also if it gives up on the API.
+// A result of 0 skips the drain.
 //
 // It waits during an outage of the Kubernetes API, because a surplus pod that stops takes its data away. It gives up when the
 // outage has lasted for apiOutage, because a network policy may block the pod for good.
@@ -106,7 +108,8 @@ func (p *Pod) replicas(ctx context.Context) (int, error) {
 	return n, err
 }
 
-// isSurplus reports whether the pod has been scaled away. With no replicas, the whole cluster stops and keeps its layout.
+// isSurplus reports whether the pod has been scaled away. If the StatefulSet is scaled to zero, the whole cluster stops
+// and keeps its layout.
 func (p *Pod) isSurplus(replicas int) bool { return replicas > 0 && p.ordinal >= replicas }
 
 // surplus returns the nodes of the pods that have been scaled away, except those that are already leaving.

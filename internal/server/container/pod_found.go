@@ -41,7 +41,7 @@ type founder struct {
 }
 
 // found takes the next step in creating (founding) a new cluster. It returns the cluster if this pod has created it.
-// The argument shared is the decoded Secret.
+// The "shared" argument is the decoded Secret.
 func (p *Pod) found(ctx context.Context, secret *kubeapi.Secret, shared *cluster) (*cluster, error) {
 	if hasData, err := p.vol.holdsData(); hasData || err != nil {
 		return nil, cmp.Or(err, error(waiting("the pod's volumes hold data but lack the key or the layout, so another pod or a backup has to restore Secret "+p.spec.Secret)))
@@ -155,6 +155,6 @@ func (p *Pod) plan(ctx context.Context, founders map[string]founder) (*layout.Pl
 	if len(p.spec.Zones) == 0 {
 		topology.PlaceFounders(plan, places)
 	}
-	plan.DefaultGroups = plan.Groups() // The chart's values groups and zones set the number of replicas.
+	plan.DefaultGroups = plan.Groups() // The chart's values "groups" and "zones" set the number of replicas.
 	return plan, nil
 }

@@ -20,8 +20,8 @@ const (
 	holdAPITimeout = 3 * time.Second
 	// deletionSpread is the longest time between the first and the last deletion of one command that deletes all pods.
 	deletionSpread = 5 * time.Second
-	// outageWait is how long the quorum must stay lost before a needed pod gives up waiting and stops. A node that
-	// misses a status request, or that restarts, also counts as down.
+	// outageWait is how long the quorum must stay lost before a pod that the cluster needs gives up waiting and stops.
+	// A node that misses a status request, or that restarts, also counts as down.
 	outageWait = 30 * time.Second
 )
 
@@ -33,7 +33,8 @@ type hold struct {
 	verdicts func(ctx context.Context, others []string) (alone, together *topology.StopVerdict, err error)
 	// deniedUntil is the time after which a denial by the Kubernetes API counts as an uninstall.
 	deniedUntil time.Time
-	// listed reports whether the pod has listed the pods. Only the first list shows whether all pods were deleted together.
+	// The listed field reports whether this pod has already listed the release's pods. Only the first list shows
+	// whether all pods were deleted together.
 	listed bool
 	// outageSince is when the current series of checks first found the quorum lost, or zero.
 	outageSince time.Time
@@ -75,8 +76,8 @@ func (h *hold) check(ctx context.Context) error {
 	return nil
 }
 
-// readRelease reports whether the whole release is stopping. Otherwise it returns the terminating pods that stop before
-// this pod. Without the Kubernetes API, it assumes that only this pod stops.
+// readRelease reports whether the whole release is stopping. If the release is not stopping, it returns the terminating
+// pods that stop before this pod. Without the Kubernetes API, it assumes that only this pod stops.
 func (h *hold) readRelease(ctx context.Context) (first []string, releaseStops bool) {
 	ctx, cancel := context.WithTimeout(ctx, holdAPITimeout)
 	defer cancel()

@@ -36,11 +36,11 @@ type podSpec struct {
 	ServiceAccount string `json:"serviceAccount"`
 	// Secret is the name of the Secret that the pods write.
 	Secret string `json:"secret"`
-	// Given describes the Secret in which the user can provide a layout and keys.
+	// The Given field describes the Secret in which the user can provide a layout and keys.
 	Given struct {
 		Name     string `json:"name"`
 		Dir      string `json:"dir"`      // Dir is the mount point. It is empty if there is no such Secret.
-		Required bool   `json:"required"` // Required reports that the user has chosen the name.
+		Required bool   `json:"required"` // Required reports that the user has chosen the Secret's name.
 	} `json:"given"`
 
 	Disks int `json:"disks"`
@@ -48,17 +48,18 @@ type podSpec struct {
 	DiskLimit display.Size `json:"diskLimit"`
 	// Placement is the placement of a new cluster. If it is empty, the cluster is automatic unless the values name groups.
 	Placement string `json:"placement"`
-	// Groups is 0 unless the values name it.
+	// Groups is 0 unless the chart's values set it.
 	Groups int `json:"groups"`
 	// Zones, unless it is empty, lists the zone of each replica. ZoneLabel is the label of a Kubernetes node that names its zone.
 	Zones     []string `json:"zones"`
 	ZoneLabel string   `json:"zoneLabel"`
 
-	// HoldSeconds limits how long a pod that the cluster cannot spare keeps running after SIGTERM. Zero disables the wait.
+	// HoldSeconds limits how long a pod keeps running after SIGTERM if the cluster cannot spare it. Zero disables the
+	// wait.
 	HoldSeconds int32 `json:"holdSeconds"`
 
-	// Settings are defaults for foci.toml. AutoSettings are further defaults for a cluster that the pods have created, so
-	// that an upgrade opens no endpoint in any other cluster.
+	// Settings are defaults for foci.toml. AutoSettings are further defaults that apply only if the pods have created
+	// the cluster. In any other cluster, an upgrade must not open new endpoints.
 	Settings     table `json:"settings"`
 	AutoSettings table `json:"autoSettings"`
 
@@ -104,7 +105,7 @@ func parsePodSpec(text string) (*podSpec, error) {
 	return s, (&provision.Declaration{Buckets: s.Buckets, Compress: s.Compress}).Check()
 }
 
-// copies returns the number of replicas of each object to which a new cluster grows.
+// copies returns how many replicas of each object a new cluster has once it has grown.
 func (s *podSpec) copies() int { return cmp.Or(len(s.Zones), s.Groups, usualReplicas) }
 
 // checkValues returns an error if the values ask a running cluster for a change that needs a preview and a confirmation.

@@ -54,8 +54,8 @@ func (s *podSpec) hasOwnProtocol(labels map[string]string) bool {
 	return labels[protocolLabel] == strconv.Itoa(s.Protocol)
 }
 
-// PrepareUpgrade does nothing unless the release has old pods. It then fails if a writable mount is connected, and otherwise
-// suspends healing. The argument replicas is the number of pods after the upgrade.
+// PrepareUpgrade does nothing unless the release has old pods. If the release has old pods, it fails if a writable
+// mount is connected, and otherwise suspends healing. The replicas argument is the number of pods after the upgrade.
 func PrepareUpgrade(ctx context.Context, replicas int, getenv func(string) string, out io.Writer) error {
 	spec, err := parsePodSpec(getenv(envPod))
 	if err != nil {
@@ -186,7 +186,7 @@ func (p *Pod) replaceOldPods(ctx context.Context) (deleted bool) {
 	return err == nil && doomed != nil
 }
 
-// podsToReplace returns all pods if one is old, and otherwise nil.
+// podsToReplace returns all pods if any pod is old, and otherwise nil.
 func (p *Pod) podsToReplace(ctx context.Context) ([]kubeapi.Pod, error) {
 	all, old, err := p.spec.pods(ctx, p.api)
 	if err != nil || len(old) == 0 {

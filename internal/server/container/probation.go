@@ -10,14 +10,14 @@ import (
 	"github.com/foci-store/foci/internal/core/startup"
 )
 
-// probation stops a newly created cluster if a foreign node, which belongs to another cluster, connects and expects a
-// member of that cluster at this address.
+// probation stops a newly created cluster if a foreign node connects. A foreign node belongs to another cluster, and
+// expects to find a member of its own cluster at this address.
 type probation struct {
 	plan  *startup.Plan
 	facts *startup.Facts
-	calls chan net.Addr // calls holds the address of a foreign node whose connection attempt has not been examined yet.
-	// ctx is the context that [Node.Begin] returns, and stop cancels it. If the node stops because of a foreign node,
-	// [Node.End] returns the cause of that cancellation.
+	calls chan net.Addr // The calls field holds the address of a foreign node whose connection attempt has not been examined yet.
+	// ctx is the context that [Node.Begin] returns, and the stop function cancels it. If the node stops because of a
+	// foreign node, [Node.End] returns the cause of that cancellation.
 	ctx  context.Context
 	stop context.CancelCauseFunc
 }
@@ -29,7 +29,7 @@ func (p *probation) noteCall(from net.Addr) {
 	}
 }
 
-// yielded wraps the error with which a node has stopped because of a foreign node.
+// The type yielded wraps the error with which a node has stopped because of a foreign node.
 type yielded struct{ error }
 
 // ErrNotServed keeps the listeners closed if a new cluster is stopped before it serves.

@@ -21,15 +21,16 @@ const (
 // retryBackoff gives the upper bound of each pause of [retry].
 var retryBackoff = backoff.Policy{First: 50 * time.Millisecond, Max: 2 * time.Second}
 
-// fatal marks an error that ends [retry].
+// The type fatal marks an error that ends [retry].
 type fatal struct{ error }
 
-// waiting is the error of a step that waits for another process. It is logged at once.
+// The type waiting is the error of a step that waits for another process. It is logged at once.
 type waiting string
 
 func (w waiting) Error() string { return string(w) }
 
-// retry calls step until it returns nil or a fatal error, or ctx ends. It logs the other errors with the given message.
+// retry calls the step function until it returns nil or a fatal error, or ctx ends. It logs the other errors with the
+// given message.
 func retry(ctx context.Context, log *slog.Logger, msg string, step func() error) error {
 	var logged waiting
 	remindAt := time.Now().Add(quietFor)

@@ -144,7 +144,7 @@ func (s *single) checkOwnGroup(l *layout.Layout) error {
 	if i := slices.IndexFunc(l.Nodes, func(n layout.Node) bool { return n.Name == s.config.Name }); i >= 0 {
 		disks = l.DisksOf(l.Nodes[i].ID)
 	}
-	if wasPlanned(disks) { // The node must still start after a switch in either direction.
+	if wasPlanned(disks) { // The node must still start after a switch between manual and automatic placement.
 		s.log.Warn(envGroup + " does not apply, because automatic placement has taken over the node's disk: unset the variable")
 		return nil
 	}
@@ -250,9 +250,9 @@ func (n *Node) ownRemote() string {
 	return bind.ListenOn()
 }
 
-// saveContext lets the foci commands of this user reach the node without flags. It changes nothing if the user has a
-// context with another name, because the user's commands must keep reaching the same cluster. If saveContext saves no
-// context, it returns the command with which the user can save a context.
+// saveContext lets the foci commands of this user reach the node without flags. It changes nothing if the user already
+// has a context with another name, because the user's commands must keep reaching the same cluster. If saveContext
+// saves no context, it returns the command with which the user can save a context.
 func (n *Node) saveContext() (command string) {
 	if len(n.config.Addresses) == 0 {
 		return ""
@@ -277,8 +277,8 @@ func (n *Node) saveContext() (command string) {
 	return fmt.Sprintf("foci context add %s -R %s --credential %s", own.Name, own.Remotes[0], own.Credential)
 }
 
-// serverContextName returns the first of the names server, server-2 and so on that no other server uses. The credential
-// file identifies a server. If that file has been deleted, the name is free again.
+// serverContextName returns the first name in the series "server", "server-2", and so on, that no other server uses.
+// The credential file identifies a server. If that file has been deleted, the name is free again.
 func serverContextName(saved []contexts.Context, credentialFile string) string {
 	own, _ := os.Stat(credentialFile) // If the file is missing, it equals no other file.
 	name := serveContextName

@@ -12,8 +12,9 @@ import (
 // A new cluster is manual if its description names groups. The first container cannot know whether the next containers
 // have FOCI_GROUP, so those containers make the cluster manual while it is still forming.
 
-// needsManual reports whether an automatic cluster places group g itself, or would need g for its next replica. Any
-// other group sets a disk aside for the buckets that name that group.
+// needsManual reports whether joining in group g needs manual placement. That is the case if the automatic cluster
+// places g itself, or would need g for its next replica. Any other group sets a disk aside for the buckets that name
+// that group.
 func needsManual(l *layout.Layout, g foci.Group) bool {
 	return g != 0 && l.IsAutomatic() && (l.IsPlannedGroup(g) || topology.AddsReplica(l, l.Automatic.Replicas, g))
 }

@@ -37,10 +37,10 @@ type starter struct {
 	facts startup.Facts
 
 	id   identity.Identity                // id is zero unless the directory has an identity.
-	keys map[startup.KeySource][]auth.Key // keys lacks the sources that have no keys.
+	keys map[startup.KeySource][]auth.Key // The keys field omits the sources that have no keys.
 	// saveSecrets, unless it is nil, stores the further secrets that belong to the cluster keys.
 	saveSecrets func() error
-	// founded is the layout that this start has generated, or nil.
+	// The founded field is the layout that this start has generated, or nil.
 	founded *layout.Layout
 }
 
@@ -90,7 +90,7 @@ func (s *starter) run(ctx context.Context) (*startup.Plan, error) {
 	}
 }
 
-// found generates the key and the layout of a new cluster in memory.
+// The found method founds a cluster: it generates the key and the layout in memory.
 func (s *starter) found(p *startup.Plan) error {
 	plan, err := s.kind.describe(p)
 	if err != nil {
@@ -116,7 +116,7 @@ func (s *starter) write(w startup.Write, p *startup.Plan) error {
 		return s.noteFounding()
 	case startup.NoteNew:
 		return s.vol.update(func(v *volumeState) { v.New = true })
-	case startup.NoteJoining: // The first user of a cluster that this directory once founded must not appear in the joined cluster.
+	case startup.NoteJoining: // This directory may once have founded another cluster. That cluster's first user must not appear in the joined cluster.
 		return s.vol.update(func(v *volumeState) { v.Founded, v.Member, v.AccessKey, v.SecretKey = false, false, "", "" })
 	case startup.NoteAdoption:
 		return s.noteAdoption(p)
@@ -158,7 +158,7 @@ func (s *starter) saveKeys(p *startup.Plan) error {
 	return err
 }
 
-// addRecoveryKey gives a layout that this start has generated its recovery key. The cluster key is already stored.
+// addRecoveryKey adds a recovery key to the layout that this start has generated. The cluster key is already stored.
 func (s *starter) addRecoveryKey(l *layout.Layout) error {
 	if l != s.founded {
 		return nil
@@ -185,7 +185,7 @@ func (s *starter) noteFounding() error {
 	return cmp.Or(err, s.vol.saveUserKeys())
 }
 
-// joins reports whether a plan takes the layout of a cluster that does not list the node's name.
+// joins reports whether a plan uses the layout of an existing cluster, and that layout does not list the node's name.
 func (s *starter) joins(p *startup.Plan) bool {
 	return p.Action == startup.Start && s.facts.NodeDir.Layout == nil && !slices.ContainsFunc(p.Layout.Nodes, func(n startup.Node) bool { return n.Name == p.Name })
 }

@@ -20,11 +20,13 @@ import (
 )
 
 // This file implements foci survive. The command runs the node itself, because a node without a majority of its disks
-// accepts no layout change, and no request can lift that rule. Lowering the number of replicas is an administrator's
-// ordinary change, which compliance retention refuses. After an interruption, the command continues where it has stopped.
+// accepts no layout change, and no request can lift that rule. The command lowers the number of replicas through an
+// ordinary administrator's change, so compliance retention can refuse that step. After an interruption, the command
+// continues where it has stopped.
 
 const (
-	// silenceFor is how long the other machine must stay silent. A node that has just started needs time to connect.
+	// silenceFor is how long the other machine must fail to respond. A node that has just started needs time to
+	// connect.
 	silenceFor = 5 * time.Second
 	survivalBy = "foci survive"
 )

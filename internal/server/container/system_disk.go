@@ -11,8 +11,8 @@ import (
 // This file lets an operator accept one directory on the system disk, or on temporary storage, at a prompt. The mount point
 // of an absent disk looks like any other such directory, so the answer covers only the directory that the prompt has named.
 
-// settleSystemDisk passes the accepted directory to the guard. It first prompts the operator if only the
-// guard prevents the creation of a cluster.
+// settleSystemDisk passes the accepted directory to the guard. It first prompts the operator if the guard is the only
+// thing that prevents the creation of a cluster.
 func (m *machine) settleSystemDisk() error {
 	guard, accepted := &m.facts.Request.Guard, m.vol.state().SystemDisk
 	for _, dir := range m.facts.Dirs {

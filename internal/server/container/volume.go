@@ -52,8 +52,9 @@ type volume struct {
 type volumeState struct {
 	// Blank is the ID of an empty volume. It is valid until the volume's node has started.
 	Blank string `json:"blank,omitempty"`
-	// Member reports that the node has been in the layout, and has not left because its pod was scaled away. If such a
-	// node is missing from the layout, an administrator has removed it, and the node does not add itself again.
+	// Member is set once the node has been in the layout. It is cleared if the node leaves because its pod was scaled
+	// away. If such a node is missing from the layout, an administrator has removed it, and the node does not add
+	// itself again.
 	Member bool `json:"member,omitempty"`
 	// Disks is the number of disks that have been given a backend.
 	Disks int `json:"disks,omitempty"`
@@ -74,9 +75,10 @@ type volumeState struct {
 	SystemDisk string `json:"system_disk,omitempty"`
 	// Founded reports that the node has generated the cluster key for its named disks.
 	Founded bool `json:"founded,omitempty"`
-	// New reports that the node has created a cluster, which has not served yet.
+	// The New field reports that the node has created a cluster, and that the cluster has not served yet.
 	New bool `json:"new,omitempty"`
-	// Invitation is the ID of the secret that the node has exchanged for the key of the cluster named Cluster.
+	// Invitation is the ID of the secret that the node has exchanged for a cluster key. The Cluster field names that
+	// cluster.
 	Invitation string `json:"invitation,omitempty"`
 	Cluster    string `json:"cluster,omitempty"`
 	// GivenKeys holds the fingerprints of the keys that a flag or a variable has last supplied, separated by spaces.
@@ -214,10 +216,10 @@ func readKeys(dir string) ([]auth.Key, error) {
 }
 
 // saveKeys stores the cluster keys and an administrator's credential. If that drops the key that was in use, saveKeys
-// keeps a copy of the old keys, because the users' secrets may be sealed with them.
+// keeps a copy of the old keys, because the users' secrets may be encrypted with them.
 func (v *volume) saveKeys(keys []auth.Key) error {
 	old, _ := readKeys(v.dir)    // A damaged file has no key to keep.
-	if slices.Equal(old, keys) { // The file may be a link to the key of several nodes, which a write would replace.
+	if slices.Equal(old, keys) { // The file may be a link to a key file that several nodes share, and a write would replace the link.
 		return v.renewCredential(keys[0], nil)
 	}
 	if old != nil && !slices.Contains(keys, old[0]) {
@@ -268,9 +270,9 @@ func (v *volume) renewCredential(key auth.Key, revoked []string) error {
 	return v.write(credential.AdminFile, text)
 }
 
-// currentCredential returns old if the authority has issued that credential, and the credential is neither revoked nor near
-// its expiry. Otherwise it issues a new credential, with the first name that is not revoked, so that all pods choose the same
-// name. The revoked entries are nil before the node has started.
+// currentCredential returns the old credential if the authority has issued that credential, and the credential is
+// neither revoked nor near its expiry. Otherwise it issues a new credential, with the first name that is not revoked,
+// so that all pods choose the same name. The revoked entries are nil before the node has started.
 func currentCredential(old []byte, authority *auth.Authority, revoked []string, now time.Time) ([]byte, error) {
 	isRevoked := func(entry string) bool { return slices.Contains(revoked, entry) }
 	if block, _ := pem.Decode(old); block != nil && bytes.HasSuffix(old, authority.Cert()) {

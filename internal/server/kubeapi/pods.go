@@ -56,7 +56,8 @@ func (c *Client) Pods(ctx context.Context, selector string) (all []Pod, _ error)
 	}
 }
 
-// DeletePod requests the deletion of a pod. It succeeds if the pod is gone, and spares a replacement of the same name.
+// DeletePod requests the deletion of a pod. It succeeds if the pod is gone, and never deletes a replacement pod that
+// has the same name.
 func (c *Client) DeletePod(ctx context.Context, p Pod) error {
 	q := request{
 		method: http.MethodDelete, path: c.path("/api/v1", "pods/"+url.PathEscape(p.Name)), contentType: "application/json",

@@ -79,9 +79,9 @@ func sign(key *ecdsa.PrivateKey, subject pkix.Name, c constraints) (*Authority, 
 	return &Authority{cert, key}, err
 }
 
-// Open decrypts a stored authority with a node's sealing keys. The argument known is an earlier result, or nil. If known
-// has the same private key, Open needs no sealing key, so a node can finish a rotation after the old key has been removed
-// from its key file.
+// Open decrypts a stored authority with a node's sealing keys. The "known" argument is an earlier result, or nil. If
+// that result has the same private key, Open needs no sealing key, so a node can finish a rotation after the old key
+// has been removed from its key file.
 func Open(stored *layout.Authority, sealing []hpke.PrivateKey, known *Authority) (*Authority, error) {
 	cert, err := x509.ParseCertificate(stored.Cert)
 	if err != nil {
@@ -100,8 +100,8 @@ func Open(stored *layout.Authority, sealing []hpke.PrivateKey, known *Authority)
 	return nil, ErrSealed
 }
 
-// Seal returns the stored form of the authority. The result has the given copies of the private key, and a further copy for
-// each sealing key that has none.
+// Seal returns the stored form of the authority. The result has the given copies of the private key, and a further copy
+// for each sealing key that has no copy yet.
 func (a *Authority) Seal(copies layout.AuthorityKeys, sealing []hpke.PrivateKey) (*layout.Authority, error) {
 	private, err := a.key.Bytes()
 	if err != nil {
@@ -127,8 +127,8 @@ func PEM(stored *layout.Authority) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: stored.Cert})
 }
 
-// Permit returns an authority that also permits the given names, for which [CheckName] has succeeded. It returns a if a
-// already permits all of them.
+// Permit returns an authority that also permits the given names, for which [CheckName] has succeeded. It returns the
+// receiver if the receiver already permits all of them.
 func (a *Authority) Permit(names []string) (*Authority, error) {
 	c, isWider := constraintsOf(a.cert), false
 	for _, name := range names {

@@ -26,7 +26,8 @@ func RestoredFile(keyFile string) string {
 	return filepath.Join(filepath.Dir(auth.SuccessionFile(keyFile)), "restored-s3-ca.json")
 }
 
-// Reseal decrypts an authority with the former cluster keys, and returns its stored form for the key next, as JSON.
+// Reseal decrypts an authority with the former cluster keys, encrypts it again with the key in the next argument, and
+// returns the stored form as JSON.
 func Reseal(stored *layout.Authority, former []auth.Key, next auth.Key) ([]byte, error) {
 	opening, err := auth.FixedKeys(former...).SealingKeys(time.Now())
 	if err != nil {

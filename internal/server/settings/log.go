@@ -35,8 +35,8 @@ func formatAttr(_ []string, a slog.Attr) slog.Attr {
 	return a
 }
 
-// ApplyReloadable copies the reloadable settings from next into c. It returns the keys that changed:
-// applied lists those that were applied, and restart lists those that need a restart.
+// ApplyReloadable copies the reloadable settings from next into c. It returns the changed keys in two lists: the keys
+// that were applied, and the keys that need a restart.
 func (c *Node) ApplyReloadable(next *Node) (applied, restart []string) {
 	if !reflect.DeepEqual(c.Log, next.Log) {
 		c.Log, applied = next.Log, append(applied, "log")

@@ -63,8 +63,8 @@ const (
 	maxReturn = 24 * time.Hour
 )
 
-// Bounds of Mesh.ConnectionsPerCredential. The minimum admits all connections of one client, and the maximum
-// keeps the node's total within the file descriptors that its systemd unit allows.
+// Bounds of Mesh.ConnectionsPerCredential. The minimum allows all connections of one client, and the maximum keeps the
+// node's total within the file descriptors that its systemd unit allows.
 const (
 	minCredentialConns = 16
 	maxCredentialConns = 65536

@@ -14,7 +14,8 @@ import (
 // maxPlace is the maximum length of the name of a machine or a zone. Kubernetes has the same limit for its nodes.
 const maxPlace = 253
 
-// CheckPlace validates the name of a machine or a zone, which may be empty. The argument setting names the source of the name.
+// CheckPlace validates the name of a machine or a zone, which may be empty. The setting argument says where the name
+// comes from.
 func CheckPlace(setting, name string) error {
 	isInvalid := func(r rune) bool {
 		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune("-._", r)
@@ -37,8 +38,9 @@ func (c *Node) Place(h hostenv.Host) layout.Place {
 // different names could promise that the data survives the loss of a machine when it does not.
 const HiddenMachine = "unknown-container-host"
 
-// defaultMachine returns the name of a machine without the setting machine. The kernel's boot ID separates cloned machines
-// with equal host names. A container's host name is ignored, because the containers of one machine share only the boot ID.
+// defaultMachine returns the name of a machine if the "machine" setting is not given. The kernel's boot ID separates
+// cloned machines with equal host names. A container's host name is ignored, because the containers of one machine
+// share only the boot ID.
 func defaultMachine(hostname string, k hostenv.Kernel) string {
 	if k.IsHidden {
 		return HiddenMachine

@@ -23,9 +23,9 @@ type Node struct {
 	// one network never mix. The default is "foci".
 	Cluster string `toml:"cluster,omitempty"`
 
-	// Name is the node's name in the layout. On its first start, the node takes its identity from
-	// that entry. If the layout lacks the name, a node with seeds joins as a new member. Such a
-	// node, like one without a name, owns no data until foci node add adds it.
+	// Name is the node's name in the layout. On its first start, the node takes its identity from that entry. If the
+	// layout lacks the name, a node with seeds joins as a new member. Such a node owns no data until foci node add adds
+	// it. The same is true for a node without a name.
 	Name string `toml:"name,omitempty"`
 
 	// Machine names the computer that runs the node. Nodes with the same name count as failing together.
@@ -120,8 +120,9 @@ type Node struct {
 	// the layout.
 	Addresses []Address `toml:"address,omitempty"`
 
-	// FollowsAddresses makes :PORT in S3 and Console stand for loopback and Addresses, unless all of those are loopback. Only
-	// foci serve DISK sets it, because the address of a container or a pod is not the address that its users know.
+	// FollowsAddresses makes :PORT in the S3 and Console sections stand for loopback and the hosts in Addresses. It has
+	// no effect if all of Addresses are loopback. Only foci serve DISK sets it, because the address of a container or a
+	// pod is not the address that its users know.
 	FollowsAddresses bool `toml:"-"`
 
 	// Backends are the data directories, ideally one per disk. The default is the node's backends in
@@ -156,9 +157,8 @@ type Node struct {
 // Retention is the [retention] section of the configuration file. A migrated backend keeps all
 // history while Versions and Age are nil.
 type Retention struct {
-	// Versions is the number of earlier versions kept per object, at most 1024. Each put, together
-	// with its appends, and each remove counts as a version. With 0, versions are kept only for
-	// Age.
+	// Versions is the number of earlier versions kept per object, at most 1024. A put together with its appends counts
+	// as one version. A remove also counts as one version. With 0, versions are kept only for Age.
 	Versions *int `toml:"versions,omitempty"`
 
 	// Age is how long a version is kept after it is replaced, like "24h", so that reads in progress

@@ -16,7 +16,7 @@ func (s *S3) Sites() sitehost.Sites {
 }
 
 // checkWebsiteDomain fails if a site could have a host name of S3 or of the console. A bucket's name can contain dots,
-// so sites occupy all names below their domain, and so do the buckets below s3.domain.
+// so the sites occupy all names below the website domain. Likewise, the buckets occupy all names below s3.domain.
 func (c *Node) checkWebsiteDomain() error {
 	domain := c.S3.WebsiteDomain
 	overlap := func(setting, value string) error {
