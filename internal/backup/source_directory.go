@@ -211,7 +211,7 @@ func (x *fileIndex) takeChunk(id foci.ID) (span, bool) {
 	return x.before.spans[position], ok
 }
 
-// endObject visits the current object, and begins the next one. At the end of the file, the next argument is nil.
+// endObject visits the current object, and begins the next one. At the end of the file, the argument named next is nil.
 func (x *fileIndex) endObject(next *fileObject) error {
 	if err := x.assignGaps(next); err != nil {
 		return err

@@ -17,8 +17,8 @@
 //
 //  1. A stand-in is stored before its held record.
 //  2. A held record is removed after its item is switched on or revoked, so a confirmation can be repeated.
-//  3. A held record is *stale* if the item's place was written after the restore, or if the item's bucket was removed.
-//     A stale record is discarded, so a confirmation never undoes a later change.
+//  3. A held record is *stale* if the item's place was written later than the held record, or if the item's bucket was
+//     removed. A stale record is discarded, so a confirmation never undoes a later change.
 //
 // The package has no state, goroutines or locks. Every call needs an administrator's session.
 package held

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	damageTimeout = time.Second     // damageTimeout limits how long the check for damage waits for a node that is down.
+	damageTimeout = time.Second     // damageTimeout limits the check for damage if a node is down.
 	namesTimeout  = 5 * time.Second // namesTimeout leaves the nodes time to look up the names of damaged objects.
 	maxNamed      = 5               // maxNamed is the number of damaged objects that a warning names.
 )

@@ -170,8 +170,8 @@ func (k *oldKeys) appendMasters(path string) error {
 	return k.node.write(path, slices.Concat(text, []byte("\n"), k.unsealed.Masters.Text()))
 }
 
-// recoverSecrets reports whether the old keys decrypt any stored secret. It also returns the object keys of the secrets
-// that remain unreadable.
+// recoverSecrets reports whether the old keys decrypt any stored secret. It also returns the gateway keys that still no
+// node can decrypt.
 func (k *oldKeys) recoverSecrets(ctx context.Context, s *client.Session, nodes []inspect.NodeStatus) (isFound bool, lost sealing.Lost, err error) {
 	if opening := slices.Concat(k.signers, k.unsealed.Cluster, k.unsealed.Older); len(opening) > 0 {
 		isFound, err = sealing.Recover(ctx, s, opening)

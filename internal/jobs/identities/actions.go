@@ -28,7 +28,7 @@ const (
 	putCORS              = "s3:PutBucketCORS"
 )
 
-// checkedAs maps an action of Foci to the action that MinIO checks for the same request, if the two differ.
+// checkedAs maps a Foci policy action to the action that MinIO checks for the same request, if the two differ.
 var checkedAs = map[string]string{
 	getVersion:                      getObject,
 	deleteVersion:                   "s3:DeleteObject",
@@ -44,14 +44,14 @@ var checkedAs = map[string]string{
 }
 
 // onlyInFoci maps each action that MinIO does not implement to a related action of MinIO. A Deny of the related action
-// must also deny the action of Foci. Only s3:* allows these actions.
+// must also deny the unimplemented action in Foci. Only s3:* allows the unimplemented actions.
 var onlyInFoci = map[string]string{
 	"s3:GetBucketOwnershipControls": getPolicy, "s3:GetBucketPublicAccessBlock": getPolicy,
 	"s3:PutBucketOwnershipControls": putPolicy, "s3:PutBucketPublicAccessBlock": putPolicy,
 	"s3:PutBucketLogging": putPolicy, "s3:PutBucketWebsite": putPolicy, "s3:DeleteBucketWebsite": putPolicy,
 }
 
-// minioAction returns the action that MinIO checks for the requests of an action of Foci.
+// minioAction takes a Foci action, and returns the action that MinIO checks for the same requests.
 func minioAction(action string) string {
 	if other, ok := checkedAs[action]; ok {
 		return other
@@ -82,7 +82,8 @@ func (s *statement) coversEverything() bool {
 	return slices.Contains(s.Action, "s3:*") || slices.Contains(s.Action, "*")
 }
 
-// mayAllow reports whether the Allow statement s can help MinIO allow the requests that need the given action in Foci.
+// mayAllow considers the requests that need the given action in Foci. It reports whether the Allow statement s can
+// contribute to allowing those requests in MinIO.
 func (s *statement) mayAllow(action string) bool {
 	switch {
 	case onlyInFoci[action] != "":
@@ -95,7 +96,8 @@ func (s *statement) mayAllow(action string) bool {
 	return s.covers(minioAction(action))
 }
 
-// denies reports whether a Deny must apply to an action of Foci. If exact is false, MinIO may allow the requests anyway.
+// denies reports whether a Deny must apply to an action of Foci. If the exact result is false, MinIO may allow the
+// requests anyway.
 func (s *statement) denies(action string) (denies, exact bool) {
 	switch {
 	case onlyInFoci[action] != "":

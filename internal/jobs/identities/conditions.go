@@ -86,8 +86,8 @@ func (c conditions) set(operator, key string, values list) {
 	c[operator][key] = values
 }
 
-// of returns the conditions for an action of Foci. It drops a condition whose key has no value for that action in
-// Foci. In that case exact is false, and the remaining conditions match more requests than in MinIO.
+// of returns the conditions that apply to a Foci action. It drops a condition whose key has no value for that action in
+// Foci. In that case the exact result is false, and the remaining conditions match more requests than in MinIO.
 func (c conditions) of(action string) (out conditions, exact bool) {
 	out, exact = conditions{}, true
 	for operator, block := range c {
@@ -103,8 +103,9 @@ func (c conditions) of(action string) (out conditions, exact bool) {
 	return out, exact
 }
 
-// keyFor returns the condition key under which Foci has the value that MinIO uses for one of its actions.
-// MinIO does not distinguish the two keys for tags. It tests the new tags in a write, and otherwise the object's tags.
+// keyFor translates a condition key for one of MinIO's actions. It returns the Foci condition key that holds the value
+// which MinIO would test. MinIO does not distinguish the two keys for tags. It tests the new tags in a write, and
+// otherwise the object's tags.
 func keyFor(key, action string) (name string, ok bool) {
 	testsOldTags := action == getObject || action == getTagging || action == deleteTagging
 	tag, isTag := tagName(key)

@@ -95,8 +95,8 @@ func (w *statementWriter) noteRules(out []statement) {
 
 // noteImpliedActions records the actions that Foci checks in addition to those of MinIO.
 func (w *statementWriter) noteImpliedActions(has func(string) bool) {
-	// The stores differ if an Allow has the request's action without the additional action, or if a Deny has the
-	// additional action without the request's action.
+	// The stores differ in two cases. In the first, an Allow has the request's action but not the additional action. In
+	// the second, a Deny has the additional action but not the request's action.
 	lacking := func(request string, additional ...string) []string {
 		return slices.DeleteFunc(additional, func(action string) bool {
 			return has(request) == w.s.isDeny() || has(action) != w.s.isDeny()
@@ -144,8 +144,8 @@ func (h *holder) mayPerform(action string) bool {
 		(h.inline == nil || h.inline.mayAllow[action])
 }
 
-// finding returns the finding about a difference, narrowed to the key pairs and the actions that the difference can
-// affect. It reports false if there is nothing to say.
+// finding returns the finding about a difference. The finding lists only the key pairs and the actions that the
+// difference can affect. It reports false if there is nothing to say.
 func (d *difference) finding(identity string, holders []*holder) (Finding, bool) {
 	f := Finding{Kind: d.kind, Identity: identity, Message: d.message}
 	for _, h := range holders {

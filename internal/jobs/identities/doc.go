@@ -7,14 +7,16 @@
 //
 // These invariants hold:
 //
-//  1. If a translation cannot be exact, an Allow shrinks and a Deny grows. Each such difference is a [Finding].
-//  2. If a Deny or the parent of a service account cannot be carried over, the key arrives disabled.
-//  3. A run changes only the identities that a run from the same source has created, and that nobody has changed or
-//     removed since. Package account enforces this rule; see [account.Import].
-//  4. No identity gets a right, so none becomes an administrator. No finding and no error contains a secret.
+//  1. If a translation cannot be exact, the translated Allow allows less, and the translated Deny denies more. Each
+//     such difference is a [Finding].
+//  2. If a Deny or the parent of a service account cannot be carried over, the affected key is imported as disabled.
+//  3. A run changes an identity only if an earlier run from the same source created it, and nobody has changed or
+//     removed it since. Package account enforces this rule; see [account.Import].
+//  4. An imported identity gets policies but none of Foci's native rights, so it never becomes an administrator. No
+//     finding and no error contains a secret.
 //
-// A stand-in is a user who owns the service accounts of a parent that does not become a user itself, such as MinIO's
-// root user. Nobody knows the secret of a stand-in.
+// Some parents of service accounts, such as MinIO's root user, are not imported as users. A stand-in is a user that the
+// import creates to own the service accounts of such a parent. Nobody knows the secret of a stand-in.
 //
 // The provenance of an identity is its [account.Import]. It names the source, and holds a digest of the imported settings.
 //

@@ -19,7 +19,7 @@ type Export struct {
 	users    map[string]sourceUser
 	groups   map[string]sourceGroup
 	keys     map[string]serviceAccount // keys holds the service accounts by access key.
-	// The attachments also name LDAP's users and groups, which are missing from the fields users and groups.
+	// The policy attachments also name LDAP users and groups, which the users and groups fields do not hold.
 	userPolicies, groupPolicies, externalPolicies map[string]attachment
 }
 

@@ -8,7 +8,7 @@ import (
 // Kind classifies a [Finding].
 type Kind string
 
-// The kinds of findings. All except Access have the same meaning for objects.
+// The kinds of findings. All kinds except Access mean the same as in an import of objects.
 const (
 	Copied  Kind = "copied"  // An identity was created.
 	Updated Kind = "updated" // An identity was changed to follow the source.
@@ -24,8 +24,8 @@ type Finding struct {
 	Kind     Kind
 	Identity string // Identity is a kind and a name at the source, such as "user ann".
 	Message  string
-	// AccessKeys lists the key pairs for which Foci may decide differently about the requests that need one of the Actions.
-	// Without Actions, all requests are affected.
+	// AccessKeys lists the key pairs whose requests Foci may decide differently from MinIO. This concerns the requests
+	// that need one of the Actions, or all requests if Actions is empty.
 	AccessKeys, Actions []string
 }
 

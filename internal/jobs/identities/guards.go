@@ -14,9 +14,9 @@ import (
 type guards struct {
 	// noListing denies ListBuckets, which Foci otherwise answers for every user. It is stored on its first use.
 	noListing *policy
-	// fence is a policy that denies all access to the buckets that Foci had before the first run and that the source
-	// lacks. A wildcard in an imported policy would otherwise cover them. The fence does not grow, because the imported
-	// users may have created the newer buckets.
+	// fence is a policy that denies all access to certain buckets: those that existed in Foci before the first run and
+	// do not exist at the source. A wildcard in an imported policy would otherwise cover them. Later runs add no
+	// buckets to the fence, because the imported users may have created the newer buckets.
 	fence *policy
 	// foreign lists the buckets of Foci that the source lacks.
 	foreign []string
@@ -58,7 +58,7 @@ func (r *run) prepareGuards(ctx context.Context) error {
 	return nil
 }
 
-// guard adds the policies without which a user with the given policies would gain access.
+// guard takes a user's policies, and adds the guard policies that keep the user from gaining access in Foci.
 func (r *run) guard(ctx context.Context, user string, own *grant, all []*translation) (err error) {
 	if !slices.ContainsFunc(all, func(t *translation) bool { return t.listsBuckets }) {
 		if r.guards.noListing == nil {

@@ -54,7 +54,8 @@ func (r *run) importKeys(ctx context.Context) error {
 	return nil
 }
 
-// reportStillEnabledKey reports a key that MinIO has disabled and that no run may change, unless it is disabled in Foci too.
+// reportStillEnabledKey handles a key that MinIO has disabled, but that the import may not change. It reports the key
+// if the key is still enabled in Foci.
 func (r *run) reportStillEnabledKey(access string) {
 	for _, k := range r.earlierKeys {
 		if k.AccessKey == access && !k.Disabled {

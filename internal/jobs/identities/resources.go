@@ -26,7 +26,8 @@ type resources struct {
 	incomplete bool // incomplete reports whether contents lacks a bucket.
 }
 
-// add adds one pattern of MinIO. grants reports whether a match allows a request. If so, widening the pattern is unsafe.
+// add adds one pattern of MinIO. The grants argument says whether a match allows a request. If it does, widening the
+// pattern is unsafe.
 func (r *resources) add(pattern string, grants bool) {
 	bucket, _, hasSlash := strings.Cut(pattern, "/")
 	isLiteral, stem := !hasWildcard(pattern), strings.TrimRight(pattern, "*")

@@ -20,8 +20,8 @@ import (
 type Options struct {
 	// Source names the MinIO server. It must be the same in every run.
 	Source string
-	// Pair is the key pair with which the export was read. Its secret is the key for the digests of the imported
-	// secrets. Without a key, the digests would let a reader of a backup guess weak secrets.
+	// Pair is the key pair with which the export was read. The digests of the imported secrets are keyed with this
+	// pair's secret. Unkeyed digests would let a reader of a backup guess weak secrets.
 	Pair account.Pair
 	// Buckets lists the buckets of the source.
 	Buckets []string
@@ -121,7 +121,8 @@ func (r *run) provenance(secret string, settings ...any) account.Import {
 	return m
 }
 
-// secretFor returns the secret to store with a new provenance, or "" if the secret is unchanged. A new secret ends sessions.
+// secretFor returns the secret to store with a new provenance, or "" if the secret is unchanged. Storing a new secret
+// would end the identity's sessions.
 func secretFor(have, want account.Import, secret string) string {
 	_, old, _ := strings.Cut(have.State, ".")
 	if old != "" && strings.HasSuffix(want.State, "."+old) {
@@ -174,8 +175,9 @@ func (r *run) alias(kind, name string) string {
 // finder looks up the provenance of a policy or a user group; see [account.Policies.Imported].
 type finder func(ctx context.Context, name, source string) (account.Import, error)
 
-// place returns the name in Foci and the provenance of a policy or a user group. If the source's name is invalid or taken, place
-// returns its alias. Later runs keep that alias, even if the source's name has become free.
+// place returns the name in Foci and the provenance of a policy or a user group. If the name at the source is invalid
+// or taken in Foci, place returns an alias of that name. Later runs keep that alias, even if the source's name has
+// become free.
 func (r *run) place(ctx context.Context, kind, name string, isValid bool, find finder) (string, account.Import, error) {
 	alias := r.alias(kind, name)
 	have, err := find(ctx, alias, r.Source)

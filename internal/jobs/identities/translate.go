@@ -43,11 +43,13 @@ func (l *list) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// translation is the result of translating a policy. Its sets hold Foci's actions, without regard to resources.
+// translation is the result of translating a policy. Its fields that are sets hold Foci actions, without regard to
+// resources.
 type translation struct {
 	text     []byte // text is a valid identity policy.
 	compiled *iam.Policy
-	// lostDeny reports whether a Deny could not be translated exactly. If so, text denies its actions everywhere.
+	// lostDeny reports whether a Deny could not be translated exactly. If so, the translated policy denies that
+	// statement's actions everywhere.
 	lostDeny    bool
 	differences []difference
 
@@ -58,7 +60,8 @@ type translation struct {
 	listsBuckets bool
 }
 
-// translate translates a policy. For the inline policy of a service account, parent has the policies of the parent.
+// translate translates a policy. For the inline policy of a service account, the parent argument holds the policies of
+// the account's parent.
 func translate(d document, isInline bool, parent []*translation) *translation {
 	t := &translation{mayAllow: map[string]bool{}}
 	for i, raw := range d.Statement {
@@ -128,7 +131,7 @@ type statementWriter struct {
 	parent []*translation
 }
 
-// translate translates the statement. unreadable is nil unless the statement could not be decoded.
+// translate translates the statement. The unreadable argument is nil unless the statement could not be decoded.
 func (w *statementWriter) translate(unreadable error) {
 	w.noteForeignActions()
 	actions := w.actions()
@@ -218,7 +221,7 @@ func (w *statementWriter) on(patterns []string, c conditions) (s statement, appl
 	return s, !slices.ContainsFunc(patterns, matchesAnyText)
 }
 
-// isExact reports whether the statement alone settles MinIO's decision about an action of Foci. MinIO combines two
+// isExact reports whether the statement alone determines MinIO's decision about an action of Foci. MinIO combines two
 // actions for some requests, and another statement may cover the second action.
 func (w *statementWriter) isExact(action string) bool {
 	switch {
@@ -255,7 +258,7 @@ func addAction(all []statement, s statement, action string) []statement {
 // usesName reports whether the policy depends on the name of its user.
 func (t *translation) usesName() bool { return bytes.Contains(t.text, []byte("aws:user")) }
 
-// denyPolicy returns a policy of the import's own, which denies one action.
+// denyPolicy returns a policy that denies one action. The import adds such policies itself.
 func denyPolicy(sid, action string, patterns []string) *translation {
 	t := &translation{statements: []statement{{Sid: sid, Effect: "Deny", Action: list{action}, Resource: arns(patterns)}}}
 	if err := t.encode(); err != nil {

@@ -17,9 +17,9 @@ type owner struct {
 	policies []*translation // policies holds the policies of the parent and of the parent's groups.
 	// isSettled reports whether somebody has changed or removed the user in Foci. No key of the user is then written.
 	isSettled bool
-	// isDisabled reports whether the user arrives disabled, which also stops the user's keys.
+	// isDisabled reports whether the user is imported as disabled, which also disables the user's keys.
 	isDisabled bool
-	// problem is empty, or says why the parent could not be carried over. The keys then arrive disabled.
+	// problem is empty, or says why the parent could not be carried over. The keys are then imported as disabled.
 	problem string
 }
 
@@ -95,7 +95,8 @@ func (r *run) groupsOf(user string) (groups []*group) {
 	return groups
 }
 
-// accessOf returns the settings of a user in Foci. problem is empty, or says why the user could gain access with them.
+// accessOf returns the settings of a user in Foci. The problem result is empty, or says why those settings could give
+// the user more access than in MinIO.
 func (r *run) accessOf(ctx context.Context, name string, own grant, groups []*group) (o *owner, a account.Access, problem string, err error) {
 	o = &owner{name: name}
 	all := slices.Clone(own.policies)
@@ -170,7 +171,8 @@ func (r *run) standInName(k *serviceAccount) string {
 // rootPolicy is the access of MinIO's root user, without administration.
 var rootPolicy = document{Statement: []json.RawMessage{[]byte(`{"Effect":"Allow","Action":"s3:*","Resource":"*"}`)}}
 
-// inheritance returns the access of a stand-in. If the stand-in cannot replace the parent, why gives the reason.
+// inheritance returns the access of a stand-in. If the stand-in cannot replace the parent, the result named why gives
+// the reason.
 func (r *run) inheritance(ctx context.Context, k *serviceAccount) (own grant, groups []*group, why string, err error) {
 	_, isUser := r.export.users[k.Parent]
 	switch {
@@ -186,7 +188,7 @@ func (r *run) inheritance(ctx context.Context, k *serviceAccount) (own grant, gr
 	return own, nil, "", err
 }
 
-// disableGone disables the users and the keys of earlier runs that the source no longer has.
+// disableGone disables each user and key that an earlier run imported, if the source no longer has it.
 func (r *run) disableGone(ctx context.Context) error {
 	standIns := map[string]bool{}
 	for _, k := range r.export.keys {

@@ -56,7 +56,7 @@ func (k *keySync) readTags(ctx context.Context, e *entry) (tags string, ok bool,
 // omits the header if the credential may not read tags, and some stores always omit it.
 const tagProbes = 16
 
-// tagsOf is like readTags, but saves the request if the headers of a GET show that the version has no tags.
+// tagsOf is like readTags, but skips the request if the headers of a GET show that the version has no tags.
 func (k *keySync) tagsOf(ctx context.Context, e *entry, h http.Header) (string, error) {
 	count := h.Get("X-Amz-Tagging-Count")
 	if count == "0" || count == "" && !k.hiddenTag.Load() && k.tagProbes.Add(1) > tagProbes {
@@ -97,7 +97,7 @@ func (k *keySync) readObjectLock(ctx context.Context, e *entry, h http.Header) (
 	return lock, nil
 }
 
-// announceRetention lists a compliance retention in a dry run.
+// announceRetention reports a compliance retention as a finding of a dry run.
 func (k *keySync) announceRetention(e *entry, lock client.ObjectLock) {
 	if k.DryRun && lock.Mode == client.Compliance && lock.RetainUntil.After(time.Now()) {
 		k.reportOn(e, Irreversible, "nobody can delete the copy before "+lock.RetainUntil.UTC().Format(time.RFC3339)+" (compliance retention)")
@@ -219,14 +219,15 @@ func (k *keySync) refreshLock(ctx context.Context, e *entry, h *held) (changed b
 // lockChange says which parts of a lock follow the source.
 type lockChange struct {
 	retention, hold bool
-	// bypass reports that the change may bypass the governance retention in have, and no other retention. Otherwise
-	// the cluster refuses to shorten the retention, even if this process has a wrong clock or has read an outdated lock.
+	// bypass reports that the change may bypass a governance retention, but only the retention in the have field.
+	// Without a bypass, the cluster refuses to shorten a retention, even if this process has a wrong clock or has read
+	// an outdated lock.
 	bypass bool
 	have   client.ObjectLock // have is the copy's lock when it was read.
 	kept   string            // kept explains why a part stays different.
 }
 
-// apply gives a version the chosen parts of the lock want.
+// apply gives a version the chosen parts of the wanted lock.
 func (c lockChange) apply(ctx context.Context, s *client.Session, n foci.Name, id client.VersionID, want client.ObjectLock) (err error) {
 	s = s.With(client.SessionOptions{BypassGovernance: c.bypass})
 	switch {

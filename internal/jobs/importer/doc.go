@@ -10,12 +10,13 @@
 //
 // These invariants hold:
 //
-//  1. A run depends on no local state. Each copy identifies its original (identity.go), so a run resumes any earlier run.
+//  1. A run depends on no local state. Each copy records which version of the source it came from (identity.go), so a
+//     run resumes any earlier run.
 //  2. Without [Options.Overwrite], no newer write in Foci is replaced or hidden, and no lock is weakened. A copy that
 //     was deleted in Foci stays deleted (ledger.go).
 //  3. A copy is deleted only with [Options.Delete], and only after a second request has confirmed that its original is gone.
 //     A listing alone does not prove that a key is gone (hidden.go).
-//  4. A copy that a mirror has made of a version in Foci is not imported (mirrored.go).
+//  4. If a mirror has copied a version from Foci to the source, that copy is not imported back (mirrored.go).
 //  5. Everything that is not carried over is reported as a [Finding].
 //
 // The caller's goroutine reads both listings, and starts up to [Options.Parallel] workers. One mutex

@@ -21,8 +21,9 @@ import (
 //
 //  1. It accepts the hidden keys in [Options.HiddenKeys].
 //  2. Without that list, it asks MinIO to search its drives (search.go), which needs an administrator's right and a small bucket.
-//  3. Without that search, it reports the bucket as unverified. It also fails at any sign that keys are hidden: a folder marker
-//     without a trailing slash, a known key that the listing has lost, or a selected prefix that lies directly below an object.
+//  3. Without that search, it reports the bucket as unverified. It also fails at any sign that keys are hidden. The
+//     signs are a folder marker without a trailing slash, a known key that is missing from the listing, and a selected
+//     prefix that lies directly below an object.
 //  4. It asks for a key by name before it concludes that the key is gone.
 
 const (
@@ -52,7 +53,8 @@ func (s *source) current(ctx context.Context, bucket, key string) (*entry, error
 	case err != nil:
 		return nil, err
 	}
-	// The header has whole seconds. The end of that second keeps the version above the older versions of the same second.
+	// The header gives the time in whole seconds. Use the end of that second, so that the version sorts above the older
+	// versions of the same second.
 	at := time.UnixMilli(max(info.LastModified.UnixMilli(), 0)).Add(time.Second - time.Millisecond)
 	return &entry{id: cmp.Or(info.VersionID, nullID), time: at.UnixNano(), etag: info.ETag, size: info.Size, latest: true}, nil
 }
@@ -114,7 +116,8 @@ func (b *bucket) checkPrefix(ctx context.Context) error {
 	return err
 }
 
-// joinWithHidden calls walk, and then calls start for each hidden key that walk has not started.
+// joinWithHidden calls the walk function. It then calls the start function for each hidden key that the walk has not
+// started.
 func (b *bucket) joinWithHidden(ctx context.Context, start func(*keySync) error, walk func(start func(*keySync) error) error) error {
 	rest := map[string]bool{}
 	for _, key := range b.HiddenKeys {
@@ -141,8 +144,8 @@ func (b *bucket) joinWithHidden(ctx context.Context, start func(*keySync) error,
 	return err
 }
 
-// findHidden asks for a key that its own listing does not show. If the key has content, findHidden sets k.listed to its current
-// version. It reports whether the key needs to be synced.
+// findHidden requests a key by name if even a listing of that one key does not show it. If the key has content,
+// findHidden sets k.listed to its current version. It reports whether the key needs to be synced.
 func (k *keySync) findHidden(ctx context.Context) (sync bool, err error) {
 	e, err := k.source.current(ctx, k.from, k.key)
 	switch {
@@ -174,7 +177,8 @@ func (k *keySync) findHidden(ctx context.Context) (sync bool, err error) {
 	return false, nil
 }
 
-// adoptTime gives a version the exact time of its copy, which an earlier run may have made while the source listed the key.
+// adoptTime gives a source version the exact time of its copy in Foci. An earlier run may have made that copy while the
+// source still listed the key.
 func (e *entry) adoptTime(have []held) {
 	for i := range have {
 		exact := *e

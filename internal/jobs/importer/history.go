@@ -19,7 +19,7 @@ import (
 // history records what earlier runs from one source did with a bucket. The histories of a bucket are stored as one
 // JSON object in the reserved bucket, by source, and are removed with the bucket.
 type history struct {
-	// Began is the time of the first run, in ns since 1970. It is a part of the origin.
+	// Began is the time of the first run, in ns since 1970. It is a part of the import's origin value.
 	Began int64 `json:"began"`
 	// Shared reports that the bucket had objects before the first run.
 	Shared bool `json:"shared,omitempty"`
@@ -89,8 +89,8 @@ func (b *bucket) remember(ctx context.Context, settings map[string]string) error
 	return b.saveHistory(ctx, changed)
 }
 
-// saveHistory adds the hashes of settings to the stored history. If another process began the history first, its
-// history takes the place of b.history.
+// saveHistory adds the hashes of settings to the stored history. If another process has stored a history first, that
+// history replaces b.history.
 func (b *bucket) saveHistory(ctx context.Context, hashes map[string]string) error {
 	if b.DryRun {
 		return nil

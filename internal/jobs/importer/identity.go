@@ -43,7 +43,8 @@ func hash32(fields ...any) uint32 { return uint32(factOf(fields...) >> 32) }
 // origin identifies the import of one source bucket into one Foci bucket.
 type origin string
 
-// stamp returns the stamp of a copy whose ID or modification time is at. The result is never zero.
+// stamp returns the stamp of a copy. The at argument is the time in the copy's ID, or its modification time. The result
+// is never zero.
 func (o origin) stamp(key string, at int64, fingerprint uint32) uint64 {
 	return uint64(fingerprint)<<32 | uint64(hash32(o, key, at, fingerprint)|1)
 }
@@ -61,9 +62,9 @@ func parseLabel(text string) (stamp uint64, tagsHash uint32, ok bool) {
 	return stamp, tagsHash, err == nil
 }
 
-// updatedTags is an empty field at the end of the tags, which marks them as updated by a later run. Object lock allows
-// no other change of the metadata, so that run cannot update the label. Readers of tags ignore the empty field, and the
-// next tagging request drops it.
+// updatedTags is an empty field at the end of the tags, which marks them as updated by a later run. That run cannot
+// update the label instead, because object lock allows no metadata change besides the tags. Readers of tags ignore the
+// empty field, and the next tagging request drops it.
 const updatedTags = "&"
 
 // canonicalTags returns tags in the order and the encoding that the gateway uses.

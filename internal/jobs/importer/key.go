@@ -16,16 +16,16 @@ type keySync struct {
 	*bucket
 	key     string
 	listed  []entry   // listed has the source's versions, in the order of its listing.
-	have    []held    // have has the versions in Foci, newest first.
-	readAt  time.Time // readAt is a time before have was read.
-	earlier facts     // earlier has the ledger's facts from earlier runs.
+	have    []held    // have holds the versions in Foci, newest first.
+	readAt  time.Time // readAt is a time before the have field was read.
+	earlier facts     // earlier holds the ledger's facts from earlier runs.
 	stale   bool      // stale reports that both lists must be read again.
 	named   bool      // named reports that the key comes only from [Options.HiddenKeys].
-	hidden  bool      // hidden reports that the source does not list the key, so listed lacks its noncurrent versions.
+	hidden  bool      // hidden reports that the source does not list the key, so the listed field lacks its noncurrent versions.
 
-	confirmed  bool            // confirmed reports that listed comes from a request for only this key.
+	confirmed  bool            // confirmed reports that the listed field comes from a request for only this key.
 	last       bool            // last reports that no further attempt follows.
-	done       map[string]bool // done has the IDs of the source's versions that an earlier attempt has handled.
+	done       map[string]bool // done holds the IDs of the source's versions that an earlier attempt has handled.
 	heldBefore bool            // heldBefore reports that Foci may have had versions of the key, and may have forgotten their deletion.
 	incomplete bool            // incomplete reports that a version has failed.
 }
@@ -163,7 +163,8 @@ func (k *keySync) syncObject(ctx context.Context) error {
 	return k.note(ctx, e, nil)
 }
 
-// staysDeleted reports whether a version that Foci lacks must not be copied, because an earlier run has handled it.
+// staysDeleted is called for a version that Foci lacks. It reports whether an earlier run has handled the version, in
+// which case the version must not be copied again.
 func (k *keySync) staysDeleted(e *entry) bool {
 	return !k.Overwrite && k.earlier.has(handled(k.key, e))
 }
@@ -227,9 +228,9 @@ func (k *keySync) syncStep(ctx context.Context, s *step) error {
 	return k.copyVersion(ctx, s.entry, s.newID, k.sourceVersioned && s.id == nullID)
 }
 
-// restore handles a version whose ID was deleted in Foci. An ID cannot be used again, so restore plans the
-// remaining steps with IDs above the deletion, and repeats step i. It does so only if the deletion does not count
-// as a newer write, and if the versions stay in order.
+// restore handles a version whose ID was deleted in Foci. An ID cannot be used again, so restore plans the remaining
+// steps with IDs above the deletion, and repeats step i. It does not repeat the step if the deletion counts as a newer
+// write, or if the versions would get out of order.
 func (k *keySync) restore(ctx context.Context, p *planner, source []entry, pl *plan, i int) error {
 	tombstone, err := k.readItem(ctx, k.key)
 	if err != nil {

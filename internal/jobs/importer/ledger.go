@@ -24,7 +24,7 @@ import (
 // The ledger decides:
 //
 //  1. A run adds a fact for each version that it has copied, has found in Foci, or has left out for a newer write.
-//  2. If Foci lacks a version that the ledger has, a client has deleted or replaced the copy.
+//  2. If the ledger lists a version but Foci lacks it, a client has deleted or replaced the copy.
 //
 // A fact is stored only after the event, so an interrupted run never makes a later run skip a version. The next run
 // adds the facts that were lost.
@@ -66,7 +66,7 @@ func (all facts) has(f fact) bool {
 	})
 }
 
-// ledgerPage is a page with the facts of some keys from first to last.
+// ledgerPage is a page with the facts of some of the keys in one key range.
 type ledgerPage struct {
 	name        string
 	first, last string
@@ -82,7 +82,7 @@ type ledger struct {
 
 	mu      wait.Mutex // mu guards the fields below.
 	pending ledgerPage
-	since   time.Time // since is when pending got its first fact.
+	since   time.Time // since is when the pending page got its first fact.
 	err     error     // err is the first error of storing a page.
 }
 
@@ -90,8 +90,8 @@ func ledgerName(bucket string, o origin) string {
 	return fmt.Sprintf("%s%s/%016x/", ledgerPrefix, bucket, factOf(o))
 }
 
-// openLedger lists the pages of the bucket's ledger. Call it before listing the bucket, so that the listing shows
-// every copy that the ledger has.
+// openLedger lists the pages of the bucket's ledger. Call it before listing the bucket, so that the bucket's listing
+// shows every copy that the ledger knows of.
 func (b *bucket) openLedger(ctx context.Context) (*ledger, error) {
 	l := &ledger{session: b.session, prefix: ledgerName(b.to, b.origin)}
 	for item, err := range b.session.List(ctx, reserved.Bucket, client.ListOptions{Prefix: l.prefix, Meta: true}) {

@@ -25,7 +25,8 @@ func (k *keySync) stampOf(ctx context.Context, e *entry) (*mirrorplan.Stamp, err
 	return mirrorplan.StampOf(header.Get("X-Amz-Meta-"+mirrorplan.StampName), k.key, e.size, mirrorplan.ContentETag(e.etag, header.Get(sseHeader))), nil
 }
 
-// decideObject is like [planner.object], but never lets a mirror's copy replace its original or a later write.
+// decideObject is like [planner.object], but never lets a mirror's copy replace the Foci object from which it was made,
+// or a later write.
 func (k *keySync) decideObject(ctx context.Context, e *entry, h *held) (action, error) {
 	decision := k.planner(k.readAt).object(e, h)
 	if decision == refreshObject || h == nil || h.tombstone || h.ours {
@@ -42,8 +43,8 @@ func (k *keySync) decideObject(ctx context.Context, e *entry, h *held) (action, 
 	return decision, nil
 }
 
-// skipMirrored sets [entry.mirrorOf] in the copies of the versions in Foci, and leaves out the delete markers and the
-// repeated copies that a mirror has added. Both lists are ordered oldest first.
+// skipMirrored sets [entry.mirrorOf] in each source entry that is a mirror's copy of a version in Foci. It leaves out
+// the delete markers and the repeated copies that a mirror has added. Both lists are ordered oldest first.
 func (k *keySync) skipMirrored(ctx context.Context, source []entry) ([]entry, error) {
 	pl, _ := match(source, k.have)
 	if !slices.ContainsFunc(pl.steps, func(s step) bool { return s.copy == nil }) || !mayHaveCopies(pl.steps, k.have) {

@@ -22,7 +22,7 @@ type Options struct {
 	Overwrite       bool // Overwrite lets the source's state replace newer changes in Foci.
 	Delete          bool // Delete removes the copies whose originals are gone.
 	Quick           bool // Quick does not compare the tags and locks of versions that Foci already has.
-	EnableLifecycle bool // EnableLifecycle gives lifecycle rules their status at the source, once a bucket is complete.
+	EnableLifecycle bool // EnableLifecycle enables the lifecycle rules that the source has enabled, once a bucket is complete.
 	OpaqueETags     bool // OpaqueETags accepts content whose MD5 differs from its ETag.
 	AllowPlaintext  bool // AllowPlaintext stores encrypted objects in plain text if the cluster has no master key for them.
 
@@ -69,8 +69,8 @@ type Finding struct {
 
 	// Identity is a user, a user group, a policy or a service account at the source. Bucket is then empty.
 	Identity string `json:"identity,omitempty"`
-	// AccessKeys lists the key pairs for which Foci may decide differently about the requests that need one of the Actions.
-	// Without Actions, all requests are affected.
+	// AccessKeys lists the key pairs whose requests Foci may decide differently from MinIO. This concerns the requests
+	// that need one of the Actions, or all requests if Actions is empty.
 	AccessKeys []string `json:"access_keys,omitempty"`
 	Actions    []string `json:"actions,omitempty"`
 }

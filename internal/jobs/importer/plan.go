@@ -63,7 +63,8 @@ type plan struct {
 // idSpacing separates the IDs of versions that have the same time at the source.
 const idSpacing = int64(time.Microsecond)
 
-// versions decides about a key in a versioned bucket. Both lists are ordered oldest first. New IDs are above floor.
+// versions decides about a key in a versioned bucket. Both lists are ordered oldest first. New IDs are above the floor
+// argument.
 func (p *planner) versions(key string, source []entry, have []held, floor int64) plan {
 	pl, foreign := match(source, have)
 	next := nextCopies(pl.steps)
@@ -103,8 +104,8 @@ func (p *planner) id(key string, at int64, e *entry) foci.Version {
 	return foci.Version{Time: at, Nonce: p.origin.stamp(key, at, e.fingerprint())}
 }
 
-// below returns the wanted time if it is below the ceiling. Otherwise it returns a time after previous that leaves
-// room for further versions below the ceiling.
+// below returns the wanted time if it is below the ceiling. Otherwise it returns a time just below the ceiling, with
+// room left for further versions. That time is always later than the previous argument.
 func below(ceiling, previous, wanted int64) int64 {
 	if wanted < ceiling {
 		return wanted

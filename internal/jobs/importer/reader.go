@@ -33,7 +33,7 @@ func NewReader(ctx context.Context, store *s3store.Store, s *client.Session, o O
 		masterKeys: masterKeys, stop: func(error) {},
 	}
 	b := &bucket{run: r, from: o.Bucket, to: o.Into, target: s.Client().Bucket(o.Into), sourceVersioned: versioned, sourceLocked: locked}
-	b.hiddenTag.Store(true) // No later run is sure to follow, so the reader does not rely on a header to announce tags.
+	b.hiddenTag.Store(true) // Always request the tags, because there may be no later run to copy missed tags.
 	return &Reader{b}, nil
 }
 

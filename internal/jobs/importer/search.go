@@ -20,14 +20,14 @@ const (
 	maxSigns = 1000
 )
 
-// keySearch is the state of the search for a bucket's hidden keys. Only signs is used concurrently.
+// keySearch is the state of the search for a bucket's hidden keys. Only the signs field is used concurrently.
 type keySearch struct {
-	started  map[string]bool // started has the keys that the listings have shown, until versions exceeds its limit.
+	started  map[string]bool // started holds the keys that the listings have shown, until the versions field exceeds its limit.
 	versions int             // versions counts the entries of the source's listing.
 	complete bool            // complete reports that the search has succeeded.
 
 	mu    sync.Mutex
-	signs []Finding // signs has the failures to report unless the search succeeds.
+	signs []Finding // signs holds the failures to report unless the search succeeds.
 }
 
 // add records a key that the listing of the source or of Foci has shown.

@@ -153,7 +153,7 @@ func (b *bucket) copyLifecycle(ctx context.Context) {
 	}
 }
 
-// enableLifecycle gives the rules their status at the source, unless data is missing.
+// enableLifecycle gives each rule the status that it has at the source, unless the import lacks data.
 func (b *bucket) enableLifecycle(ctx context.Context) {
 	rules, _, ok := b.readLifecycle(ctx, true)
 	switch {
@@ -191,7 +191,7 @@ func (b *bucket) listBucketACL(ctx context.Context) {
 	}
 }
 
-// reportACL reports the grants of an ACL. about names the object, if any.
+// reportACL reports the grants of an ACL. The about argument names the object, if any.
 func (b *bucket) reportACL(about Finding, acl *sourceACL) {
 	grants, public := acl.others()
 	if public {

@@ -44,7 +44,7 @@ type certainty uint8
 
 const (
 	reported certainty = iota // The source reported every size.
-	assumed                   // The source reported the first size, and can report the others.
+	assumed                   // The source reported the first part's size, and can report the other sizes.
 	guessed                   // The source reports no sizes.
 )
 

@@ -93,8 +93,8 @@ func checkOthers(j *job.Job, spec *Spec, others []job.Job) error {
 	return nil
 }
 
-// Change changes the options of a mirror, which then compares its whole bucket again unless only the bandwidth has
-// changed. It may call change several times. The callback may also change the interval.
+// Change changes the options of a mirror. The mirror then compares its whole bucket again, unless only the bandwidth
+// has changed. Change may call the change callback several times. The callback may also change the interval.
 func (a Admin) Change(ctx context.Context, name string, change func(*Spec, *time.Duration)) (job.Job, error) {
 	return a.jobs().Update(ctx, name, func(j *job.Job) error {
 		spec, err := SpecOf(j)

@@ -15,7 +15,7 @@ import (
 type pair struct {
 	key   string
 	equal bool // equal reports that both sides list the key with the same digest.
-	// shared reports that both sides list the key, and newest is then the first side's [Listed.Newest].
+	// shared reports that both sides list the key. The newest field is then the first side's [Listed.Newest].
 	shared bool
 	newest int64
 }

@@ -24,7 +24,7 @@ type FailbackOptions struct {
 	// Confirmed reports whether the administrator has confirmed the change with a [Finding.ID]. It is called concurrently.
 	// If it is nil, no change is confirmed.
 	Confirmed func(id string) bool
-	// Overwrite lets the destination win a [Conflict].
+	// Overwrite resolves each [Conflict] in favor of the destination's content.
 	Overwrite      bool
 	AllowPlaintext bool // AllowPlaintext stores encrypted objects in plain text if the cluster has no master key for them.
 	OpaqueETags    bool // OpaqueETags accepts content from an S3 store whose MD5 differs from its ETag.
@@ -47,8 +47,8 @@ const (
 	Fetched  FindingKind = "fetched"  // a version, a delete marker or an object was added to the source
 	Updated  FindingKind = "updated"  // the tags, the metadata or the lock of a version were changed
 	Removed  FindingKind = "removed"  // something that was deleted at the destination was deleted in the source
-	Retained FindingKind = "kept"     // the source did not follow a deletion or a weakened lock, or keeps its own deletion
-	Unsent   FindingKind = "unsent"   // the source has a write that may never have arrived, which stays
+	Retained FindingKind = "kept"     // a deletion or a weakened lock was not applied to the source, or the source keeps its own deletion
+	Unsent   FindingKind = "unsent"   // the source keeps a write that may never have reached the destination
 	Review   FindingKind = "review"   // a change would discard something in the source, and has not been confirmed
 	Conflict FindingKind = "conflict" // both sides have changed the content, and neither was changed
 	Failed   FindingKind = "failed"   // a key could not be compared or changed

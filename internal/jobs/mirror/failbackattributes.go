@@ -12,7 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
-// refreshAll brings back the tags and the locks. Of several copies of a version, the newest copy counts.
+// refreshAll copies the tags and the locks from the destination back to the source. If a version has several copies, it
+// uses the newest copy.
 func (r *returning) refreshAll(ctx context.Context, pairs []mirrorplan.Pair) error {
 	seen := map[int]bool{}
 	for _, p := range slices.Backward(pairs) {
@@ -29,7 +30,7 @@ func (r *returning) refreshAll(ctx context.Context, pairs []mirrorplan.Pair) err
 	return nil
 }
 
-// refresh updates one version. It changes h if that gives unversioned content a new ID.
+// refresh updates one version. If the update gives unversioned content a new ID, refresh stores that ID in h.
 func (r *returning) refresh(ctx context.Context, p mirrorplan.Pair, h *holding) error {
 	change, err := r.newMeta(ctx, p)
 	if err != nil {

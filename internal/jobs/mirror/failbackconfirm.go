@@ -12,8 +12,9 @@ import (
 )
 
 // A destination that was rolled back, or that has lost some copies, looks exactly like a destination whose clients have
-// deleted those copies. Older tags and weaker locks are ambiguous too, and can also mean that the source's change never
-// arrived. No comparison can tell these cases apart, so a failback discards nothing in the source on its own:
+// deleted those copies. Older tags and weaker locks at the destination are ambiguous too: they can also mean that the
+// source's change never reached the destination. No comparison can tell these cases apart, so a failback discards
+// nothing in the source on its own:
 //
 //  1. A run reports each such change as [Review], with an ID.
 //  2. The administrator confirms the IDs of the changes that clients have made.
@@ -24,7 +25,8 @@ import (
 // discard is a change that would destroy or expose something in the source.
 type discard struct {
 	version *mirrorplan.Local
-	// what describes the difference, and state holds anything else that the confirmation must cover.
+	// The what field describes the difference, and the state field holds anything else that the confirmation must
+	// cover.
 	what, state string
 	// isMeta reports that the change replaces only tags or metadata.
 	isMeta bool
@@ -55,9 +57,9 @@ func (r *returning) allows(d discard) bool {
 // FindingIDLength is the number of hex digits in [Finding.ID].
 const FindingIDLength = 20
 
-// allowsMeta reports whether a version may get the metadata of its copy. Additional tags need no confirmation. If
-// either bucket is unversioned and the destination is a Foci cluster, a client's later change there needs no
-// confirmation either.
+// allowsMeta reports whether a version may get the metadata of its copy. Additional tags need no confirmation. A
+// client's later change at the destination needs no confirmation either, provided that the destination is a Foci
+// cluster and at least one of the two buckets is unversioned.
 func (r *returning) allowsMeta(ctx context.Context, p mirrorplan.Pair, change func([]byte) ([]byte, error)) (bool, error) {
 	v, c := &r.Source[p.Source], &r.Copies[p.Copy]
 	if r.Exact && !r.versioned && !c.Own && c.Written > v.Written { // The write time shows that the destination's change is newer.
@@ -81,7 +83,7 @@ func (r *returning) allowsMeta(ctx context.Context, p mirrorplan.Pair, change fu
 	return r.allows(discard{version: v, what: what, state: string(stored.Meta), isMeta: true}), nil
 }
 
-// onlyAddsTags reports whether the metadata next keeps everything that users have stored in the metadata old.
+// onlyAddsTags reports whether the next metadata keeps everything that users have stored in the old metadata.
 func onlyAddsTags(old, next []byte) bool {
 	if len(old) == 0 {
 		return true

@@ -23,7 +23,8 @@ type remoteKey struct {
 	// extended lists the paired copies to which a client has appended. diverged lists the paired copies whose version
 	// in the source has different appends.
 	extended, diverged []int
-	// confirmed has the IDs of the source's versions whose copies the ledger has seen at the destination.
+	// confirmed holds the IDs of the source's versions that, according to the ledger, have had a copy at the
+	// destination.
 	confirmed map[foci.Version]bool
 }
 
@@ -33,7 +34,8 @@ type remoteAccess interface {
 	fetch(ctx context.Context, i int, id foci.Version, put func(*incoming) error) error
 	// newMeta returns a function that gives a version the tags and the metadata of its copy, or nil if they are equal.
 	newMeta(ctx context.Context, p mirrorplan.Pair) (func(old []byte) ([]byte, error), error)
-	// lock returns the lock of a copy. It reports false if that lock says nothing about the version's lock.
+	// lock returns the lock of a copy. It reports false if the copy's lock allows no conclusion about the source
+	// version's lock.
 	lock(ctx context.Context, p mirrorplan.Pair) (lock client.ObjectLock, known bool, err error)
 	// record makes the mirror treat the given copies as its own.
 	record(ctx context.Context, all []holding) error
@@ -95,9 +97,9 @@ func (r *returning) tell(kind FindingKind, version, detail string) {
 // sync plans and performs the steps for a key that was read after the given time.
 func (r *returning) sync(ctx context.Context, now time.Time) error {
 	r.Overwrite, r.Arrived, r.Now = r.options.Overwrite, r.arrived, now.UnixNano()
-	// A client of a versioned destination can uncover a copy that the source has deleted. If the mirror keeps no copies
-	// of deleted versions, such a copy only means that the deletion has not arrived yet, unless an earlier run has
-	// deleted the source's only version.
+	// A client of a versioned destination can make a copy current again although the source has deleted its version. If
+	// the mirror keeps no copies of deleted versions, such a copy normally means only that the deletion has not reached
+	// the destination yet. The exception is an earlier run that has deleted the source's only version.
 	r.Revives = r.keeps && (!r.spec.Delete || !r.versioned)
 	plan, err := r.plan(ctx)
 	if err != nil {
@@ -138,7 +140,8 @@ func (r *returning) plan(ctx context.Context) (mirrorplan.FailbackPlan, error) {
 	return r.Plan(), nil
 }
 
-// doubtArrivals clears [mirrorplan.Local.Arrived] where a version's time is not enough proof.
+// doubtArrivals clears [mirrorplan.Local.Arrived] where a version's time does not prove that the version has reached
+// the destination.
 func (r *returning) doubtArrivals() {
 	for j := range r.Source {
 		v := &r.Source[j]
@@ -176,7 +179,8 @@ func (r *returning) syncCurrent(ctx context.Context, plan *mirrorplan.FailbackPl
 	return nil
 }
 
-// unchanged returns the condition that the source's current content is the content that was planned with.
+// unchanged returns the condition for a write to the source. It holds if the current content is still the content on
+// which the plan was based.
 func (r *returning) unchanged(ctx context.Context) (client.Condition, error) {
 	last := len(r.Source) - 1
 	if last < 0 || r.Source[last].Marker {
@@ -230,8 +234,8 @@ func (r *returning) syncVersions(ctx context.Context, plan *mirrorplan.FailbackP
 	return r.dropVersions(ctx, plan.Drops)
 }
 
-// revive handles a copy whose planned ID the source has deleted. If that copy is the destination's current version, it
-// is fetched under a new ID.
+// revive handles a copy that cannot be stored under its planned ID, because the source has deleted that ID. If that
+// copy is the destination's current version, it is fetched under a new ID.
 func (r *returning) revive(ctx context.Context, i int) error {
 	r.Revives, r.Copies[i].Own, r.Copies[i].Holds = true, true, -1
 	if i == len(r.Copies)-1 {

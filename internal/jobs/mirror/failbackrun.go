@@ -34,12 +34,13 @@ type failback struct {
 	options *FailbackOptions
 	site    secondSite
 
-	// versioned reports that both sides keep versions, and keeps reports that the destination does.
+	// versioned reports that both buckets are versioned. The keeps field reports that the destination's bucket is
+	// versioned.
 	versioned, keeps bool
 	// restarted reports that the source may have lost versions, because it was restored or removed.
 	restarted bool
-	// arrived is a time before which the source's writes have reached the destination, except for the failing keys and
-	// the backlog. If no such time is known, arrived is zero and backlog is nil.
+	// arrived is a cutoff time: the source's earlier writes have reached the destination, except for the failing keys
+	// and the backlog. If no such time is known, the arrived field is zero and the backlog field is nil.
 	arrived int64
 	failing map[string]bool
 	backlog *job.Backlog
@@ -159,8 +160,8 @@ func (f *failback) note(format string, args ...any) {
 	f.report(Finding{Kind: Note, Detail: fmt.Sprintf(format, args...)})
 }
 
-// hasArrived reports whether the mirror's position shows that a write of the given time has arrived, unless the
-// write is in the backlog.
+// hasArrived reports whether a write of the given time has reached the destination. The write must precede the mirror's
+// position, and must not be in the backlog.
 func (f *failback) hasArrived(key string, written int64) bool {
 	return written < f.arrived && !f.failing[key]
 }
@@ -179,7 +180,8 @@ func (f *failback) run(ctx context.Context) error {
 	if err := f.checkSides(ctx); err != nil {
 		return err
 	}
-	// Equal keys need a visit only for their locks, or if the ledger may lack their versions.
+	// A key that both sides list as equal needs to be read only to compare its locks, or if the ledger may lack their
+	// versions.
 	recorded := f.arrived
 	if f.spec.Inherit {
 		recorded = max(recorded, f.spec.Created.UnixNano())
@@ -233,8 +235,8 @@ func (f *failback) checkSides(ctx context.Context) error {
 	return f.checkIdentity(ctx)
 }
 
-// checkIdentity looks for proof that the destination is the bucket that the mirror has filled. Without a saved
-// identity, only an old copy is proof.
+// checkIdentity looks for proof that the destination is the bucket that the mirror has filled. If the mirror has not
+// saved the destination's identity, the only proof is a copy of an old write.
 func (f *failback) checkIdentity(ctx context.Context) error {
 	shared := false
 	for p, err := range merge(f.src.Keys(ctx, ""), f.target.Keys(ctx, "")) {

@@ -23,7 +23,7 @@ type fociTarget struct {
 	src     *Source
 	dst     *client.Client
 	session *client.Session
-	// bypass may shorten a governance retention. It never deletes.
+	// bypass is a session that is allowed to shorten a governance retention. The mirror never deletes with it.
 	bypass *client.Session
 	ledger ledger
 	spec   Spec

@@ -8,8 +8,9 @@ import (
 	"github.com/foci-store/foci/internal/jobs/runner"
 )
 
-// Two steps need every group of a destination: the first lock of a version, and the insertion of a version that a deletion
-// could cover. A destination with a quorum accepts everything else, so these errors must not look like an outage.
+// Two steps need every group of a destination: the first lock of a version, and the insertion of a version that a
+// deletion could cover. A destination with only a quorum accepts everything else, so the errors of these two steps must
+// not look like an outage.
 
 var errLockWaits = errors.New("the content is copied, but not its lock")
 

@@ -19,7 +19,8 @@ import (
 type fociSite struct {
 	run    *failback
 	target *fociTarget
-	// back describes a mirror in the opposite direction, and keys chooses how the source encrypts the fetched content.
+	// back describes a mirror in the opposite direction. The keys field chooses how the source encrypts the fetched
+	// content.
 	back Spec
 	keys *fociKeys
 }
@@ -316,7 +317,7 @@ func (k *fociReturn) transfer(ctx context.Context, v *client.ObjectVersion, id f
 	return cmp.Or(c.failed, explainNoKey(err))
 }
 
-// enter replaces the entry of a version, or of the object if id is zero.
+// enter replaces the ledger entry of a version, or of the object if id is zero.
 func (k *fociReturn) enter(ctx context.Context, id foci.Version, e entry) (*page, error) {
 	record, err := k.ledger.read(ctx, k.to.Key, id)
 	if err != nil {
@@ -372,7 +373,7 @@ func (k *fociReturn) record(ctx context.Context, all []holding) (err error) {
 	return nil
 }
 
-// recordObject enters the copy of unversioned content.
+// recordObject adds the copy of unversioned content to the ledger.
 func (k *fociReturn) recordObject(ctx context.Context, dst *client.ObjectVersion, id foci.Version) error {
 	src, err := statVersion(ctx, k.src.Session, k.from, id)
 	if err != nil || src == nil {

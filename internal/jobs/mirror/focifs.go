@@ -82,7 +82,7 @@ func (t *fileSystemTarget) Round(ctx context.Context) (through time.Time, err er
 	return began, nil
 }
 
-// idlePatience limits the wait for the change feed. A snapshot is always a correct substitute.
+// idlePatience limits the wait for the change feed. If the feed is slow, taking a snapshot anyway is always correct.
 const idlePatience = 30 * time.Second
 
 // isIdle reports whether the feed proves that no slot was written before the given time.

@@ -23,7 +23,8 @@ func (k *fociKey) mayDestroy(own *entry) bool {
 	return own != nil && (!own.Adopted || !k.spec.sparesAdopted())
 }
 
-// inheritVersion enters an equal version of the destination in the ledger, if the mirror inherits that version.
+// inheritVersion handles a version that is equal on both sides. If the mirror inherits the destination's version,
+// inheritVersion adds it to the ledger.
 func (k *fociKey) inheritVersion(ctx context.Context, p versionPair) error {
 	if !k.spec.inherits(p.src.Cursor.Time) {
 		return nil

@@ -33,8 +33,8 @@ var errNoKey error = &foci.Error{
 	Fix: "give the destination's nodes a master key, or change the mirror to skip encrypted objects or to allow plain text",
 }
 
-// encryptionFor returns the encryption for a copy. It prefers a master key with the source's name, then the
-// destination bucket's key, and then the default key. It fails with [errNoKey].
+// encryptionFor returns the encryption for a copy. It prefers the master key that has the same name as the source's
+// key, then the destination bucket's key, and then the default key. It fails with [errNoKey].
 func (k *fociKeys) encryptionFor(ctx context.Context, source client.Encryption) (client.Encryption, error) {
 	if source.Key == "" {
 		return source, nil

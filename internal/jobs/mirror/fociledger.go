@@ -18,10 +18,10 @@ import (
 	"github.com/foci-store/foci/internal/remote/table"
 )
 
-// A copy in another Foci cluster has exactly the source's ID and metadata, so it has no room for a stamp. The
-// mirror therefore keeps a ledger in the source's cluster, and deletes or replaces only what the ledger lists. An
-// entry is written before its copy. A source that is restored from a backup has the ledger of that backup, and so
-// leaves the later copies alone.
+// A copy in another Foci cluster has exactly the source's ID and metadata, so it has no room for a stamp. The mirror
+// therefore keeps a ledger in the source's cluster, and deletes or replaces only what the ledger lists. An entry is
+// written before its copy. A source that is restored from a backup has the ledger of that backup, so the mirror leaves
+// alone the copies that it made after the backup.
 
 // LedgerBucket is the reserved bucket of all ledgers.
 const LedgerBucket = rights.Reserved + "copies"
@@ -38,10 +38,10 @@ type entry struct {
 	// Substitute marks a version that the source never had. It makes the destination's current state match the
 	// source's without deleting anything.
 	Substitute bool `json:"substitute,omitempty"`
-	// Source is the Written of the copied content. It is not set for a version with the source's ID.
+	// Source is the Written field of the copied content. It is not set for a version with the source's ID.
 	Source foci.Version `json:"source,omitzero"`
-	// The next four fields identify a copy in an unversioned bucket. Written is set once the put has returned.
-	// A version that was copied from unversioned content can have a Sum too.
+	// The next four fields identify a copy in an unversioned bucket. The Written field is set once the put has
+	// returned. A version that was copied from unversioned content can have a Sum too.
 	Written foci.Version `json:"written,omitzero"`
 	Size    int64        `json:"size,omitempty"`
 	MetaSum []byte       `json:"meta_sum,omitempty"`

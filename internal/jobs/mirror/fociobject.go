@@ -50,8 +50,8 @@ func (k *fociKey) syncObject(ctx context.Context) error {
 	return k.updateObject(ctx, p, record, own)
 }
 
-// copyObject copies the source's current content under the condition in o. The entry own describes the copy that
-// it replaces, or is nil.
+// copyObject copies the source's current content under the condition in o. The own argument is the ledger entry of the
+// copy that is replaced, or nil.
 func (k *fociKey) copyObject(ctx context.Context, record *page, own *entry, o client.PutOptions) error {
 	c, err := k.open(ctx, k.src.Session, k.from, foci.Version{})
 	if err != nil {

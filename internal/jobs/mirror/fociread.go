@@ -34,7 +34,8 @@ func statVersion(ctx context.Context, s *client.Session, n foci.Name, id foci.Ve
 // versionPair is a version on both sides. Either side may be nil.
 type versionPair struct{ src, dst *client.ObjectVersion }
 
-// stat reads a version from both sides. It reads the destination first, so that the source's state is never older.
+// stat reads a version from both sides. It reads the destination first, so that the source's state is never older than
+// the destination's.
 func (k *fociKey) stat(ctx context.Context, id foci.Version) (p versionPair, err error) {
 	if !id.IsZero() && (id == k.alias.source || id == k.alias.copy) {
 		return k.statAliased(ctx)

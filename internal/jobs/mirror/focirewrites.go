@@ -113,8 +113,8 @@ func (k *fociKey) confirmedSum(ctx context.Context, p versionPair, own *entry) (
 // writing every entry twice.
 const minSummed = 64 << 10
 
-// putContent stores a version whose entry is in record. It adds the sum of unversioned content to that entry, so that a
-// later change of tags need not read the copy.
+// putContent stores a version whose ledger entry is in the record argument. It adds the sum of unversioned content to
+// that entry, so that a later change of tags need not read the copy.
 func (k *fociKey) putContent(ctx context.Context, c *fociContent, record *page, o client.PutVersionOptions) (stored bool, err error) {
 	unversioned := k.src.Settings().Versioning == client.VersioningOff
 	if unversioned && c.info.Size >= minSummed && c.info.Appends == 0 && len(record.entries) > 0 {
@@ -130,7 +130,7 @@ func (k *fociKey) putContent(ctx context.Context, c *fociContent, record *page, 
 }
 
 // retagged returns a copy's metadata with the tags and the ACL of the source, which is the only change that object lock
-// allows. It reports false if the metadata differs in more than those and the traces of a rewrite.
+// allows. It reports false if the metadata also differs in anything else, apart from the fields that a rewrite changes.
 func retagged(copied, source []byte) ([]byte, bool) {
 	has, want := attributesOf(copied), attributesOf(source)
 	if has == nil || want == nil {
@@ -215,8 +215,8 @@ func (k *fociKey) redescribe(ctx context.Context, p versionPair, record *page, o
 	return nil
 }
 
-// unsettled returns the entries that must stay while a copy is replaced, because the puts of other runners may still take
-// effect. The entry own describes the present copy, or is nil.
+// unsettled returns the entries that must stay while a copy is replaced, because the puts of other runners may still
+// take effect. The own argument is the ledger entry of the present copy, or nil.
 func (p *page) unsettled(own *entry) []entry {
 	entries := slices.Clone(p.entries[max(0, len(p.entries)-maxEntries+2):])
 	if own != nil {

@@ -169,7 +169,8 @@ func (k *fociKey) syncLock(ctx context.Context, v *client.ObjectVersion) error {
 	return k.changeLock(ctx, v, has, want)
 }
 
-// changeLock gives a copy the lock want. The argument has is the lock that the copy had before the source was read.
+// changeLock gives a copy the wanted lock. The argument named has is the lock that the copy had before the source was
+// read.
 func (k *fociKey) changeLock(ctx context.Context, v *client.ObjectVersion, has, want client.ObjectLock) error {
 	retention, hold := objmeta.CompareLocks(has, want, time.Now())
 	if retention == objmeta.Unchanged && hold == objmeta.Unchanged {
@@ -258,7 +259,8 @@ func (k *fociKey) putVersion(ctx context.Context, c *fociContent, e entry, o cli
 	return cmp.Or(err, k.ledger.remove(ctx, record)) // This call stored nothing, so its new entry proves nothing.
 }
 
-// retract deletes a version that the mirror wrote and the source does not have. It reports whether it did so.
+// retract deletes a version that the mirror wrote and the source does not have. It reports whether it deleted the
+// version.
 func (k *fociKey) retract(ctx context.Context, id foci.Version) (deleted bool, err error) {
 	p, err := k.stat(ctx, id)
 	if err != nil || p.dst == nil || p.src != nil {
@@ -334,8 +336,8 @@ func (k *fociKey) coverCurrent(ctx context.Context, top versionPair, began time.
 			return deleted, err
 		}
 	}
-	// The substitute's ID is recent, so that lifecycle rules count from about now. It is older than the ID of any
-	// write that the source may not have finished.
+	// The substitute's ID is recent, so that lifecycle rules count from about now. It is still older than the ID of any
+	// write that may be in progress at the source.
 	id := foci.Version{Time: max(top.dst.Cursor.Time+1, began.Add(-2*foci.MaxClockAhead).UnixNano()), Nonce: rand.Uint64()>>1 | 1}
 	if isLive(top.src) {
 		return false, k.copyVersion(ctx, top.src, id)

@@ -12,8 +12,9 @@ import (
 )
 
 // Resume continues any job, as [job.Store.Resume] does. The destination of a mirror can be ahead of its source after a
-// restore, after the source's bucket was removed, and during a failback. Resume then compares both sides, and fails with
-// Conflict if the destination has changes that the source lacks. With overwrite, the mirror replaces those changes instead.
+// restore, after the source's bucket was removed, and during a failback. Resume then compares both sides, and fails
+// with Conflict if the destination has changes that the source lacks. If the overwrite argument is true, the mirror
+// replaces those changes instead.
 func (a Admin) Resume(ctx context.Context, name string, overwrite bool) error {
 	jobs := a.jobs()
 	j, err := jobs.Get(ctx, name)
@@ -51,9 +52,9 @@ func (a Admin) allowOverwrite(ctx context.Context, name string) error {
 // errNewerData ends the comparison of [Admin.refuseNewerData].
 var errNewerData = errors.New("the destination has newer data")
 
-// mayBeNewer reports whether a finding of a dry run without [FailbackOptions.Delete] concerns something that a resumed
-// mirror could destroy. Tags have no timestamp, so the destination's tags may be newer even if such a run keeps the
-// source's tags.
+// mayBeNewer examines a finding of a dry run without [FailbackOptions.Delete]. It reports whether the finding concerns
+// something that a resumed mirror could destroy. Tags have no timestamp, so the destination's tags may be newer even if
+// such a run keeps the source's tags.
 func mayBeNewer(f *Finding) bool {
 	if f.Kind == Retained {
 		return f.keepsMeta
@@ -92,8 +93,8 @@ func (a Admin) refuseNewerData(ctx context.Context, j job.Job) error {
 	return &foci.Error{Kind: foci.KindOf(err), Where: where, Msg: "cannot check whether the destination has newer data", Err: err, Fix: "fix the cause and try again; " + discard}
 }
 
-// Resync creates the destination's bucket again if it is missing, and makes the mirror compare its whole bucket. With
-// overwrite, the mirror also replaces the changes that others have made at the destination so far.
+// Resync creates the destination's bucket again if it is missing, and makes the mirror compare its whole bucket. If the
+// overwrite argument is true, the mirror also replaces the changes that others have made at the destination so far.
 func (a Admin) Resync(ctx context.Context, name string, overwrite bool) (notes []string, err error) {
 	j, err := a.jobs().Get(ctx, name)
 	if err != nil {

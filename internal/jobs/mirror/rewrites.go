@@ -8,8 +8,9 @@ import (
 	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
-// New tags or a new ACL store an unversioned object again, under a new version. A copy of an earlier write may then still
-// have the right content, and needs only the new attributes. A mirror keeps such a copy in three steps:
+// Changing the tags or the ACL of an unversioned object stores the object again, under a new version. A copy of an
+// earlier write may then still have the right content, and needs only the new attributes. A mirror keeps such a copy in
+// three steps:
 //
 //  1. The object's metadata must claim that the content is not new; see [objmeta.ContentWrite].
 //  2. The content must equal the copy's content. Any client can write that metadata, so the claim alone proves nothing.

@@ -16,7 +16,7 @@ import (
 // If all disks of the source return to an earlier state, the destination has the only copy of the later writes. The
 // ledger is rolled back too, so the mirror treats those copies in another Foci cluster as data that it did not write.
 // In an S3 store the copies keep their stamps, and look like copies of deleted versions. The mirror recognizes such
-// copies because they were written while, according to the job's state, no node ran the mirror.
+// copies by their time: according to the job's rolled-back state, no node ran the mirror when they were written.
 
 // isOrphan reports whether a copy holds a write that the source has lost in a rollback.
 func (k *s3Key) isOrphan(ctx context.Context, c *mirrorplan.Copy) (bool, error) {
@@ -69,7 +69,7 @@ func (k *s3Key) refuseOrphans(ctx context.Context, plan *mirrorplan.Plan) error 
 	return nil
 }
 
-// findLost reports for each copy whether the source may have lost the write that the mirror has copied.
+// findLost reports for each copy whether the source may have lost the write from which the copy was made.
 func (k *s3Return) findLost(ctx context.Context) ([]bool, error) {
 	lost := make([]bool, len(k.Copies))
 	for i := range k.Copies {

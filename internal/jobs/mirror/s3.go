@@ -101,8 +101,8 @@ func (t *s3Target) readVersioning(ctx context.Context) (enabled bool, err error)
 	return v.Enabled(), nil
 }
 
-// readEncryption returns the bucket's default encryption, or nil. Some stores ignore a request for
-// encryption, so only a default proves that the store encrypts.
+// readEncryption returns the bucket's default encryption, or nil. Some stores ignore a request for encryption, so only
+// a default encryption proves that the store encrypts the copies.
 func (t *s3Target) readEncryption(ctx context.Context) (encrypt.ServerSide, error) {
 	config, err := t.store.Client.GetBucketEncryption(ctx, t.spec.Bucket)
 	switch class := s3store.Classify(err); {

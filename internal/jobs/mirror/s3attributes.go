@@ -152,9 +152,10 @@ func (k *s3Key) syncAttributes(ctx context.Context, p mirrorplan.Pair) error {
 	return err
 }
 
-// setRetention sets the retention of a copy. Without a bypass, the store refuses a date that would undo another client's
-// extension. Only a change from governance to compliance mode needs the bypass, and S3 cannot make that request conditional.
-// The caller may have read the lock before a long upload, so setRetention then reads the date again, and keeps the later date.
+// setRetention sets the retention of a copy. Without the governance bypass, the store refuses a date that would undo
+// another client's extension of the retention. Only a change from governance to compliance mode needs the bypass, and
+// S3 cannot make that request conditional. The caller may have read the lock before a long upload, so before such a
+// request setRetention reads the date again, and keeps the later date.
 func (k *s3Key) setRetention(ctx context.Context, id string, lock client.ObjectLock, tighten bool) error {
 	c, bucket, key := k.store.Client, k.spec.Bucket, k.work.Key
 	if tighten {

@@ -7,11 +7,11 @@ import (
 	"github.com/foci-store/foci/internal/core/mirrorplan"
 )
 
-// copyCache remembers facts about the destination's versions that never change. It saves one request for
-// each older version of a key. The zero value is ready to use.
+// copyCache remembers immutable facts about the destination's versions. It saves one request for each older version of
+// a key. The zero value is ready to use.
 type copyCache struct {
 	mu         sync.Mutex
-	young, old map[[16]byte]copyFacts // A full young generation replaces the old generation.
+	young, old map[[16]byte]copyFacts // When the young generation is full, it replaces the old generation.
 }
 
 type copyFacts struct {

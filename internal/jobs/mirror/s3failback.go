@@ -208,7 +208,8 @@ func (k *s3Return) matchVersions() {
 		}
 		switch j, exists := byID[c.Stamp.Version]; {
 		case !exists:
-			// After the first run, a copy with another mirror's stamp is a client's, and its ID may have been deleted.
+			// After the first run, a copy with another mirror's stamp counts as a client's write. The source may have
+			// deleted the ID in that stamp.
 			id, original := c.Stamp.Version, r.Own || len(recorded) == 0
 			if original && highest.Less(id) && !reserved[id.Nonce] && id.Time < time.Now().UnixNano() {
 				r.ID, highest = id, id
@@ -252,7 +253,7 @@ func (k *s3Return) matchCurrent(ctx context.Context) error {
 	return nil
 }
 
-// headers reads the headers of a copy, and makes sure that it is still the copy that was planned with.
+// headers reads the headers of a copy, and makes sure that the copy has not changed since the plan was made.
 func (k *s3Return) headers(ctx context.Context, i int) (*minio.ObjectInfo, error) {
 	c := &k.Copies[i]
 	info, err := k.stat(ctx, c.ID)
@@ -299,7 +300,7 @@ func (k *s3Return) newMeta(ctx context.Context, p mirrorplan.Pair) (func([]byte)
 		return nil, err
 	}
 	tags, known, err := k.site.reader.Tags(ctx, k.work.Key, &minio.ObjectInfo{VersionID: k.Copies[p.Copy].ID})
-	var sum mirrorplan.Sum // No tags give a zero sum, as do tags that the mirror cannot send.
+	var sum mirrorplan.Sum // The sum is zero without tags, and for tags that the mirror cannot send.
 	if tags != "" {
 		sum = mirrorplan.SumOf(tags)
 	}

@@ -37,7 +37,8 @@ type inheritance struct {
 	changed bool
 }
 
-// versions returns the IDs of the versions whose copies are recorded. Any other copy of such a version is a client's.
+// versions returns the IDs of the versions whose copies are recorded. Any other copy of such a version was made by a
+// client.
 func (in *inheritance) versions() map[foci.Version]bool {
 	ids := make(map[foci.Version]bool, len(in.copies))
 	for _, c := range in.copies {
@@ -165,8 +166,9 @@ func (k *s3Key) load(ctx context.Context) error {
 	return nil
 }
 
-// isTwin reports whether the mirror inherits a copy that has the content of a version. Besides the copies of
-// [Spec.Inherit], it inherits a later write to the destination that an import has brought into the source.
+// isTwin reports whether the mirror inherits a copy that has the content of a version. The mirror inherits the copies
+// that [Spec.Inherit] covers. It also inherits a later write to the destination, if an import has brought that write
+// into the source.
 func (k *s3Key) isTwin(p mirrorplan.Pair) bool {
 	c, v := &k.Copies[p.Copy], &k.details[p.Source]
 	imported := v.imported && v.modified == c.Modified && c.Modified >= wholeSeconds(k.spec.Created)

@@ -43,7 +43,8 @@ func (t *s3Target) lacks(ctx context.Context, f s3store.Feature) (bool, error) {
 	t.probed.mu.Lock()
 	defer t.probed.mu.Unlock()
 	if time.Since(t.probed.at) > probeInterval {
-		// A key pair that may no longer write can still verify and fail back, with the findings of the probe's reads.
+		// A key pair that has lost its write permission can still verify and fail back, with the findings of the
+		// probe's reads.
 		if _, err := t.probe(ctx, nil); err != nil && s3store.Classify(err) != s3store.Refused {
 			return false, err
 		}

@@ -114,7 +114,8 @@ func (k *s3Key) read(ctx context.Context) error {
 	}
 }
 
-// readCopies reads the destination's versions down to the first boundary for floor.
+// readCopies reads the destination's versions from the newest down, and stops at the first copy that is a boundary for
+// the floor argument.
 func (k *s3Key) readCopies(ctx context.Context, floor foci.Version, list bool) error {
 	k.Copies, k.current, k.listed, k.bounded = nil, minio.ObjectInfo{}, false, false
 	info, err := k.store.Stat(ctx, k.spec.Bucket, k.work.Key, minio.StatObjectOptions{})
@@ -241,7 +242,7 @@ func (k *s3Key) copyOf(info *minio.ObjectInfo) mirrorplan.Copy {
 	return c
 }
 
-// readSource reads the versions whose IDs are at least low, and returns the ID of the current version.
+// readSource reads the versions whose IDs are not below the low argument, and returns the ID of the current version.
 func (k *s3Key) readSource(ctx context.Context, low foci.Version) (current foci.Version, err error) {
 	k.Source, k.details = nil, nil
 	name := k.src.Name(k.work.Key)
@@ -292,7 +293,8 @@ func (k *s3Key) versionOf(from *client.Info, id foci.Version) (mirrorplan.Versio
 	return v, details, a
 }
 
-// exposes reports whether a copy of content with the given encryption would be plain text that the mirror's options do not allow.
+// exposes reports whether content with the given encryption would be copied as plain text, although the mirror's
+// options do not allow that.
 func (k *s3Key) exposes(e client.Encryption) bool {
 	return !e.IsZero() && k.to.encryption == nil && !k.spec.AllowPlaintext
 }

@@ -21,7 +21,7 @@ import (
 // s3Rewrite links a rewritten object to the copy that has its content.
 type s3Rewrite struct {
 	match inheritedCopy
-	// saved reports that the ledger has the match. version is that of the ledger's record, or zero.
+	// saved reports that the ledger has the match. The version field is the version of the ledger's record, or zero.
 	saved   bool
 	version foci.Version
 }
@@ -53,7 +53,8 @@ func (k *s3Key) matchRewritten(ctx context.Context) error {
 	match := inheritedCopy{Copy: identity[:], Version: v.ID, Sum: slices.Clone(v.Sum[:])}
 	saved := len(all) == 1 && all[0].Version == v.ID && bytes.Equal(all[0].Copy, match.Copy) && bytes.Equal(all[0].Sum, match.Sum)
 	if !saved {
-		// A failback gives a paired object the tags of its copy, and would so undo tags that the mirror has not sent.
+		// A failback gives a paired object the tags of its copy, which would undo any new tags that the mirror has not
+		// sent yet.
 		if k.run != nil && !k.run.hasArrived(k.work.Key, v.ID.Time) {
 			return nil
 		}
@@ -174,8 +175,8 @@ func (k *s3Key) newestOwnCopy() int {
 	return -1
 }
 
-// mayHaveNewTags reports whether the tags of a pair's version may have changed although the work does not list the version
-// as updated. The feed cannot always tell new tags from a new version.
+// mayHaveNewTags reports whether the tags of a pair's version may have changed, although Work.Updated does not list the
+// version. The feed cannot always tell new tags from a new version.
 func (k *s3Key) mayHaveNewTags(p mirrorplan.Pair) bool {
 	return k.work.Full || k.rewrite != nil || slices.Contains(k.work.Added, k.Source[p.Source].ID)
 }

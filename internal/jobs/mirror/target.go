@@ -48,9 +48,9 @@ type Target interface {
 	// refuses the source itself, and a bucket that holds data unless [Spec.Adopt] is set. The notes say what
 	// the destination cannot keep.
 	Prepare(ctx context.Context) (notes []string, err error)
-	// Check reads the bucket's settings, and fails if the destination is unreachable or the bucket is gone.
-	// It runs before the first Keys, Sync or Verify, and again when its result is a few seconds old.
-	// While Check fails, the mirror waits and blames no key.
+	// Check reads the bucket's settings, and fails if the destination is unreachable or the bucket is gone. It runs
+	// before the first Keys, Sync or Verify, and again when its result is a few seconds old. While Check fails, the
+	// mirror waits, and records no key as failing.
 	Check(ctx context.Context) error
 	// Keys yields, in byte order, the keys after the given key that start with [Spec.Prefix] and have a version or a delete
 	// marker. An incomplete listing ends with an error.
@@ -61,7 +61,8 @@ type Target interface {
 	// has acknowledged the state that the source had when the call began, or a later state. An error
 	// that concerns only this key must be marked with runner.Refused.
 	Sync(ctx context.Context, w Work) error
-	// Verify compares one key and changes nothing. With content set, it also reads and compares the bytes.
+	// Verify compares one key and changes nothing. If the content argument is true, it also reads and compares the
+	// bytes.
 	Verify(ctx context.Context, key string, content bool) ([]Difference, error)
 	// Close releases the connections.
 	Close() error

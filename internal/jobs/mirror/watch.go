@@ -27,7 +27,8 @@ type watcher struct {
 	canary client.Item   // canary has an empty key until a search finds a canary.
 	// searchAt is the earliest time for the next search for a canary.
 	searchAt time.Time
-	// lostAt is when missing copies last caused a comparison. It is zero once a canary has been found again.
+	// lostAt is when the worker last started a comparison because copies were missing. It is zero once a canary has
+	// been found again.
 	lostAt time.Time
 }
 
@@ -138,8 +139,9 @@ const (
 )
 
 // watchCopies looks up a sample of keys at the destination. It starts a comparison if the oldest key and at least half
-// of the other keys are missing. The threshold is half because a client of the destination may have deleted a few keys,
-// and the mirror may already have written a few keys to a new, empty bucket.
+// of the other keys are missing. The threshold is half for two reasons. A few missing keys prove nothing, because a
+// client of the destination may have deleted them. A few present keys prove nothing either, because the mirror may
+// already have written them to a new, empty bucket.
 func (w *worker) watchCopies(ctx context.Context, d runner.Deliveries) error {
 	if intact, err := w.hasCanary(ctx); err != nil || intact {
 		return err
@@ -215,8 +217,8 @@ func (w *worker) searchCanaries(ctx context.Context, d runner.Deliveries) ([]cli
 	return items[:min(len(items), maxCanaries)], err
 }
 
-// lookUp reports whether the destination has a key, or has lost it. Both results are false if the mirror leaves out the
-// key.
+// lookUp returns two results: whether the destination has a key, and whether it has lost the key. Both results are
+// false if the mirror leaves out the key.
 func (w *worker) lookUp(ctx context.Context, item *client.Item) (has, lost bool, err error) {
 	if has, err = w.target.Has(ctx, item.Key); err != nil || has {
 		return err == nil, false, err

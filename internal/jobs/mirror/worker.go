@@ -106,7 +106,8 @@ func (w *worker) Compare(ctx context.Context, c runner.Comparison) error {
 	}
 	n := 0
 	for p, err := range merge(w.src.Keys(ctx, string(after)), w.target.Keys(ctx, string(after))) {
-		// A digest covers no locks, and the ledger may lack the versions of an equal key that is older than the mirror.
+		// A digest covers no locks, and if a key with equal digests is older than the mirror, the ledger may lack its
+		// versions.
 		if err == nil && (!p.equal || w.src.Settings().ObjectLock != nil || w.spec.Inherit) {
 			err = c.Check(ctx, p.key)
 		}

@@ -37,9 +37,9 @@ type event struct {
 	// writer is zero if the writer is unknown. attributes is nil unless the event reports content that exists.
 	writer     foci.Writer
 	attributes *objmeta.Attributes
-	// restated reports that the change only stored the result of write again, so the event has probably been sent.
+	// restated reports that the change only stored the result of that write again, so the event has probably been sent.
 	restated bool
-	// gapFrom is the start of the period in which events may have been lost. Only a gap has it.
+	// gapFrom is the start of the period in which events may have been lost. It is set only in a gap event.
 	gapFrom time.Time
 }
 
@@ -131,9 +131,9 @@ func (e *event) id(job string) id {
 	return idOf(job, e.key, name, e.write.String())
 }
 
-// sequencer returns 48 hexadecimal digits that sort the events of one key. The first 32 are the newest write of
-// the key when the event happened. The last 16 are zero, except for the deletion of a version. They then hold the deletion's
-// time, which sorts the deletion after that write and before the next write.
+// sequencer returns 48 hexadecimal digits that sort the events of one key. The first 32 digits are the version of the
+// key's newest write when the event happened. The last 16 digits are zero, except for the deletion of a version. For a
+// deletion they hold the deletion's time, which sorts the deletion after that write and before the next write.
 func (e *event) sequencer() string {
 	if e.after.IsZero() {
 		return fmt.Sprintf("%X%016X", e.write.Bytes(), 0)

@@ -58,10 +58,10 @@ type history struct {
 
 	// The remaining fields are times in nanoseconds.
 
-	// keysSince is an estimate of the newest reported write that keys does not hold.
+	// keysSince is an estimate of the newest reported write that the keys field does not hold.
 	keysSince int64
-	// versionsSince is a time before which every version has been reported, or preceded the rule. recordsSince is the
-	// same for the deletions in the retry records of an earlier run.
+	// versionsSince is a cutoff time: every older version has been reported by the feed, or was written before the rule
+	// existed. recordsSince is the same cutoff for the deletions in the retry records of an earlier run.
 	versionsSince, recordsSince int64
 	// read is the latest time that versionsSince may reach. It follows the job's saved position.
 	read int64
@@ -96,8 +96,9 @@ func (h *history) advance(cursor time.Time) {
 	h.read = later(time.Unix(0, 0), cursor.Add(-commitMargin)).UnixNano()
 }
 
-// observe notes a change. It must be called in the order of the feed. It sets the Version of a deletion just above the
-// deletion's place, so that the place survives in a retry record.
+// observe notes a change. It must be called in the order of the feed. For a deletion, it sets the change's Version just
+// above the write that the deletion follows. The deletion thus keeps its place in the order even if it is saved in a
+// retry record.
 func (h *history) observe(c *client.Change, now time.Time) {
 	if c.VersionID == "" && c.Kind != client.ChangeRemove {
 		return
@@ -137,7 +138,7 @@ func (h *history) noteVersion(c *client.Change) {
 }
 
 // place returns the place of the deletion of a version, and reports whether the feed may have missed the version's
-// creation. newest is the key's newest write at present, or zero.
+// creation. The newest argument is the key's newest write at present, or zero.
 func (h *history) place(c *client.Change, version, newest foci.Version, now time.Time) (d deletion, missed bool) {
 	i := idOf(c.Key, string(c.VersionID))
 	h.mu.Lock()

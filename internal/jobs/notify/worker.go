@@ -183,8 +183,8 @@ func (w *worker) eventsOf(ctx context.Context, c *client.Change) (events []event
 	return events, nil
 }
 
-// horizon returns a time before which every write has been reported, or preceded the rule. It also keeps the history
-// informed of the job's position.
+// horizon returns a cutoff time: every older write has been reported, or was made before the rule existed. It also
+// keeps the history informed of the job's position.
 func (w *worker) horizon(ctx context.Context) (time.Time, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

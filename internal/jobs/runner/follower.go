@@ -23,7 +23,7 @@ type follower struct {
 	// deliver performs a task. It is nil while no task may start.
 	deliver func(w *Work, t *jobwindow.Task[job.Change]) error
 	timer   *time.Timer
-	// room is signaled when the window has changed, and due when a comparison may be due.
+	// room is signaled when the window has changed. The due field is signaled when a comparison may be due.
 	room, due *sync.Cond
 	watch     *watch // watch is nil unless the worker is a [Watcher].
 }
@@ -102,8 +102,8 @@ func (f *follower) pump(now time.Time) {
 	}
 }
 
-// await waits on a condition variable until holds returns true, and reports whether ctx is still active. The context
-// must end together with that of drive.
+// await waits on a condition variable until the holds function returns true, and reports whether ctx is still active.
+// The context must end together with that of drive.
 func (f *follower) await(ctx context.Context, signal *sync.Cond, holds func() bool) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -22,8 +22,8 @@ const (
 	maxPending = 8192
 	// maxRecordBytes has room for about 10,000 failing keys.
 	maxRecordBytes = 6 << 20
-	// recordsRefresh is the interval at which new reasons and attempt counts alone cause a write of the records, if
-	// there are more than fewRecords.
+	// recordsRefresh applies if a job has more than fewRecords retry records. If only their reasons and attempt counts
+	// have changed, the records are written at this interval.
 	recordsRefresh = 30 * time.Second
 	fewRecords     = 100
 )

@@ -155,7 +155,8 @@ func (r *run) start(ctx context.Context) error {
 	if err := r.save(ctx); err != nil {
 		return err
 	}
-	// The definition is read after the save. If a command pauses the job and then finds it stopped, the job therefore stays stopped.
+	// Read the definition after the save. A command may pause the job and then see from the saved state that the job is
+	// stopped. With this order, such a job stays stopped.
 	current, err := r.store.Get(ctx, r.job.Name)
 	if foci.KindOf(err) == foci.NotFound || err == nil && !sameRun(current, r.job) {
 		err = errChanged
@@ -173,7 +174,8 @@ func sameRun(a, b job.Job) bool {
 }
 
 // readDestination stores the version of the destination's definition, and returns a text that changes when the
-// destination leads elsewhere. Both are zero if the destination cannot be used. The worker reports the reason.
+// destination points to another address. Both are zero if the destination cannot be used. The worker reports the
+// reason.
 func (r *run) readDestination(ctx context.Context, version *foci.Version) (target string, err error) {
 	if !r.job.NeedsDestination() {
 		return "", nil
@@ -283,7 +285,7 @@ func (r *run) retry(ctx context.Context, s step, try func() error) bool {
 }
 
 // protect turns a panic into an error. Otherwise one response that a worker cannot handle would crash each node in
-// turn, as the job moves on.
+// turn, as the job moves from node to node.
 func (r *run) protect(call func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {

@@ -168,8 +168,8 @@ func (p *poller) sweep(ctx context.Context) {
 	})
 }
 
-// rank returns how many of the other nodes a job prefers to node. Rendezvous hashing spreads the jobs over the nodes,
-// and a node that comes or goes affects only its own jobs.
+// rank returns the number of other nodes that come before the given node in a job's order of preference. Rendezvous
+// hashing spreads the jobs over the nodes, and a node that comes or goes affects only its own jobs.
 func rank(id, node string, others []string) (ahead int) {
 	score := func(node string) []byte {
 		sum := sha256.Sum256([]byte(id + "/" + node))

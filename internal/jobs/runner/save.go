@@ -128,8 +128,8 @@ const (
 // problems holds the reasons for which a job as a whole cannot proceed.
 type problems struct {
 	texts [steps]string
-	// inherited is when the previous run's problem began. A problem that appears before inheritUntil continues
-	// that problem, so that a job counts as stuck even if it moves between nodes.
+	// inherited is when the previous run's problem began. A problem that appears before inheritUntil counts as a
+	// continuation of the previous run's problem, so that a job counts as stuck even if it moves between nodes.
 	inherited, inheritUntil time.Time
 }
 

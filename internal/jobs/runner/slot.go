@@ -23,13 +23,14 @@ const (
 	partingTimeout = time.Second
 )
 
-// yieldBackoff says how long a node keeps a job that prefers another node.
+// yieldBackoff says how long a node keeps a job before it offers the job to a node that comes earlier in the job's
+// order of preference.
 var yieldBackoff = backoff.Policy{First: time.Minute, Max: time.Hour}
 
 // order is the latest state of a job that the poller has passed to a slot.
 type order struct {
 	job  job.Job
-	rank int // rank is the number of nodes that the job prefers to this node.
+	rank int // rank is the number of nodes before this node in the job's order of preference.
 }
 
 // slot is a node's candidacy for running one job.

@@ -37,7 +37,7 @@ const (
 
 // watch describes the last call of [Watcher.Watch].
 type watch struct {
-	// began is when the last successful call began, and delivered is the job's total of deliveries at that time.
+	// began is when the last successful call began. The delivered field is the job's total of deliveries at that time.
 	began     time.Time
 	delivered uint64
 	errors    uint64 // errors is the job's total of failed attempts at that time.

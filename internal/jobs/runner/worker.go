@@ -97,8 +97,8 @@ type Comparison interface {
 	// Check queues a call of Apply with Work.Full. It blocks while the queue is full, and fails only when the
 	// worker must stop.
 	Check(ctx context.Context, key string) error
-	// Reached reports that Check has been called for all differences before position, which must be valid UTF-8.
-	// The runner saves the position when those keys are done. Call Reached after each page of a listing.
+	// Reached reports that Check has been called for all differences before the given position, which must be valid
+	// UTF-8. The runner saves the position when those keys are done. Call Reached after each page of a listing.
 	Reached(position string)
 }
 
@@ -119,8 +119,9 @@ type Notifier interface {
 // Periodic is the worker of a kind with the trait Periodic.
 type Periodic interface {
 	Worker
-	// Sync runs one round, and returns a time before which all changes have arrived, such as the time just before
-	// it took its snapshot. The runner calls Sync once per Job.Interval, on request, and after an error.
+	// Sync runs one round, and returns a time such that all earlier changes have reached the destination, such as the
+	// time just before it took its snapshot. The runner calls Sync once per Job.Interval, on request, and after an
+	// error.
 	//
 	// Only a round that returns nil or [ErrSkipped] counts as done. After a restart or a takeover, the runner therefore calls
 	// Sync for an interrupted round without waiting for the interval. To continue that round, keep its position in the memo.
@@ -129,7 +130,8 @@ type Periodic interface {
 
 // Timed is a [Periodic] worker that chooses when its rounds begin.
 type Timed interface {
-	// Pause returns the time from began to the start of the next round. It overrides Job.Interval.
+	// Pause returns the time from the start of the previous round, the began argument, to the start of the next round.
+	// It overrides Job.Interval.
 	Pause(began time.Time) time.Duration
 }
 

@@ -77,7 +77,7 @@ func (k Known) FindOnAnyHost(r *Repository) *Repository {
 	return cmp.Or(k.Find(r), k.last(func(o *Repository) bool { return r.Local && o.Location == r.Location && o.Exists() }))
 }
 
-// Predecessor returns the item that has the manual backups of r's series, or nil.
+// Predecessor returns the item that holds the state of the earlier manual backups in r's series, or nil.
 func (k Known) Predecessor(r *Repository) *Repository {
 	name := r.Name()
 	return k.last(func(o *Repository) bool { return o.Manual != nil && o.Name() == name })

@@ -16,7 +16,8 @@ const (
 	maxDays = 9
 	// minRegular is how many similar pauses it takes to conclude that a timer starts the runs.
 	minRegular = 3
-	// attemptReported is how long the status shows a single failure to create a repository, which may have been a typing error.
+	// attemptReported is how long the status shows a single failure to create a repository. The report expires because
+	// the location may have been mistyped.
 	attemptReported = 8 * 24 * time.Hour
 )
 

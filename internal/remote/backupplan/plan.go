@@ -93,7 +93,7 @@ func (s *Spec) Runs(interval time.Duration) int {
 }
 
 // Owner returns the text that marks the backups of a schedule. A schedule that is resumed after a restore gets a new
-// text, so a restored cluster never removes the backups of its original.
+// text, so a restored cluster never removes the backups that the original cluster made.
 func Owner(j *job.Job) string { return fmt.Sprintf("%s-%x", j.ID, j.Start.Time.UnixNano()) }
 
 // Memo is the State.Memo of a schedule.

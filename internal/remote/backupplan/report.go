@@ -50,7 +50,8 @@ func LateAfter(interval time.Duration) time.Duration {
 // Report is the condition of a schedule, or of a series of manual backups, at one time. The JSON form is the output of the command line.
 type Report struct {
 	Name string `json:"name"`
-	// Manual reports that foci backups create makes the backups. Interval is then observed, or zero if the runs are irregular.
+	// Manual reports that foci backups create makes the backups. Interval is then derived from the times of the past
+	// runs, or is zero if the runs are irregular.
 	Manual bool `json:"manual,omitempty"`
 	// Encryption is "encrypted" or "plain". It is empty until a run has opened the repository.
 	Encryption string `json:"encryption,omitempty"`

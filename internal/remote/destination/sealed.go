@@ -12,7 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/transport/network"
 )
 
-// Sealed is a destination whose secret needs nothing but the cluster key to be decrypted. A node can store its JSON
+// Sealed is a self-contained destination: decrypting its secret needs only the cluster key. A node can store its JSON
 // form, and open it while the cluster has no quorum.
 type Sealed struct {
 	Destination Destination `json:"definition"`
@@ -61,8 +61,8 @@ func (s *Store) withKey(ctx context.Context, secret *sealing.Secret) (sealed []b
 	return secret.Sealed, key[:min(len(key), wire.MaxGatewayCopies)], err
 }
 
-// Open decrypts the secret with a node's cluster keys, and makes no request. The keys argument is nil if the cluster has
-// no key. The destination is reached over n.
+// Open decrypts the secret with a node's cluster keys, and makes no request. The keys argument is nil if the cluster
+// has no key. The destination is reached over the network n.
 func (s *Sealed) Open(keys *auth.Keys, n network.Network) (*Opened, error) {
 	return s.open(n, func(q *wire.OpenSecret) ([]byte, error) { return unsealWith(keys, q) })
 }

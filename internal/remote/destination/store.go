@@ -159,8 +159,8 @@ func (s *Store) write(ctx context.Context, d Destination, secret *Secret) error 
 	return explain(err)
 }
 
-// newRecord validates d, and returns its stored form. A nil secret keeps the secrets of the stored definition old, which
-// may otherwise be nil.
+// newRecord validates d, and returns its stored form. The old argument is the stored definition. If the secret is nil,
+// the new record keeps the old secrets. If a secret is given, old may be nil.
 func (s *Store) newRecord(ctx context.Context, d Destination, old *Destination, secret *Secret) (r record, err error) {
 	if err := d.Validate(); err != nil {
 		return r, err
@@ -202,7 +202,8 @@ func (s *Store) Remove(ctx context.Context, name string) error {
 	return s.table().Delete(ctx, name)
 }
 
-// LockedOut returns the destinations whose secret needs a cluster key that no responding node is known to have.
+// LockedOut returns the destinations whose secret cannot be decrypted, because no responding node is known to have the
+// necessary cluster key.
 func (s *Store) LockedOut(ctx context.Context, nodes []inspect.NodeStatus) (names []string, err error) {
 	lost, err := sealing.LostKeys(ctx, s.session, nodes)
 	if err != nil || len(lost) == 0 {

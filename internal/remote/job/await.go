@@ -36,8 +36,8 @@ func (s Store) Await(ctx context.Context, name string, done func(*Status) (bool,
 	}
 }
 
-// AwaitDelivered waits until every change that was acknowledged before t has arrived, and every earlier request
-// for a comparison is done. It fails if the job is paused. The time t is on this process's clock.
+// AwaitDelivered waits until every change that was acknowledged before t has reached the destination, and every earlier
+// request for a comparison is done. It fails if the job is paused. The time t is on this process's clock.
 func (s Store) AwaitDelivered(ctx context.Context, name string, t time.Time) (Status, error) {
 	return s.Await(ctx, name, func(status *Status) (bool, error) { return s.delivered(status, t) })
 }
@@ -68,8 +68,8 @@ func (s Store) onClockOf(node string, t time.Time) time.Time {
 	return t
 }
 
-// Drain prepares a failover. It waits until every change that was acknowledged before the call has arrived.
-// It makes a periodic job run a round, and fails if the job is paused.
+// Drain prepares a failover. It waits until every change that was acknowledged before the call has reached the
+// destination. It makes a periodic job run a round, and fails if the job is paused.
 func (s Store) Drain(ctx context.Context, name string) (Status, error) {
 	began := time.Now()
 	first, err := s.Status(ctx, name)

@@ -11,16 +11,16 @@ import (
 	"github.com/foci-store/foci/internal/base/wait"
 )
 
-// Backlog lists the versions that a mirror has not delivered, although their IDs are older than [Status.Arrived]. An import
-// and another mirror add versions with old IDs, and so does a write that was still in progress at that time.
+// Backlog lists the versions that a mirror has not delivered, although their IDs are older than [Status.Arrived]. Such
+// versions come from an import, from another mirror, or from a write that was still in progress at that time.
 //
-// A Backlog reads the change feed from the mirror's saved cursor. It can list a version that has arrived. It is safe for
-// concurrent use.
+// A Backlog reads the change feed from the mirror's saved cursor. It can also list a version that has already reached
+// the destination. It is safe for concurrent use.
 type Backlog struct {
 	before int64 // before is the cutoff time, in ns since 1970. Only older IDs are listed.
 	seed   maphash.Seed
 
-	reading wait.Mutex // reading guards feed and through. Lock it before mu.
+	reading wait.Mutex // reading guards the feed and through fields. Lock it before mu.
 	feed    *client.ChangeFeed
 	through time.Time
 
@@ -91,7 +91,7 @@ func (b *Backlog) hash(key string, id foci.Version) uint64 {
 	return maphash.Comparable(b.seed, version{key, id})
 }
 
-// Has reports whether a version may not have arrived.
+// Has reports whether a version might not have reached the destination yet.
 func (b *Backlog) Has(key string, id foci.Version) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -17,8 +17,8 @@ type Downtime struct {
 // maxDowntimes limits [State.Downtimes].
 const maxDowntimes = 32
 
-// DowntimesUntil returns the saved downtimes, and the period from the last save until now. Above maxDowntimes, it drops
-// the shortest of the saved downtimes.
+// DowntimesUntil returns the saved downtimes, and the period from the last save until now. If there are more than
+// maxDowntimes, it drops the shortest of the saved downtimes.
 func (s *State) DowntimesUntil(now time.Time) []Downtime {
 	all := slices.Clone(s.Downtimes)
 	if s.Start == 0 {

@@ -29,8 +29,8 @@ type Traits struct {
 	Destination bool
 	// Periodic reports that a job runs one round per Job.Interval. Otherwise the job follows its bucket's change feed.
 	Periodic bool
-	// Costly reports that a round is too expensive to repeat every few seconds. The pause after a round that has failed,
-	// or during which its node has crashed, grows up to an hour and survives a restart. See [Attempts].
+	// Costly reports that a round is too expensive to repeat every few seconds. If a round fails or its node crashes,
+	// the job pauses before the next attempt. That pause grows up to an hour, and survives a restart. See [Attempts].
 	Costly bool
 }
 

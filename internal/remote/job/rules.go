@@ -34,9 +34,9 @@ func (j *Job) belongsTo(marker foci.Version) bool { return j.Restored || j.Start
 // the present rules and may be called several times. Each rule needs the kind Notification and a name from
 // [RuleName].
 //
-// A rule continues an old rule if both have the same prefix and name, or the same prefix, destination and settings. The rule then
-// keeps the old rule's position, undelivered events and pause. Any other rule covers the
-// writes that begin after EditRules has returned.
+// A new rule continues an old rule with the same prefix in two cases: if their names are equal, or if their
+// destinations and settings are equal. The rule then keeps the old rule's position, undelivered events and pause. Any
+// other rule covers the writes that begin after EditRules has returned.
 func (s Store) EditRules(ctx context.Context, bucket string, change func(old []Job) ([]Job, error)) error {
 	return s.edit(ctx, func(all []Job) ([]Job, error) {
 		marker, err := s.marker(ctx, bucket)

@@ -35,8 +35,8 @@ type State struct {
 	// Settled reports that the node stopped with no request to the destination in flight.
 	Settled bool `json:"settled,omitempty"`
 
-	// Cursor resumes the feed. Every earlier change has been delivered or has a retry record. CursorTime is the
-	// feed's Through at that position.
+	// Cursor resumes the feed. Every earlier change has been delivered or has a retry record. CursorTime is the feed's
+	// Through time at that position.
 	Cursor     client.ChangeCursor `json:"cursor,omitempty"`
 	CursorTime time.Time           `json:"cursor_time"`
 	// Through is a time such that every change acknowledged before it has arrived at the destination.
@@ -132,7 +132,7 @@ func ChangeOf(c client.Change) Change {
 	return Change{Kind: c.Kind, Time: c.Version.Time, Nonce: c.Version.Nonce, VersionID: c.VersionID, Null: c.Null, AndOlder: c.AndOlder, Size: c.Size}
 }
 
-// Of returns the change as the feed reported it for key.
+// Of returns the change as the feed reported it for the given key.
 func (c Change) Of(key string) client.Change {
 	return client.Change{
 		Key: key, Kind: c.Kind, Version: foci.Version{Time: c.Time, Nonce: c.Nonce},

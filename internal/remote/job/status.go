@@ -46,7 +46,8 @@ type Status struct {
 	Reason string `json:"reason,omitempty"`
 	// Node is the node that runs the job, or empty.
 	Node string `json:"node,omitempty"`
-	// Through is a time such that every change acknowledged before it has arrived. Lag is its age.
+	// Through is a time such that every change acknowledged before that time has reached the destination. Lag is the
+	// age of Through.
 	Through time.Time     `json:"through"`
 	Lag     time.Duration `json:"lag_ns"`
 	Counts

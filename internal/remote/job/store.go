@@ -267,7 +267,8 @@ func (s Store) Resume(ctx context.Context, name string) error {
 	return s.ResumeIf(ctx, name, func(*Job) error { return nil })
 }
 
-// ResumeIf is like [Store.Resume], but changes nothing if check fails for the definition that the change would replace.
+// ResumeIf is like [Store.Resume], but first passes the job's present definition to the check function. If that
+// function fails, ResumeIf changes nothing.
 func (s Store) ResumeIf(ctx context.Context, name string, check func(*Job) error) error {
 	old, err := s.Get(ctx, name)
 	if err != nil {

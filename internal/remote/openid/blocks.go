@@ -45,12 +45,12 @@ func (p *Provider) blockStamp() (highest int64) {
 	return highest
 }
 
-// Unblocked returns the blocks that old has and p lacks.
+// Unblocked returns the blocks that are in the old definition but not in p.
 func (p *Provider) Unblocked(old *Provider) []string {
 	return slices.DeleteFunc(slices.Clone(old.Blocked), func(value string) bool { return slices.Contains(p.Blocked, value) })
 }
 
-// endBlocks remembers the blocks that old has and p lacks.
+// endBlocks remembers the blocks that are in the old definition but not in p.
 func (p *Provider) endBlocks(old *Provider, now time.Time) error {
 	lifted := p.Unblocked(old)
 	if len(lifted) == 0 {

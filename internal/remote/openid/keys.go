@@ -29,10 +29,10 @@ const (
 	// an unknown key.
 	DownloadInterval = 10 * time.Second
 	downloadBurst    = 3
-	// refreshWait limits how long a request waits for new keys if the old keys accept its token.
+	// refreshWait limits how long a request waits for new keys if the old keys verify its token.
 	refreshWait = 2 * time.Second
-	// outageMemory is how long a provider counts as down after a failed download. During that time, a request whose
-	// token the old keys accept does not wait for new keys.
+	// outageMemory is how long a provider counts as down after a failed download. During that time, a request does not
+	// wait for new keys if the old keys verify its token.
 	outageMemory = time.Minute
 	maxKeys      = 128
 )
@@ -64,7 +64,7 @@ func (d *published) candidates(h jose.Header) (keys []crypto.PublicKey) {
 	return keys
 }
 
-// download fetches the documents of a provider. A document that cannot be fetched keeps its old content.
+// download fetches the documents of a provider. If a document cannot be fetched, the cached copy is kept.
 func (p *Provider) download(ctx context.Context, client *http.Client, old published, now time.Time) published {
 	d := old
 	var discoveryErr, keysErr error

@@ -191,7 +191,7 @@ func (p *Provider) addUserInfo(ctx context.Context, discovery *oidc.Provider, to
 	return c.with(decodeClaims(text)), nil
 }
 
-// with returns the claims of c and of more. The claims of c take precedence.
+// with merges the claims of c and the claims of its argument. The claims of c take precedence.
 func (c claims) with(more claims) claims {
 	all := maps.Clone(more)
 	maps.Copy(all, c)

@@ -210,9 +210,9 @@ func (p *Provider) loginPerson(subject string, c claims, now time.Time) *Person 
 	return person
 }
 
-// tokenPerson is like [Provider.person] for a token that a program has sent. A provider may give other clients and
-// scopes fewer claims than a login has. A token therefore proves the loss of a role only if the token belongs to Foci's
-// client and has the claim that the rule tests.
+// tokenPerson is like [Provider.person] for a token that a program has sent. A token for another client or another
+// scope may have fewer claims than a login has. A token therefore proves the loss of a role only if the token belongs
+// to Foci's client and has the claim that the rule tests.
 func (p *Provider) tokenPerson(token *oidc.IDToken, audience string, c claims) *Person {
 	person := p.person(token.Subject, audience, c)
 	if audience != p.ClientID || c.hasOtherParty(p.ClientID) || token.IssuedAt.IsZero() {

@@ -213,7 +213,8 @@ func (s Store) Remove(ctx context.Context, name string) error {
 	return s.table().Delete(ctx, name)
 }
 
-// LockedOut returns the providers that have a secret whose cluster key none of the responding nodes is known to have.
+// LockedOut returns the providers with a secret that cannot be decrypted, because no responding node is known to have
+// the necessary cluster key.
 func (s Store) LockedOut(ctx context.Context, nodes []inspect.NodeStatus) (names []string, err error) {
 	lost, err := sealing.LostKeys(ctx, s.Session, nodes)
 	if err != nil || len(lost) == 0 {

@@ -125,8 +125,8 @@ func Create(ctx context.Context, cl *client.Client, clusterKeyFile, path string)
 	if err != nil {
 		return err
 	}
-	// The file is written first, so that the cluster never has a key that no file holds. The file is renamed last, so that a
-	// refused change leaves the present key's file alone.
+	// The file is written before the layout changes, so that the cluster's recovery key always exists in a file. The
+	// file is renamed last, so that a refused change leaves the present key's file alone.
 	pending := path + ".new"
 	if err := files.OS().WriteSecret(pending, key.Text()); err != nil {
 		return notWritten(pending, err)
@@ -158,8 +158,9 @@ func Use(ctx context.Context, cl *client.Client, clusterKeyFile string, key *rec
 	return take(ctx, cl, clusterKeyFile, recoverykey.NewChange(peer.Of(cl).Layout().Recovery, key, nil))
 }
 
-// Inherit lets a restored cluster open the repositories of the original, given the original's recovery key and a bundle that
-// the key has opened. The key becomes the cluster's confirmed recovery key, unless the owner has confirmed another key.
+// Inherit lets a restored cluster open the repositories of the original cluster. It needs that cluster's recovery key,
+// and a bundle that was decrypted with that key. The key becomes the cluster's confirmed recovery key, unless the owner
+// has confirmed another key.
 func Inherit(ctx context.Context, cl *client.Client, clusterKeyFile string, key *recoverykey.Key, b *recoverykey.Bundle) error {
 	c := recoverykey.NewChange(peer.Of(cl).Layout().Recovery, key, b)
 	c.Inherit = true

@@ -46,8 +46,9 @@ var limits = [...]string{
 // Limit returns a message that explains to an administrator what happens if a store lacks the feature.
 func (f Feature) Limit() string { return limits[f] }
 
-// Support is the result of a probe. A feature counts as present unless the store has shown that it lacks the feature. A key
-// pair that lacks a right therefore gets errors later, and nothing is omitted silently.
+// Support is the result of a probe. A feature counts as present unless the store has shown that it lacks the feature.
+// If the key pair lacks a permission, the feature therefore counts as present, and later requests fail. Nothing is
+// omitted silently.
 type Support struct{ lacks [len(limits)]bool }
 
 // Lacks reports whether the store has shown that it lacks a feature.
@@ -169,7 +170,8 @@ func (p *probe) testHeaders(ctx context.Context) error {
 	if !errors.As(err, new(*Error)) || outage(err) != nil {
 		return err
 	}
-	// The encryption header goes first and stays, because a bucket policy can require that header.
+	// The encryption header is tested first and stays in the later test uploads, because a bucket policy can require
+	// that header.
 	if err = upload(base); len(base) > 0 && refusesHeader(err) {
 		base = nil
 		err = upload(base)

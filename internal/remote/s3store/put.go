@@ -52,10 +52,10 @@ func (o *PutOptions) withCondition(to minio.PutObjectOptions) minio.PutObjectOpt
 // Put uploads an object of the given size, or of an unknown size if size is -1. The object appears only if r
 // returns io.EOF after exactly size bytes, so a reader can verify the content and fail at its end.
 //
-// Put reads r once, and holds each part in memory so that it can be resent. The store verifies the MD5 and the
-// SHA-256 of every part. Put waits while the buffers of the Store exceed [Options.Memory]. An object of more
-// than 10,000 parts gets larger parts, and a part above that limit is uploaded alone. An upload of unknown size
-// is limited to 10,000 parts.
+// Put reads r once, and holds each part in memory so that it can be resent. The store verifies the MD5 and the SHA-256
+// of every part. Put waits while the buffers of the Store exceed [Options.Memory]. An object of more than 10,000 parts
+// gets larger parts, and a part that exceeds the memory limit is uploaded alone. An upload of unknown size is limited
+// to 10,000 parts.
 func (s *Store) Put(ctx context.Context, bucket, key string, r io.Reader, size int64, o PutOptions) (info minio.UploadInfo, err error) {
 	u := &upload{Store: s, bucket: bucket, key: key, options: o, source: r, remaining: size, partSize: DefaultPartSize}
 	if o.PartSize != 0 {

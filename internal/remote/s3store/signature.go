@@ -17,8 +17,8 @@ import (
 )
 
 // Stores disagree on how a signature covers the white space inside a header, such as the narrow space in the name of a
-// macOS screenshot. No signature suits all stores, so an upload with such a header tries each white-space rule that
-// results in a different signature.
+// macOS screenshot. No signature suits all stores, so an upload with such a header is retried with each white-space
+// rule that gives a different signature.
 var spaceRules = []func(value string) string{
 	// minio-go, MinIO, SeaweedFS and rclone replace each run of any white space with one space.
 	func(v string) string { return strings.Join(strings.Fields(v), " ") },

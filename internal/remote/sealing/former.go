@@ -15,9 +15,9 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// AddFormer adds the gateway keys of another cluster to the former keys, so that the secrets from that cluster's backup work
-// once the nodes have its cluster key. text is the content of that cluster's record.
-// The call can be repeated.
+// AddFormer adds the gateway keys of another cluster to the former keys, so that the secrets from that cluster's backup
+// work once the nodes have its cluster key. The text argument is the content of that cluster's record. The call can be
+// repeated.
 func AddFormer(ctx context.Context, s *client.Session, text []byte) error {
 	var other gatewayKeys
 	if json.Unmarshal(text, &other) != nil || slices.Contains(other.Former, nil) { // The JSON error might quote the record.
@@ -40,9 +40,9 @@ func AddFormer(ctx context.Context, s *client.Session, text []byte) error {
 	})
 }
 
-// Recover makes the secrets of another cluster usable, without giving that cluster's keys to any node. It opens each
-// gateway key that the old cluster keys can open, and reseals that key with the nodes' keys. It reports whether it has
-// found such a gateway key, and can be repeated.
+// Recover makes the secrets of another cluster usable, without giving that cluster's keys to any node. It decrypts as
+// many gateway keys as it can with the old cluster keys, and encrypts each of them again with the nodes' keys. It
+// reports whether it has found such a gateway key, and can be repeated.
 //
 // Later secrets are sealed with a gateway key that the old keys have never opened, because those keys may have been stolen.
 func Recover(ctx context.Context, s *client.Session, old []auth.Key) (isFound bool, err error) {

@@ -83,7 +83,8 @@ func (k *gatewayKey) isSealedFor(public []byte) bool {
 	return slices.ContainsFunc(k.Copies, func(c sealedCopy) bool { return bytes.Equal(c.For, public) })
 }
 
-// mayOpenOn reports whether a node may be able to open k. A node that can open k adds its copies to the record.
+// mayOpenOn reports whether a node may be able to open k. A node that can open k adds a copy of k for each of its
+// cluster keys to the record.
 func (k *gatewayKey) mayOpenOn(n *report.NodeReport) bool {
 	return slices.ContainsFunc(n.SealingKeys, k.isSealedFor)
 }

@@ -25,8 +25,9 @@ const (
 // Resealer keeps the gateway keys sealed with exactly the cluster keys of its node. Every node runs one,
 // so a rotation does not depend on a running S3 gateway.
 //
-// The new cluster key gets its copy in the first step of a rotation, and the old key loses its copy in the
-// last step. Nodes in neighboring steps overwrite each other's records, but always have a key in common.
+// The first step of a rotation adds a copy of each gateway key for the new cluster key, and the last step removes the
+// copy for the old key. Nodes that are one step apart overwrite each other's records, but they always have a cluster
+// key in common.
 type Resealer struct {
 	Keys    *auth.Keys // Keys is nil if the cluster has no key.
 	Session *client.Session

@@ -71,7 +71,8 @@ type Lost map[string]bool
 // Seals reports whether a secret is sealed with one of the lost keys.
 func (l Lost) Seals(s Secret) bool { return l[string(s.Gateway)] }
 
-// LostKeys returns the gateway keys that need a cluster key that no responding node is known to have.
+// LostKeys returns the gateway keys that cannot be decrypted, because no responding node is known to have the necessary
+// cluster key.
 func LostKeys(ctx context.Context, s *client.Session, nodes []inspect.NodeStatus) (Lost, error) {
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n inspect.NodeStatus) bool { return n.Node == nil })
 	r, version, err := readGatewayKeys(ctx, s)

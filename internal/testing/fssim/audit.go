@@ -12,7 +12,7 @@ import (
 // audit reads everything. Each call compares its result with the model, as all calls do.
 func (w *worker) audit() {
 	if !w.host.ReadOnly && w.Chance(0.6) {
-		w.reclaim(true) // Emptying the trash first reveals whether it lists anything that is still in use.
+		w.reclaim(true) // Empty the trash first. If the trash lists anything that is still in use, the reads below then fail.
 	}
 	w.stat(fsformat.Root)
 	w.auditInode(link{Ino: fsformat.Root}, mount.Attr{Mode: fsmodel.ModeDir})

@@ -34,7 +34,8 @@ func (w *worker) takeBackup() {
 	}
 }
 
-// freezeStep makes one call of a freeze. If model is not nil, it receives the state at the call's end.
+// freezeStep makes one call of a freeze. If the model argument is not nil, freezeStep stores the model's state at the
+// end of the call in it.
 func (w *worker) freezeStep(name string, step func(*mount.Call) error, model **fsmodel.FS) error {
 	c := w.call("%s", name)
 	return c.do(func() error {

@@ -67,8 +67,9 @@ func (c *call) on(h *handle) *call {
 	return c
 }
 
-// do repeats attempt until it returns something other than [mount.ErrWait], or until the call is interrupted. The
-// attempt must check its own result, because other calls can change the model as soon as the attempt returns.
+// do repeats the attempt function until it returns something other than [mount.ErrWait], or until the call is
+// interrupted. The attempt must check its own result, because other calls can change the model as soon as the attempt
+// returns.
 func (c *call) do(attempt func() error) error {
 	h := c.host
 	c.attempt = attempt

@@ -27,7 +27,7 @@ var modelErrnos = map[error]error{
 // errDiffers means that a call succeeds in the model, but returns a different value there.
 var errDiffers = errors.New("another value")
 
-// same returns errDiffers unless equal is true.
+// same returns errDiffers unless its argument is true.
 func same(equal bool) error {
 	if equal {
 		return nil
@@ -158,7 +158,8 @@ func (c *call) sawSince(first int, err error, result func(*fsmodel.FS) error, it
 	return err
 }
 
-// explains reports whether the result callback returns want for any state whose index is at least first.
+// explains reports whether the result callback returns the wanted error for some state of the model. The argument named
+// first is the index of the oldest state to try.
 func (c *call) explains(first int, want error, result func(*fsmodel.FS) error) bool {
 	for _, s := range slices.Backward(c.history.states[first:]) {
 		if result(s.fs) == want || slices.ContainsFunc(s.stored, func(fs *fsmodel.FS) bool { return result(fs) == want }) {
@@ -224,7 +225,8 @@ func (c *call) sawAttr(err error, i ino, got mount.Attr) error {
 	return c.saw(err, func(fs *fsmodel.FS) error { return compareAttr(fs, i, got, err != nil) }, item{ino: i})
 }
 
-// compareAttr compares attributes with an inode of the model. If failed is true, the call returned none.
+// compareAttr compares attributes with an inode of the model. If the failed argument is true, the call returned no
+// attributes.
 func compareAttr(fs *fsmodel.FS, i ino, got mount.Attr, failed bool) error {
 	n := fs.Inode(fsmodel.Ino(i))
 	if n == nil {

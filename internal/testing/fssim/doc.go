@@ -8,8 +8,8 @@
 //     or delayed, and the store fills up. Some runs take a backup meanwhile, and some take, read and
 //     remove snapshots.
 //  2. The faults stop, and every call must finish.
-//  3. One host is killed while it holds leases, and another must continue within one TTL plus the
-//     time for the replay.
+//  3. One host is killed while it holds leases. Another host must be able to continue within one TTL plus the time to
+//     replay the dead host's journal.
 //  4. A new mount reads the whole tree, and then deletes it. Each snapshot must still equal the model
 //     at the time of its freeze, and is then removed. No block or page may remain.
 //  5. The backup is restored into an empty store, and must equal the model at the time of the freeze.
@@ -24,8 +24,8 @@
 //   - Any other result must match a state of the model in the call's window. The window ends when the call returns. It
 //     starts when the call begins, or earlier by the staleness that the guarantees allow for a cache.
 //   - When the store shows that a session has ended, the changes in its uncommitted slots are removed from the model.
-//     All other changes must still succeed without the removed changes, and no successful Sync may have covered a
-//     removed change.
+//     All other changes must still succeed without the removed changes, and a removed change must not have been covered
+//     by a successful Sync.
 //
 // On a full store, an unlink may be committed before earlier changes. That unlink must succeed without those changes,
 // and every file that was not deleted must still have a name. Readers may see the resulting tree, as the tests in

@@ -11,8 +11,8 @@ func (w *worker) sync() {
 	c.do(func() error { return c.synced(c.Sync(h.open())) })
 }
 
-// synced checks the result of a call that promises durability, and returns it. Success means that each
-// earlier change of the host is committed, unless an earlier failure has reported its loss.
+// synced checks the result of a call that promises durability, and returns it. Success means that each earlier change
+// of the host is committed, unless an earlier failed call has already reported that the change was lost.
 func (c *call) synced(err error) error {
 	switch {
 	case err == mount.ErrWait:

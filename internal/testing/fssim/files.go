@@ -241,8 +241,8 @@ func (w *worker) readAt(h *handle, off, length int64) {
 // directSize returns how many bytes at the start of a file have their extents in the inode's own page.
 func (s *sim) directSize() int64 { return int64(s.super.DirectStripes) * int64(s.super.StripeSize) }
 
-// sawMapped checks the data of a read beyond directSize. The extents of those stripes are not in the inode's page, so
-// each stripe may match a different state if another host writes during the read's window.
+// sawMapped checks the data of a read beyond directSize. The extents of those stripes are not in the inode's page. If
+// another host writes during the read's window, each stripe may therefore match a different state of the model.
 func (c *call) sawMapped(off int64, data []byte) {
 	size, end := int64(c.super.StripeSize), off+int64(len(data))
 	for from := max(off, c.directSize()); from < end; from += size - from%size {

@@ -16,8 +16,9 @@ import (
 type state struct {
 	at time.Duration
 	fs *fsmodel.FS
-	// stored holds the additional states that the store had during this state, because unlinks were committed ahead of
-	// stalled changes. A read that began before the stalled mount took its lease may see those states.
+	// stored holds further states that the store had while this state was current. They arise when unlinks are
+	// committed ahead of stalled changes. A read that began before the stalled mount took its lease may see those
+	// states.
 	stored []*fsmodel.FS
 }
 
@@ -64,7 +65,7 @@ func (h *history) stateAt(t time.Duration) int {
 	return max(0, sort.Search(len(h.states), func(i int) bool { return h.states[i].at >= t })-1)
 }
 
-// committedAt returns the index of the last state in which all changes were settled before a time.
+// committedAt returns the index of the last state whose changes were all committed or lost before a time.
 func (h *history) committedAt(t time.Duration) int {
 	for _, c := range h.changes {
 		if c.pending() || c.settledAt >= t {

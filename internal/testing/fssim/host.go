@@ -45,7 +45,7 @@ type host struct {
 	losses  int            // losses counts the sessions that the machine has reported as lost.
 	known   []link         // known lists the inodes whose numbers the machine has returned.
 	handles []*handle      // handles lists the open files.
-	written map[ino]int    // written maps each inode to the value that the field losses had when the host first changed the inode.
+	written map[ino]int    // written maps each inode to the value of the losses field at the time when the host first changed the inode.
 	floors  map[item]int   // floors holds, for each item, the oldest state that the host may still see.
 	trusted []trustedName  // trusted lists the names that a kernel would have cached.
 	stamps  map[ino]cached // stamps holds the content that a kernel would have cached.

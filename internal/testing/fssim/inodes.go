@@ -28,8 +28,8 @@ func (w *worker) checkInodes() {
 	}
 }
 
-// thinSmallFiles unlinks one of several small files under a new lease, and then uses the others. In a small cache,
-// their page sheds its content in between.
+// thinSmallFiles unlinks one of several small files under a new lease, and then uses the remaining files. With a small
+// cache, the content of their page is evicted between the two steps.
 func (w *worker) thinSmallFiles() {
 	var files []*handle
 	for _, name := range []string{"x", "y", "z"} {

@@ -269,7 +269,8 @@ func (c *call) sawEntry(dir ino, e mount.DirEntry, after uint64, earlier []mount
 	}, item{dir, e.Name})
 }
 
-// checkListed fails if a listing lacks a name that exists in every state whose index is at least first.
+// checkListed fails if a listing lacks a name that has existed throughout. The argument named first is the index of the
+// model's state at which that period begins.
 func (c *call) checkListed(dir ino, first int, listed []mount.DirEntry) {
 	d := c.history.current().Inode(fsmodel.Ino(dir))
 	if d == nil {

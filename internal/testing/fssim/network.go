@@ -96,7 +96,7 @@ func (s *sim) landLate(r *request) {
 	}
 }
 
-// execute performs a request at the store. If unknown is true, the sender does not learn the result.
+// execute performs a request at the store. If the unknown argument is true, the sender does not learn the result.
 func (s *sim) execute(r *request, unknown bool) mount.Response {
 	if s.full.temporary && r.Priority == mount.Accepted {
 		s.fail("%v uses the reserve for %s, although the store is freeing space", r.from, r.Key)

@@ -46,7 +46,7 @@ type sim struct {
 	watched   bool   // watched reports that renameWatched has run.
 	neighbors bool   // neighbors reports that writeNeighbors has run.
 
-	stormy        bool          // stormy reports that faults may still start.
+	stormy        bool          // stormy reports that new faults can still be injected.
 	faultsUntil   time.Duration // faultsUntil is the time from which no known fault delays a call.
 	noQuorumUntil time.Duration
 	full          shortage

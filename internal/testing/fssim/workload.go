@@ -76,7 +76,7 @@ func (h *host) learn(l link) {
 	}
 }
 
-// knownInode returns an inode that the host knows. It usually has a name and satisfies suitable.
+// knownInode returns an inode that the host knows. The inode usually has a name and passes the suitable function.
 func (w *worker) knownInode(suitable func(*fsmodel.Inode) bool) link {
 	var good []link
 	for _, l := range w.host.known {

@@ -16,8 +16,8 @@ import (
 
 // All other kinds of run have one bucket and simulate every message. A run of [RunBuckets] has several buckets, which
 // are created, written, removed and created again while the default redundancy changes. Only the production editors
-// change its layout. To keep the run simple, its requests are atomic, and a backend does the work of a stage in one
-// step. Backends and clients learn of layouts late.
+// change its layout. To keep the run simple, its requests are atomic, and a backend does all its work for a stage of a
+// change in one step. Backends and clients learn of layouts late.
 
 const (
 	bucketGroups = 6   // bucketGroups is the number of groups, each of which has one backend.
@@ -61,7 +61,7 @@ type bucketRun struct {
 	backends []*bucketBackend     // backends is indexed by the group minus one.
 	version  int                  // version is the highest version of any object.
 	acked    map[string]heldRecord
-	floors   map[string]int // floors holds the version of each object's last destroyed tombstone.
+	floors   map[string]int // floors holds, for each object, the version of its last tombstone that was destroyed.
 	search   *nameSearch    // search is the running search of a renewal or a drop, or nil.
 	log      []string
 	err      error // err is the first violation.

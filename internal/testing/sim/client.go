@@ -201,7 +201,7 @@ func (c *client) next() {
 	if c.faultsEnded || c.journal {
 		return
 	}
-	if c.regroups && c.Chance(0.1) { // if the client's layout needs a dead group for its quorums, no replica would report that layout as stale
+	if c.regroups && c.Chance(0.1) { // if the quorums of the client's layout need a dead group, no replica would tell the client that its layout is stale
 		c.adoptNewest()
 	}
 	if c.shares {

@@ -42,7 +42,7 @@ type cluster struct {
 	history            []check.Op
 	destroyedUpTo      map[foci.ID]foci.Version // newest version that was destroyed with a tombstone
 	destroyedTombstone map[foci.ID]foci.Version // newest tombstone that was destroyed
-	destroyedUnder     map[foci.ID]foci.Epoch   // destroyedUnder holds the epoch at which the owners that destroyed that tombstone took over the range.
+	destroyedUnder     map[foci.ID]foci.Epoch   // destroyedUnder identifies the owners that destroyed that tombstone, by the epoch at which they took over the range.
 	faultsEnded        bool                     // faults have ended
 	keepersDownUntil   time.Duration            // the layout keepers accept no change before this time
 	busyRate           float64                  // share of requests that a node refuses

@@ -299,7 +299,7 @@ func (c *coding) canceledKeepFor(next *erasure.Scheme) int {
 	return c.canceledKeep
 }
 
-// advanceCoding leaves a state that is complete.
+// advanceCoding moves the coding on to its next state once the present state is complete.
 func (c *cluster) advanceCoding() {
 	l := c.layouts[c.epoch]
 	if l.coding.scheme == nil || c.Now < c.keepersDownUntil || c.healing != nil {

@@ -13,7 +13,8 @@ import (
 	"github.com/foci-store/foci/internal/testing/check"
 )
 
-// violate records the first violation in a coded run, together with the forms on all nodes.
+// violate records the first violation in a coded run, together with the stored forms (full copy, shard or stub) on all
+// nodes.
 func (c *cluster) violate(id foci.ID, format string, args ...any) {
 	if c.coding.err != nil {
 		return
@@ -105,8 +106,9 @@ func (c *cluster) spare(k recordKey) int {
 	return fulls + ofShards - 1
 }
 
-// isWrong reports whether a shard has wrong content that the protocol must have noticed. Neither a coded write
-// nor a move compares shards with the content, so the runs with wrong shards destroy one disk fewer.
+// isWrong reports whether a shard has wrong content that the protocol must have noticed. Neither a coded write nor a
+// move compares shards with the content, so a wrong shard can go unnoticed. The runs with wrong shards therefore
+// destroy one disk fewer.
 func (c *cluster) isWrong(r *record.Record) bool {
 	if !c.coding.flips || r.Op != record.OpChunk {
 		return false
@@ -133,8 +135,8 @@ func (n *node) checkForms(batch []*pending) {
 	}
 }
 
-// checkRebuilt checks a node that is about to report the end of a move or stage. No record that the node has pulled as
-// a stub may still be missing its shard.
+// checkRebuilt checks a node that is about to report the end of a move or stage. Every record that the node has pulled
+// as a stub must have its shard by now.
 func (n *node) checkRebuilt(tokenRange int) {
 	for _, k := range n.coding.needed {
 		if r, _ := n.disk.log(k.id).Get(k.version); rangeOf(k.id) == tokenRange && n.pulledStubs[k] && r.Shard.Form == record.FormMissing && !n.isGarbage(&r) {

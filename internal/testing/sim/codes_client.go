@@ -25,7 +25,8 @@ type chunk struct {
 	freed bool // freed reports that a collector has begun to free the chunk.
 	// flipped is the position whose shard a writer may get wrong, or -1.
 	flipped int
-	// flawed reports that the chunk was acknowledged with a wrong shard. switches is Counts.Switches before the first write.
+	// flawed reports that the chunk was acknowledged with a wrong shard. The switches field is the value of
+	// Counts.Switches before the first write.
 	flawed   bool
 	switches int
 	losses   int // losses is the number of lost disks before the first write.

@@ -218,7 +218,8 @@ func (n *node) shrink(v *conversion, done func(ok bool)) {
 	}, func() { done(false) })
 }
 
-// reform replaces a record's form under the epoch of the census, often after a pause. It increments count once the form is durable.
+// reform replaces a record's form under the epoch of the census, often after a pause. It increments the count argument
+// once the form is durable.
 func (n *node) reform(v *conversion, rec record.Record, count *int, done func(ok bool)) {
 	pause := time.Duration(0)
 	if n.Chance(0.1) && !n.faultsEnded {

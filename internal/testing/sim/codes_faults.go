@@ -50,9 +50,9 @@ func (p *pull) overtakeMove(r *record.Record) {
 }
 
 // loseCopy is called when a wide code has acknowledged a chunk with full copies. It often crashes one holder of those
-// copies, which may lose its disk. It also stops one of two sets of nodes for a longer time. Stopping the other holders
-// makes a census find a quorum without a full copy. Stopping the owners that lack the chunk means that the lost copy is
-// still needed.
+// copies, which may lose its disk. It also stops further nodes for a longer time: either the other holders, or the
+// owners that lack the chunk. In the first case, a census finds a quorum without a full copy. In the second case, the
+// lost copy is still needed.
 func (c *cluster) loseCopy(ch *chunk) {
 	if !c.coding.isWide && !c.coding.recodes || c.faultsEnded || c.healing != nil || c.Chance(0.6) {
 		return

@@ -188,7 +188,7 @@ func (n *node) forPull(records []record.Record, from, to foci.Group, then func()
 	}
 }
 
-// skipEqualChunks removes the chunks from a pull that a comparison of digests would leave out.
+// skipEqualChunks removes a chunk from a pull if a comparison of digests would not transfer that chunk.
 func (p *pull) skipEqualChunks() {
 	source := p.nodes[nodeOf(foci.NodeID(p.from.Backend))]
 	if !p.codes || source.directoryLost() || !source.inSync[p.move.tokenRange] {

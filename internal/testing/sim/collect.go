@@ -32,7 +32,7 @@ type candidate struct {
 	key    string
 }
 
-// suspect adds the claim that a manifest record needs to the claims that the collectors try to remove.
+// suspect makes the collectors try to remove the claim on which a manifest record depends.
 func (c *cluster) suspect(manifest *record.Record) {
 	h, _ := record.DecodeManifestList(manifest.Payload) // the record is valid
 	if claim := (candidate{int(h[0].Upload[0]) - 1, manifest.Name.Key}); !slices.Contains(c.uploads.candidates, claim) {
@@ -100,7 +100,8 @@ func (n *node) referenced(m *wire.Referenced) quorum.Answer {
 	return quorum.Answer{Msg: &wire.ReferencedReply{Epoch: m.Epoch, Base: n.disk.replicaState(m.Object).Base, Referenced: n.disk.keeps(m.Object, m.Upload)}}
 }
 
-// keeps reports whether an object would still have a record that names an upload after all of its history has expired.
+// keeps reports whether one of an object's records would still name an upload, even after all of the object's history
+// has expired.
 func (s *store) keeps(id foci.ID, upload foci.UploadID) bool {
 	name, base := uploadName(upload), s.log(id).ReplicaState().Base
 	return slices.ContainsFunc(s.log(id).From(foci.Version{}), func(r record.Record) bool {
@@ -189,8 +190,8 @@ func (n *node) checkFreed() {
 	}
 }
 
-// verifyUploads removes all claims that can be removed after the faults are healed. Exactly the
-// uploads that no replica names must then be freed, and no reader may have seen a freed upload.
+// verifyUploads removes all claims that can be removed after the faults are healed. An upload must then be freed
+// exactly if no replica has a record that names it, and no reader may have seen a freed upload.
 func (c *cluster) verifyUploads() error {
 	if err := c.expireHolds(); err != nil {
 		return err

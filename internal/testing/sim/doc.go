@@ -21,11 +21,10 @@
 //
 // # Workloads
 //
-// From seed [Swaps] on, clients also use compare-and-set (core/paxos) alongside puts, appends
-// and removes. From [Fences] on, they use fencing tokens while compaction drops as much
-// history as it may. From [Voids] on, they void versions of objects that are changed by
-// compare-and-set. A quarter of these runs script an "ambush", in which an object moves
-// between a Paxos promise and the write that it covers.
+// From seed [Swaps] on, clients also use compare-and-set (core/paxos) alongside puts, appends and removes. From
+// [Fences] on, they use fencing tokens while compaction drops as much history as the rules allow. From [Voids] on, they
+// void versions of objects that are changed by compare-and-set. A quarter of these runs script an "ambush", in which an
+// object moves between a Paxos promise and the write that it covers.
 //
 // From seed [Versions] on, versioning is enabled and suspended during the run, and clients
 // list, delete, tag and import versions (core/versioning). Replicas drop records as early as
@@ -70,8 +69,9 @@
 // network splits. The leader changes or pauses, and its reports are outdated. An operator begins maintenance, moves
 // ranges, overrules healing, changes the groups, or converts the bucket.
 //
-// Each decision of the leader is checked against the true state of the hardware. After the faults, some disks stay down,
-// and healing must restore the redundancy wherever there is room. Then all hardware returns, and must be taken back.
+// Each decision of the leader is checked against the true state of the hardware. After the faults, some disks stay
+// down, and healing must restore the redundancy wherever there is room. Then all hardware returns, and healing must put
+// it back into service.
 //
 // The objects occupy only two tokens of the ring. Moving the rest of the ring is modeled only as a random delay, which
 // needs enough working sources. These runs do not cover versions or shared uploads.
@@ -99,14 +99,14 @@
 //
 // Adding [Feeds] to a seed runs the same workload, without links or relays, while one client mirrors the bucket
 // (core/feed and core/jobwindow). Logs are compacted, the runner pauses or is replaced while it still writes, and the
-// destination is down or refuses a key. Whenever the runner reports a lag, the destination must have every record that
-// a quorum acknowledged longer ago than that lag. In the end, the destination must equal the source.
+// destination is down or refuses a key. The lag that the runner reports must be true: if a quorum acknowledged a record
+// longer ago than that lag, the destination must have the record. In the end, the destination must equal the source.
 //
 // # Listings
 //
-// From seed [Lists] on, clients put, remove and list keys (core/listing), without links or relays. Some removes reach one
-// replica while another replica has missed the put. A listing must reflect every write that was acknowledged before it began.
-// It may omit an acknowledged key only if no quorum can read that put afterwards.
+// From seed [Lists] on, clients put, remove and list keys (core/listing), without links or relays. Some removes reach
+// one replica while another replica has missed the put. A listing must reflect every write that was acknowledged before
+// it began. It is allowed to omit a key with an acknowledged put only if no quorum can read that put afterwards.
 //
 // # Leftover records
 //

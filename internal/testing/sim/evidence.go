@@ -19,10 +19,9 @@ func (n *node) needsEvidence(e version.Evidence, err error) bool {
 	return err != nil && foci.KindOf(err) == foci.ClockAhead && e == version.Evidence{} && n.mutant != OwnersNotAsked && (len(n.layouts[n.epoch].set) > 1 || !n.versioned && !n.regroups)
 }
 
-// inquire looks for evidence for the timestamp of a record or ballot that is ahead of the node's
-// clock. It asks the object's other owners whether any of them holds a timestamp at least as high,
-// using the node's own layout and channels. If an owner does, the node handles the request again
-// with that evidence.
+// inquire looks for evidence for the timestamp of a record or ballot that is ahead of the node's clock. It asks the
+// object's other owners whether any of them holds a timestamp at least as high, using the node's own layout and
+// channels. If an owner holds such a timestamp, the node handles the request again with that evidence.
 func (n *node) inquire(m wire.Aimed, timestamp int64, reply func(quorum.Answer), then func(version.Evidence)) {
 	n.Inquiries++
 	incarnation, epoch, ended := n.incarnation, n.epoch, false

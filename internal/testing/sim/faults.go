@@ -257,8 +257,8 @@ func (c *cluster) destroyTombstone(key string) {
 
 // mayDestroy reports whether a node may agree to the destruction of a tombstone, and later carry it out. ownersEpoch is
 // the epoch at which the range's owners last changed. The node must refuse while it knows of a transfer of the range.
-// The new owner pulls from one source after another, so the new owner would keep the removed records if the tombstone
-// were destroyed between two pulls.
+// The new owner pulls from one source after another. If the tombstone were destroyed between two pulls, the new owner
+// would keep the removed records.
 func (n *node) mayDestroy(tokenRange int, ownersEpoch foci.Epoch) bool {
 	l := n.layouts[n.epoch]
 	return n.up && !n.directoryLost() && l.changedAt[tokenRange][0] == ownersEpoch && (!l.moving(tokenRange) || n.mutant == DestroyMoving) &&

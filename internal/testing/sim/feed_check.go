@@ -76,8 +76,9 @@ func (c *cluster) noteAck(m *wire.Store) {
 	}
 }
 
-// noteStart notes that the feed has started. For a write that is in progress, only the groups that receive it later count towards
-// its quorum. The lag may omit such a write until then, as TestWriteInProgressAtTheStart in package feed shows.
+// noteStart notes that the feed has started. For a write that is in progress, only the groups that receive it later
+// count towards its quorum. Until those groups form a quorum, the reported lag need not cover the write, as
+// TestWriteInProgressAtTheStart in package feed shows.
 func (o *feedOracle) noteStart(now time.Duration) {
 	o.startedAt = now
 	for key, groups := range o.acks {
@@ -156,7 +157,7 @@ func (r *mirrorRunner) checkLag(through time.Time) {
 	r.Feed.Vouchsafed = max(r.Feed.Vouchsafed, len(covered))
 }
 
-// noteBatch checks that the feed reports every version by itself, unless compaction has dropped the version.
+// noteBatch checks that the feed reports each version as a separate change, unless compaction has dropped the version.
 func (r *mirrorRunner) noteBatch(b *feed.Batch) {
 	for _, c := range b.Changes {
 		r.reported[recordKey{objectID(c.Key), c.Record}] = true

@@ -34,8 +34,8 @@ func (c *client) beginUpload(key string) foci.Version {
 
 func (c *cluster) firstChunkOf(id foci.UploadID) *firstChunk { return &c.uploads.firsts[id[0]-1] }
 
-// beginAdmission notes that an admission is running. The caller must call the returned function when the admission
-// ends.
+// beginAdmission notes that a replica has begun the checks that precede storing a manifest record, which are called an
+// admission. The caller must call the returned function when the admission ends.
 func (c *cluster) beginAdmission(id foci.UploadID) (ended func()) {
 	run, first := &admissionRun{c.Now + 3*time.Second}, c.firstChunkOf(id)
 	first.admissions = append(first.admissions, run)

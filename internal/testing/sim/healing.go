@@ -94,7 +94,7 @@ type healingRun struct {
 	sides         *[2][]engine.Endpoint // sides holds the processes on each side of the present partition, or is nil.
 	placing       *placementRun         // placing is nil unless the seed includes [Places].
 	places        production.Places
-	unreliable    *drive // unreliable is a drive that fails whenever it has been refilled. It is nil in most runs.
+	unreliable    *drive // unreliable is a drive that fails again after each refill. It is nil in most runs.
 	births        int    // births counts the disk generations that have been drawn.
 
 	leader      *host // leader is nil while the keepers have no quorum.

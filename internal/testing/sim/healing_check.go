@@ -87,7 +87,8 @@ func (v *verdict) isAlways(d *drive, state healing.State) bool {
 	return v.always(func(s *sample) bool { return v.stateIn(s, d) == state })
 }
 
-// exceedsMargin reports whether a drive would be beyond the margin with the given number of bytes.
+// exceedsMargin reports whether a drive would be fuller than healing's margin of free space allows, given a number of
+// bytes.
 func (v *verdict) exceedsMargin(d *drive, stored float64) bool {
 	return v.always(func(s *sample) bool {
 		truth := &s.drives[d.at]
@@ -239,9 +240,9 @@ func (v *verdict) checkQuorumKept() {
 	}
 }
 
-// checkSwitchesHeld checks invariants 4 and 6 for the running moves. The leader must act if a move is free to switch
-// and the switch would cost a token its quorum. If a move fills its target beyond the margin, the leader must either
-// act or give a reason for waiting.
+// checkSwitchesHeld checks invariants 4 and 6 for the running moves. If a move is allowed to switch owners and the
+// switch would cost a token its quorum, the leader must act. If a move fills its target beyond the margin, the leader
+// must either act or give a reason for waiting.
 func (v *verdict) checkSwitchesHeld() {
 	for i := range v.before.full.Moves {
 		m := &v.before.full.Moves[i]
@@ -260,7 +261,8 @@ func (v *verdict) checkSwitchesHeld() {
 	}
 }
 
-// checkExplained checks invariant 7. Every disk that does not serve needs a move, an action or a wait.
+// checkExplained checks invariant 7. For every disk that does not serve, there must be a running move, an action, or a
+// stated reason to wait.
 func (v *verdict) checkExplained() {
 	if (v.Action == nil) != (v.Next == nil) || v.Action != nil && v.Action.Text == "" {
 		v.fail("invariant 7", "the action %v lacks a reason or a layout", v.Action)
@@ -351,7 +353,8 @@ type driveHistory struct {
 // tally is an upper bound for the duration of a series of failures, as any keeper may have measured it.
 type tally struct{ bad, good time.Duration }
 
-// longestPoll is the most that one poll can add to a keeper's timer. A clock may run fast, and a keeper may have paused.
+// longestPoll is the longest time that one poll can add to a keeper's timer. A clock may run fast, and a keeper may
+// have paused.
 const longestPoll = pollPeriod * 6 / 5
 
 // add counts one poll. The series of failures ends once every keeper has certainly seen the disk work for a long time.

@@ -297,7 +297,7 @@ func (d *drive) reaches(source *drive) bool {
 	return source.sample().state == healing.Serving && source.host.side == d.host.side
 }
 
-// needsReturnedDisk reports whether the backend's merge could not finish without a disk that healing had found absent.
+// needsReturnedDisk reports whether the backend's merge depends on a disk that healing had found absent.
 func (d *drive) needsReturnedDisk(l *layout) bool {
 	m := l.full.MoveTo(d.backend)
 	return m != nil && m.Switched != 0 && !d.healing.canFinish(l, m, func(source *drive) bool {

@@ -15,7 +15,7 @@ import (
 type recoveryStage int
 
 const (
-	unattended recoveryStage = iota // Some disks and one host may stay down, and no operator intervenes.
+	unattended recoveryStage = iota // Some disks and one host can stay down, and no operator intervenes.
 	repaired                        // All hosts run, and blank disks replace the disks that healing has given up.
 	recovered                       // Healing has stopped, and the other checks of the run follow.
 )
@@ -122,7 +122,7 @@ func (h *healingRun) limitFailures() {
 	}
 }
 
-// isDown reports whether a disk will not serve without help.
+// isDown reports whether a disk is down and will not return by itself.
 func (d *drive) isDown() bool { return !d.mayOpen() }
 
 // needsRebuild reports whether the layout still depends on a disk that is down or failing.
@@ -130,7 +130,7 @@ func (h *healingRun) needsRebuild(d *drive) bool {
 	return h.newest().generations[d.at] != notListed && (d.isDown() || d.isFailing || d.isRetired)
 }
 
-// isHealable reports whether every disk that needs a rebuild obviously has a place to go, and enough sources.
+// isHealable reports whether every rebuild that is needed obviously has a target disk and enough sources.
 func (h *healingRun) isHealable() bool {
 	troubled, failedDisks, isAnyServing := h.lossyGroups(), 0, false
 	for _, d := range h.drives {

@@ -149,9 +149,9 @@ func (h *healingRun) hasQuorumWithout(l *layout, g foci.Group, token uint64, wor
 	return serves(l.full.GroupsOf(""), 0) && serves(l.set, l.dataShards())
 }
 
-// toleratedHosts returns how many hosts may fail, while every token still keeps the given number of replicas in a set
-// of groups. If isFinal is set, the result assumes that all moves have finished. The tokens that the abandoned drive is
-// merging count for their old owners, which have the data. The abandoned argument may be nil.
+// toleratedHosts returns how many hosts can fail while every token still keeps the given number of replicas in a set of
+// groups. If isFinal is set, the result assumes that all moves have finished. The abandoned argument is a drive, or
+// nil. If that drive is merging a token, the token's old owner counts instead, because the old owner has the data.
 func (h *healingRun) toleratedHosts(l *layout, set []foci.Group, needed int, isFinal bool, abandoned *drive) int {
 	least := len(set)
 	for _, token := range l.cuts {

@@ -109,8 +109,8 @@ func (l *layout) checkMoves() {
 	}
 }
 
-// checkReadyToServe checks that a node that responds to a client has every record an owner must have,
-// and that its watermark has not fallen since it became the owner.
+// checkReadyToServe checks a node that responds to a client. The node must have every record that an owner needs, and
+// its watermark must not have fallen since it became the owner.
 func (n *node) checkReadyToServe(tokenRange int) {
 	if !invariant.On {
 		return

@@ -145,14 +145,14 @@ func (l *layout) isPreviousOwner(at engine.Endpoint, tokenRange int) bool {
 	return slices.ContainsFunc(l.moves, func(m move) bool { return m.tokenRange == tokenRange && m.from == at && m.to != at && m.switched != 0 })
 }
 
-// othersSwitched reports whether another node already owns the token range and is still
-// merging it. Only one node at a time may be in that state.
+// othersSwitched reports whether another node already owns the token range and is still merging it. At most one node at
+// a time is allowed to be in that state.
 func (l *layout) othersSwitched(at engine.Endpoint, tokenRange int) bool {
 	return slices.ContainsFunc(l.moves, func(m move) bool { return m.tokenRange == tokenRange && m.to != at && m.switched != 0 })
 }
 
-// change is an edit of a layout. The function modifies next, which becomes the layout of epoch e.
-// It returns false if the edit is not allowed in the current state.
+// change is an edit of a layout. The function modifies the layout named next, which becomes the layout of epoch e. It
+// returns false if the edit is not allowed in the current state.
 type change func(next *layout, e foci.Epoch) bool
 
 // apply changes the newest layout. Most nodes are notified, each at a different time. The other

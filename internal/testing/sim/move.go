@@ -23,7 +23,7 @@ type mover struct {
 	machine          *rangetransfer.Machine
 	holderCounts     map[foci.Version]int // by version: how many of the pulled sources hold the record
 	takeover         promise.TransferTracker
-	isReady          bool         // isReady reports that the move may switch or finish.
+	isReady          bool         // isReady reports that the move is ready to switch owners or to finish.
 	rebuilt          bool         // the shards of a coded bucket are complete
 	sourceWatermark  foci.Version // newest watermark among the pulled sources
 }
@@ -138,10 +138,9 @@ func (m *mover) complete() {
 	m.After(m.Between(50*time.Millisecond, 200*time.Millisecond), m.next)
 }
 
-// destroy drops leftover records of removed objects. A record is a leftover if no old owner holds
-// it and it is not newer than the old owners' watermark, because the old owners must then have
-// destroyed it along with its tombstone. A leftover can come from a source that was lost before it
-// sent the tombstone.
+// destroy drops leftover records of removed objects. A record is a leftover if no old owner holds it and it is not
+// newer than the old owners' watermark. The old owners must then have destroyed the record along with its tombstone. A
+// leftover can come from a source that was lost before it sent the tombstone.
 func (m *mover) destroy() {
 	if m.mutant == UnionMerge {
 		return

@@ -11,7 +11,8 @@ import (
 // This file checks the invariants in docs/internals/placement.md against the simulated hardware. It shares no logic with
 // the planner. The checks of healing, which apply to the planner's moves too, cover the margin and the sources.
 
-// tolerance holds how many zones, machines and disks may fail. An element is -1 if too much has failed already.
+// tolerance holds how many failures of zones, machines and disks the data survives. An element is -1 if too much has
+// failed already.
 type tolerance [3]int
 
 func (t tolerance) min(o tolerance) tolerance {
@@ -171,8 +172,9 @@ func (p *placementRun) checkFinal() {
 	}
 }
 
-// canExceed reports whether a token's tolerance at a level is above a limit, or would be after one move that lowers no
-// other tolerance.
+// canExceed reports whether a token's tolerance at one level (zones, machines or disks) can be above a limit. It is
+// true if the tolerance is above the limit already, or if one move would get it there without lowering another
+// tolerance.
 func (p *placementRun) canExceed(l *layout, q demand, token uint64, level, limit int) bool {
 	if p.toleranceAt(l, q, token, anyOwner)[level] > limit {
 		return true
@@ -285,7 +287,8 @@ func (v *verdict) checkRunningMoves() {
 	}
 }
 
-// checkNotLower checks invariant 3 for one token of a move. The token may become as weak as the weakest token.
+// checkNotLower checks invariant 3 for one token of a move. The token's tolerance is allowed to fall to that of the
+// weakest token.
 func (v *verdict) checkNotLower(g gain) {
 	p, l, group := v.placing, v.before, g.move.Group
 	if !v.isPlanned(group) || v.replicaAt(l, group, g.token).owner.mayLower {

@@ -68,7 +68,7 @@ func (p *placementRun) limitFailures() {
 	}
 }
 
-// isHealable reports whether every slot on a failed disk obviously has a place to go, and enough sources.
+// isHealable reports whether every slot on a failed disk obviously has a target disk and enough sources.
 func (p *placementRun) isHealable() bool {
 	l, working, failed := p.newest(), 0, 0
 	for _, d := range p.disks() {
@@ -106,8 +106,8 @@ func (p *placementRun) isEmptying(d *drive) bool {
 }
 
 // help takes the steps that need an operator. It switches to automatic placement. If healing asks for hardware, it adds
-// one disk beside each disk that must leave. It adds a second disk later, because the planner may use the first for a
-// higher tolerance.
+// one disk beside each disk that must leave. It adds a second disk later, because the planner may use the first new
+// disk for a higher tolerance.
 func (p *placementRun) help() {
 	if !p.isAutomatic {
 		for _, d := range p.drives { // The switch waits for a change of groups, which may need a refill.
@@ -132,8 +132,8 @@ func (p *placementRun) help() {
 	}
 }
 
-// missingAt counts the replicas of a token whose data is lost, or that depend on a drive for which isGone returns true.
-// The function may be nil.
+// missingAt counts a token's missing replicas. A replica is missing if its data is lost, or if it depends on a drive
+// for which isGone returns true. isGone may be nil.
 func (p *placementRun) missingAt(token uint64, isGone func(*drive) bool) (n int) {
 	l := p.newest()
 	isMissing := func(d *drive) bool {

@@ -10,7 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Quotas is added to the seed of any workload to keep the bucket at its quota, where the replicas' estimates differ.
+// Quotas is added to the seed of any workload to keep the bucket right at its quota. The replicas' estimates of the
+// usage then differ on whether the bucket is full.
 const Quotas = 2 * Reclaims
 
 // QuotaCounts counts the events of the runs with [Quotas].

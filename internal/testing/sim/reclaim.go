@@ -32,9 +32,9 @@ type ReclaimCounts struct {
 type reclaimRun struct {
 	*cluster
 	statesNoFloors bool // Deletions state no floors, as in a bucket with object lock.
-	// chunksReturn selects which of an admission's two proofs the run tests. Both proofs show that an upload's chunks
-	// exist. If it is set, delayed writes bring destroyed chunks back. Otherwise some nodes have no fence, as if their
-	// uploads never expired.
+	// chunksReturn selects one of the two ways in which a replica proves that an upload's chunks exist before it stores
+	// a manifest record. If chunksReturn is set, delayed writes bring destroyed chunks back. Otherwise some nodes have
+	// no fence, as if their uploads never expired.
 	chunksReturn bool
 	erased       map[foci.Version]bool // erased holds the IDs whose erasure some replica has destroyed.
 }
@@ -103,7 +103,7 @@ func (r *reclaimRun) returnChunk(u claims.Upload, earlier []*admissionRun) {
 	r.Leftovers.ChunksReturned++
 }
 
-// spentErasures returns the IDs whose erasures no record of the replica needs.
+// spentErasures returns the IDs of the erased versions whose erasure no record of the replica needs any more.
 func (s *store) spentErasures(id foci.ID) map[foci.Version]bool {
 	spent, state, floor := map[foci.Version]bool{}, s.log(id).ReplicaState(), s.versionSet(id).Floor()
 	for _, r := range s.log(id).From(foci.Version{}) {

@@ -33,7 +33,7 @@ type regroupState struct {
 	dead   []foci.Group       // dead lists the group whose nodes do not restart, if there is one.
 	left   [topGroup + 1]bool // left reports, by group, whether the group has ever left.
 	stages int                // stages counts the stages that have begun.
-	// pauseAt is 0 unless an ambush will pause the change. Once the field stages reaches pauseAt, the current stage
+	// pauseAt is 0 unless an ambush will pause the change. Once the stages field reaches pauseAt, the current stage
 	// cannot end.
 	pauseAt   int
 	pauseWork bool           // pauseWork reports that the work of the paused stage does not begin either.
@@ -104,7 +104,8 @@ func (n *node) moveSets(g foci.Group) [][]foci.Group {
 	return nil
 }
 
-// advanceRegroup leaves each stage that is complete in next, which becomes the layout of epoch e.
+// advanceRegroup moves the change past each stage that is complete. It edits the layout named next, which becomes the
+// layout of epoch e.
 func (c *cluster) advanceRegroup(next *layout, e foci.Epoch) {
 	if next.regroup == nil {
 		return
@@ -120,7 +121,7 @@ func (c *cluster) advanceRegroup(next *layout, e foci.Epoch) {
 	}
 }
 
-// enterStage stores a new state of the change in next, which becomes the layout of epoch e.
+// enterStage stores a new state of the change in the layout named next, which becomes the layout of epoch e.
 func (c *cluster) enterStage(next *layout, e foci.Epoch, state regroup.Change) {
 	stepped := !slices.Equal(state.Groups, next.set)
 	if stepped || !slices.Equal(state.Previous, next.regroup.Previous) || state.Stage == regroup.Finished {

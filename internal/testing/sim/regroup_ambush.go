@@ -25,10 +25,10 @@ type regroupAmbush struct {
 	minority        []foci.Group // minority lists the groups that the second write reaches.
 	hidden          []foci.Group // hidden lists the groups that receive no requests for the object.
 	writerHeld      bool         // writerHeld reports that the writer's records reach only the minority.
-	swapperHeld     bool         // swapperHeld reports that the swapper's records reach only the groups in early.
+	swapperHeld     bool         // swapperHeld reports that the swapper's records reach only the groups in the early field.
 	early           []foci.Group
 	slowPages       bool     // slowPages reports that read repairs get their pages late.
-	writes, swaps   []func() // writes and swaps send the messages that were held.
+	writes, swaps   []func() // The functions in the writes and swaps fields send the messages that were held.
 }
 
 // runRegroupAmbushes runs one ambush after another, and then starts the random faults.

@@ -11,7 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// inTurn calls f for one item after another, and finally calls done. Each call of f continues by calling next.
+// inTurn calls f for one item after another, and finally calls done. Each call of f continues the sequence by calling
+// the function named next.
 func inTurn[T any](items []T, f func(item T, next func()), done func()) {
 	if len(items) == 0 {
 		done()
@@ -132,7 +133,8 @@ func (t *regroupTask) prepareOverride(r record.Record, then func()) {
 	}
 }
 
-// ifAcknowledged calls yes if a quorum of the bucket's sources acknowledges a record. Otherwise it calls no.
+// ifAcknowledged calls the yes function if a quorum of the bucket's sources acknowledges a record, and the no function
+// otherwise.
 func (t *regroupTask) ifAcknowledged(r *record.Record, yes, no func()) {
 	missing := foci.Quorum.Need(len(t.start.sources()))
 	inTurn(t.start.sources(), func(g foci.Group, next func()) {

@@ -6,9 +6,9 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// sweep drops the records that remain from a group's earlier membership. The node has just switched from the layout
-// of epoch before. The sweep at the end of a change is often skipped, because in production it may not finish
-// before the next change begins.
+// sweep drops the records that remain from a group's earlier membership. The before argument is the epoch of the layout
+// from which the node has just switched. The sweep at the end of a change is often skipped, because in production it
+// may not finish before the next change begins.
 func (n *node) sweep(before foci.Epoch) {
 	l := n.layouts[n.epoch]
 	for tokenRange := range ranges {

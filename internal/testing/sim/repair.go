@@ -68,8 +68,8 @@ func (k *hintService) continueRepair(r *repair.Repair, done func(error)) {
 }
 
 // mayConfirmInPlace decides at random whether a confirmation finds the content unreadable. Simulated content always
-// fits into one record, so no confirmation in place would run otherwise. Such a confirmation needs all owners, so all
-// must be in quorum.
+// fits into one record, so without this fault the simulator would never run a confirmation in place. Such a
+// confirmation needs all owners, so all must be in quorum.
 func (c *cluster) mayConfirmInPlace() bool {
 	isOut := func(n *node) bool { return n.readyAt > c.Now }
 	return c.inPlaceRate > 0 && c.isSteady() && !slices.ContainsFunc(c.nodes, isOut) && c.Chance(c.inPlaceRate)

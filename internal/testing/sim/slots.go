@@ -147,7 +147,8 @@ func (c *client) writeSession(then func(foci.Version)) {
 	})
 }
 
-// seal writes a slot if it is empty. dead is a version of the session object from after the owner's heartbeat.
+// seal writes a slot if it is empty. The dead argument is a version of the session object that was written after the
+// owner's heartbeat.
 func (c *client) seal(key string, dead foci.Version) {
 	i, rec := c.beginWrite(check.Swap, key)
 	edit := paxos.Edit{Above: dead, Anchor: sessionKey}

@@ -62,7 +62,7 @@ func (n *node) compactVersions(id foci.ID) {
 	}
 }
 
-// maintainVersions repeatedly compacts one object, and sometimes runs anti-entropy on it.
+// maintainVersions repeatedly compacts one object, and sometimes runs anti-entropy on that object.
 func (c *cluster) maintainVersions() {
 	if c.faultsEnded {
 		return

@@ -126,9 +126,8 @@ func (c *cluster) values(content string) []string {
 	return all
 }
 
-// destroyed reports whether a version may have been destroyed together with its object. It is
-// always true in runs with compare-and-set, because fewer replicas than a quorum may hold a
-// version that a swap superseded.
+// destroyed reports whether a version may have been destroyed together with its object. It is always true in runs with
+// compare-and-set, because a version that a swap superseded may be on fewer replicas than a quorum.
 func (c *cluster) destroyed(key string, v foci.Version) bool {
 	return c.swaps || !c.destroyedUpTo[objectID(key)].Less(v)
 }
