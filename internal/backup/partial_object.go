@@ -203,7 +203,7 @@ func (r *objectRestore) insertVersions(ctx context.Context) (done bool, err erro
 	if err != nil {
 		return false, err
 	}
-	var content, foreign foci.Version // The content variable is the target's current version, unless that is a delete marker. If the backup lacks that version, the foreign variable is set to it too.
+	var content, foreign foci.Version // content is the current version, unless that is a delete marker. foreign equals content if the backup lacks that version.
 	if len(present.ids) > 0 && !present.current.DeleteMarker {
 		content, foreign = present.current.Cursor, present.current.Cursor
 	}

@@ -52,7 +52,7 @@ type source[T any] struct {
 	mu     sync.Mutex
 	last   reading[T] // guarded by mu
 	wanted time.Time  // wanted is when the get method was last called; guarded by mu.
-	polled time.Time  // polled is the start time of the poll whose result is in the last field; guarded by mu.
+	polled time.Time  // polled is the start time of the poll that produced the latest reading; guarded by mu.
 	woken  time.Time  // woken is when the get method last ended an idle period; guarded by mu.
 }
 

@@ -48,7 +48,7 @@ type versionState struct {
 
 // write describes a put, append or remove.
 type write struct {
-	first, last foci.Epoch           // the epochs in which the write may have run; the last field is 0 until the write ends
+	first, last foci.Epoch           // the epochs in which the write may have run; the upper bound is 0 until the write ends
 	header      record.VersionHeader // zero unless the write was acknowledged as a versioned record
 }
 
