@@ -49,21 +49,20 @@ type opening struct {
 	disk   *diskwatch.Disk
 	site   diskwatch.Site
 	state  *diskState
-	whole  *diskState   // The whole field is the state of the disk's main backend, which counts the faults of all its backends.
-	main   *mainBackend // The main field is nil unless the backend is an extra backend.
-	// The former field is the refusal that the inspection replaces. Its reason is unset during the first open, and
-	// during the move of an index.
+	whole  *diskState   // whole is the state of the disk's main backend, which counts the faults of all its backends.
+	main   *mainBackend // main is nil unless the backend is an extra backend.
+	// former is the refusal that the inspection replaces. Its reason is unset during the first open, and during the
+	// move of an index.
 	former refusedBackend
 
 	view      diskwatch.View
-	misplaced error // The misplaced field says why the backend must not be created in dir, or is nil.
+	misplaced error // misplaced says why the backend must not be created in dir, or is nil.
 	facts     disklife.Facts
 	life      disklife.Machine
 	decision  disklife.Decision
 	// countsErrors is false during the inspection, so that the periodic inspections of a dead disk do not add to its faults.
 	countsErrors atomic.Bool
-	// The avoid field is the failure of the index device that made the node reopen the backend. It is nil for any other
-	// open.
+	// avoid is the failure of the index device that made the node reopen the backend. It is nil for any other open.
 	avoid error
 
 	progress   atomic.Pointer[openProgress] // progress is nil until a slow step begins.
@@ -77,7 +76,7 @@ type opening struct {
 type openProgress struct {
 	step  string
 	part  float64
-	began time.Time // The began field is the time at which the first slow step began.
+	began time.Time // began is the time at which the first slow step began.
 }
 
 // noteProgress implements [store.Options.Progress].

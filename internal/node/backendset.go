@@ -28,9 +28,9 @@ type backendSet struct {
 	*env
 	backendTable
 	guard    *quorumGuard
-	awaiting *watchlist.List    // The awaiting field is notified of each object change.
-	damaged  func()             // The damaged callback is called when a read has found a damaged record.
-	joined   func()             // The joined callback is called when a backend has joined late.
+	awaiting *watchlist.List    // awaiting is notified of each object change.
+	damaged  func()             // damaged is called when a read has found a damaged record.
+	joined   func()             // joined is called when a backend has joined late.
 	detector *rollback.Detector // nil until the backends of the first layout are open
 
 	rates struct{ scrub, fill, compact atomic.Int64 } // current limits; see [Node.SetRates]
@@ -40,10 +40,9 @@ type backendSet struct {
 	states     sync.Map                                           // states maps a backend's ID to its *diskState.
 	savedDisks atomic.Pointer[map[foci.BackendID]disklife.Record] // savedDisks is id.Disks, for readers that do not hold mu.
 
-	// The joining lock is held while a layout is adopted, and while a backend joins late or is reopened. Acquire it
-	// before mu.
+	// joining is held while a layout is adopted, and while a backend joins late or is reopened. Acquire it before mu.
 	joining wait.Mutex
-	newest  *layout.Snapshot // The newest field is the last layout that the backends were given. It is guarded by mu.
+	newest  *layout.Snapshot // newest is the last layout that the backends were given. It is guarded by mu.
 
 	mu wait.Mutex        // serializes changes to the table and to id
 	id identity.Identity // id is the content of the identity file, which lists the backend directories.
@@ -57,7 +56,7 @@ type refusedBackend struct {
 	free uint64 // free is the available space at the last inspection.
 
 	opening *opening         // opening is not nil while the backend is being opened.
-	since   *layout.Snapshot // The since field is the last layout that the backend has adopted, or was meant to adopt.
+	since   *layout.Snapshot // since is the last layout that the backend has adopted, or was meant to adopt.
 }
 
 // servedBackend is an open backend with its directory and disk.

@@ -122,10 +122,10 @@ func (ls *layoutService) resumeHistoryLimits(ctx context.Context, l *layout.Snap
 
 // historyLimitSummary summarizes the history limits of a bucket's nodes.
 type historyLimitSummary struct {
-	now     int64                     // The now field is the latest time that any node has reported.
-	longest compaction.HistoryLimit   // The longest field has the highest limits of any backend.
+	now     int64                     // now is the latest time that any node has reported.
+	longest compaction.HistoryLimit   // longest has the highest limits of any backend.
 	uneven  bool                      // uneven reports that the backends have different limits.
-	applied []compaction.HistoryLimit // The applied field covers all history that the backends may have dropped.
+	applied []compaction.HistoryLimit // applied covers all history that the backends may have dropped.
 }
 
 // queryHistoryLimits queries the nodes of a bucket. It fails unless they all have at least the given epoch.

@@ -24,7 +24,7 @@ const (
 
 // complianceSearch is a search of one bucket's lock records on this node.
 type complianceSearch struct {
-	done chan struct{} // The done channel is closed when the locked field is set.
+	done chan struct{} // done is closed when the locked field is set.
 	// locked reports, for each backend that was searched, whether it has a compliance lock.
 	locked map[*store.Backend]bool
 }

@@ -17,8 +17,8 @@ import (
 // dirAssigner chooses the directories of a node's backends. It changes nothing.
 type dirAssigner struct {
 	*env
-	recorded map[string]foci.BackendID // The recorded field lists the directories of the identity file.
-	served   map[foci.BackendID]string // The served field lists the directories that are served or being opened.
+	recorded map[string]foci.BackendID // recorded lists the directories of the identity file.
+	served   map[foci.BackendID]string // served lists the directories that are served or being opened.
 	// addsOwnDisks reports that the node is going to add its unused directories to the layout.
 	addsOwnDisks bool
 }

@@ -93,7 +93,7 @@ func (o *opening) inspect() {
 
 // statusPollCache holds the latest status poll of the nodes, which all disks of this node share.
 type statusPollCache struct {
-	asking wait.Mutex // The asking lock is held during a status poll.
+	asking wait.Mutex // asking is held during a status poll.
 	latest atomic.Pointer[timedStatusPoll]
 }
 

@@ -24,7 +24,7 @@ var diskStates = map[disklife.State]string{
 	disklife.Returned: report.DiskReturned, disklife.Kept: report.DiskKept, disklife.Emptied: report.DiskEmptied,
 }
 
-// The function because returns a cause that attaches a code to a refusal without changing the refusal's text.
+// because returns a cause that attaches a code to a refusal without changing the refusal's text.
 func because(code string) error { return foci.Cause(health.Cause(code)) }
 
 // explain says why the inspection has left the disk in its present state.

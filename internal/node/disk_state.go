@@ -19,8 +19,8 @@ import (
 type diskState struct {
 	newShared func() *store.Disk // newShared returns a new value for the field shared.
 
-	turn  chan struct{} // The turn channel has capacity 1 and acts as a lock. It is held during a check of the disk, and during a refill command.
-	began time.Time     // The began field is the origin of the history's clock.
+	turn  chan struct{} // turn has capacity 1 and acts as a lock. It is held during a check of the disk, and during a refill command.
+	began time.Time     // began is the origin of the history's clock.
 
 	swept  sweepKey    // swept is guarded by turn.
 	isKept atomic.Bool // isKept reports that the node has logged why it keeps the files of a former extra backend.
@@ -28,7 +28,7 @@ type diskState struct {
 	mu       sync.Mutex // mu guards the fields below, and is never held with another lock.
 	history  diskhealth.History
 	ioErrors uint64
-	shared   *store.Disk // The shared field holds the resources that the backend shares with its extra backends.
+	shared   *store.Disk // shared holds the resources that the backend shares with its extra backends.
 	mountID  string      // mountID identifies the mount to which the shared field belongs.
 	limit    int64
 }

@@ -61,8 +61,8 @@ func (bs *backendSet) diskOf(b *store.Backend) *diskwatch.Disk {
 // pendingWrite is a write that a backend has not completed.
 type pendingWrite struct {
 	disk  *diskwatch.Disk
-	hangs uint64 // The hangs field is the result of disk.Hangs when the write began.
-	late  bool   // The late field reports whether the disk was already hung when the write began.
+	hangs uint64 // hangs is the result of disk.Hangs when the write began.
+	late  bool   // late reports whether the disk was already hung when the write began.
 }
 
 func (bs *backendSet) beginWrite(b *store.Backend) pendingWrite {

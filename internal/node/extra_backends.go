@@ -31,7 +31,7 @@ func diskIDOf(l *layout.Snapshot, id foci.BackendID) foci.BackendID {
 type mainBackend struct {
 	served servedBackend
 	state  disklife.Main
-	why    error // The why field is nil if the backend is served.
+	why    error // why is nil if the backend is served.
 }
 
 // mainOf describes the main backend of a disk. The caller holds mu.

@@ -29,12 +29,12 @@ type keyFile struct {
 	*env
 	backends *backendSet
 
-	turn    chan struct{}          // The turn channel has capacity 1 and acts as a lock. It is held during a reload.
+	turn    chan struct{}          // turn has capacity 1 and acts as a lock. It is held during a reload.
 	path    atomic.Pointer[string] // path is nil if the node has never had a file, and empty if the setting was removed.
-	problem atomic.Pointer[string] // The problem field says why the last reload failed, and is nil after a success.
+	problem atomic.Pointer[string] // problem says why the last reload failed, and is nil after a success.
 
-	// The resolved field caches the paths of the data directories with their symbolic links resolved, so that a reload
-	// does not wait for a hung data disk. It is guarded by the turn lock.
+	// resolved caches the paths of the data directories with their symbolic links resolved, so that a reload does not
+	// wait for a hung data disk. It is guarded by the turn lock.
 	resolved map[string]string
 }
 

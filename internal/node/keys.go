@@ -44,7 +44,7 @@ type keyCheck struct {
 	reports []peer.KeyReport
 }
 
-// The agreed method returns the newest generation of a master key if all nodes have it.
+// agreed returns the newest generation of a master key if all nodes have it.
 func (c *keyCheck) agreed(name string) (keyring.Master, error) {
 	if err := keyring.CheckName(name); err != nil {
 		return keyring.Master{}, err

@@ -40,7 +40,7 @@ type layoutCopies struct {
 	backends *backendSet
 	isOn     bool // isOn is set before the node serves.
 
-	wanted atomic.Pointer[layoutCopy] // The wanted field is the newest copy. It changes only while backendSet.joining is held.
+	wanted atomic.Pointer[layoutCopy] // wanted is the newest copy. It changes only while backendSet.joining is held.
 }
 
 // CheckLayout returns an error if the node's layout is older than its disks, or may have diverged from the cluster's.
@@ -72,7 +72,7 @@ type layoutCopy struct {
 
 // copySlot is the copy on one open backend.
 type copySlot struct {
-	writing wait.Mutex // The writing lock is held during a write, so that a slow write cannot replace a newer copy.
+	writing wait.Mutex // writing is held during a write, so that a slow write cannot replace a newer copy.
 	stored  atomic.Pointer[layoutCopy]
 	failure string // failure is the last logged error. It is guarded by the writing lock.
 }

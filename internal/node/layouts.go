@@ -52,7 +52,7 @@ type layoutService struct {
 	turn      chan struct{} // capacity 1; see takeTurn
 	keyFailed keyFailure    // guarded by turn
 
-	searches sync.Map // The searches field maps a bucket's name to its *complianceSearch.
+	searches sync.Map // searches maps a bucket's name to its *complianceSearch.
 }
 
 // startKeeper starts this node's keeper, which takes part in the consensus on layout changes.

@@ -28,7 +28,7 @@ const (
 type polledRecords struct {
 	mu      sync.Mutex
 	entries map[polledKey]polledRecord // guarded by mu
-	added   int                        // The added field counts the bytes that were added since the entries map was last cleared. It is guarded by mu.
+	added   int                        // added counts the bytes that were added since the entries map was last cleared. It is guarded by mu.
 }
 
 type polledKey struct {

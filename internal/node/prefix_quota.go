@@ -41,13 +41,13 @@ type prefixGuard struct {
 	*env
 	call       bucketusage.Call
 	countParts atomic.Pointer[PartCounter]
-	began      time.Time // The began field is the zero of the accounts' clock.
+	began      time.Time // began is the zero of the accounts' clock.
 	queue      *refreshQueue
 	listings   *semaphore.Weighted
 
 	mu       sync.Mutex // mu guards the fields below.
 	accounts map[string]*quota.Account
-	written  map[string]time.Time // The written field holds the time of this node's last write to each recently used prefix.
+	written  map[string]time.Time // written holds the time of this node's last write to each recently used prefix.
 }
 
 func newPrefixGuard(e *env, call bucketusage.Call) *prefixGuard {

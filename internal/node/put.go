@@ -211,7 +211,8 @@ func invalidIfCorrupt(err error) error {
 	return err
 }
 
-// The have handler reports whether a record has arrived, so that the sender need not send its body again.
+// have reports whether a record has arrived, so that the sender need not send its
+// body again.
 func (rs *replicaService) have(in *mesh.Incoming, m *wire.Have) {
 	rs.traceArrival(in, &m.Target)
 	b := rs.memberBackend(in, &m.Target, &m.Scope, &m.ID)

@@ -43,7 +43,7 @@ type quotaGuard struct {
 	prefixes *prefixGuard
 	queue    *refreshQueue
 	deletes  pendingDeletes
-	planned  foci.Epoch // The planned field is the epoch of the layout from which the schedule got its buckets. Only the refreshing goroutine uses it.
+	planned  foci.Epoch // planned is the epoch of the layout from which the schedule got its buckets. Only the refreshing goroutine uses it.
 	// hasBuckets reports whether the schedule has any bucket. Only the refreshing goroutine uses it.
 	hasBuckets bool
 

@@ -19,9 +19,9 @@ type refreshQueue struct {
 	woken chan struct{} // woken starts a round of refreshes.
 
 	mu sync.Mutex // mu guards the fields below.
-	// The due field holds the names that wait for a refresh. Each channel is closed when its refresh has ended.
+	// due holds the names that wait for a refresh. Each channel is closed when its refresh has ended.
 	due map[string]chan struct{}
-	// The running field holds the names whose refresh is running. Their next refresh must not begin yet.
+	// running holds the names whose refresh is running. Their next refresh must not begin yet.
 	running map[string]chan struct{}
 }
 
@@ -101,7 +101,7 @@ func (p *pendingDeletes) begin(b foci.BackendID) (end func()) {
 	}
 }
 
-// The of method returns a channel for each unfinished delete that a backend has received so far.
+// of returns a channel for each unfinished delete that a backend has received so far.
 func (p *pendingDeletes) of(b foci.BackendID) []chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -42,10 +42,10 @@ type readiness struct {
 
 	// firstQuorum and lastQuorum are the times at which the node first and last reached a quorum, or nil.
 	firstQuorum, lastQuorum atomic.Pointer[time.Time]
-	// The compared field is set when the other nodes have had their chance to report a rollback.
+	// compared is set when the other nodes have had their chance to report a rollback.
 	compared atomic.Bool
-	// The rejoined field is set the first time that the node is ready under a layout that the keepers have committed. A
-	// later appointment as a keeper does not make the node unready.
+	// rejoined is set the first time that the node is ready under a layout that the keepers have committed. A later
+	// appointment as a keeper does not make the node unready.
 	rejoined atomic.Bool
 }
 

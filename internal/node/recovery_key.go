@@ -115,7 +115,7 @@ func (ls *layoutService) followClusterKeys(ctx context.Context) {
 	if ls.cfg.Auth.Keys() == nil {
 		return
 	}
-	var settled []auth.Key // These cluster keys already have a copy in the layout entry below.
+	var settled []auth.Key // settled holds the cluster keys that already have a copy in the layout entry below.
 	var checked *layout.Recovery
 	for ok := true; ok; ok = wait.For(ctx, auth.ReloadInterval) {
 		l, keys := ls.layout.Load(), ls.cfg.Auth.Keys().All(time.Now())

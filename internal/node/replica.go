@@ -38,7 +38,7 @@ type replicaService struct {
 	repairer  *antientropy.Repairer
 
 	awaiting    *watchlist.List // requests of clients that wait for an object to change
-	interrupted atomic.Uint64   // The interrupted field is the epoch of the stage for which interruptAwaits last ended those requests.
+	interrupted atomic.Uint64   // interrupted is the epoch of the stage for which interruptAwaits last ended those requests.
 	readRepairs *slots          // one slot per read repair done for a reader
 	refRepairs  *slots          // refRepairs is like readRepairs, for reference records.
 	lockChecks  *slots          // one slot per operation on lock records
@@ -48,11 +48,11 @@ type replicaService struct {
 
 	polled polledRecords
 
-	// The raising field deduplicates concurrent writes of the same witness. All of the node's replicas of a record need
-	// that write at about the same time.
+	// raising deduplicates concurrent writes of the same witness. All of the node's replicas of a record need that
+	// write at about the same time.
 	raising singleflight.Group
 
-	joining sync.Mutex                   // The joining lock is never held with another lock.
+	joining sync.Mutex                   // joining is never held with another lock.
 	joined  repair.Joined[readRepairKey] // guarded by joining
 }
 

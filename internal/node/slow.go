@@ -13,7 +13,7 @@ import (
 type slowRequests struct {
 	*env
 	reads   *slots // one slot per request
-	reports *slots // The reports field has separate slots for status requests, so blocked reads cannot starve them.
+	reports *slots // reports has separate slots for status requests, so blocked reads cannot starve them.
 
 	mu  sync.Mutex
 	all map[*mesh.Incoming]*slowRequest // guarded by mu

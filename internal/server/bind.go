@@ -28,7 +28,7 @@ const (
 // 0.0.0.0, which would expose a machine whose NAT covers only IPv4.
 type exactNetwork struct {
 	network.Network
-	// The hosts field, unless it is empty, replaces the empty host of an address such as :9000.
+	// hosts, unless it is empty, replaces the empty host of an address such as :9000.
 	hosts []string
 }
 

@@ -45,7 +45,7 @@ type Config struct {
 	BeforeDrainable func()
 }
 
-// The given method returns the settings that the operator has chosen.
+// given returns the settings that the operator has chosen.
 func (cfg *Config) given() (settings.Node, error) {
 	c, err := settings.Read(cmp.Or(cfg.File, settings.File))
 	if cfg.File == "" && errors.Is(err, fs.ErrNotExist) {

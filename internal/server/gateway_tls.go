@@ -54,7 +54,7 @@ type gatewayTLS struct {
 
 	// Only one goroutine at a time uses the fields below.
 	isChoiceStored bool      // isChoiceStored keeps two nodes with opposite settings from endlessly overwriting each other's choice in the layout.
-	pruned         time.Time // The pruned field is when the node last asked the other nodes for their cluster keys.
+	pruned         time.Time // pruned is when the node last asked the other nodes for their cluster keys.
 }
 
 // isAutomatic reports whether a gateway with the given settings follows its own or the cluster's choice of HTTPS. Without a

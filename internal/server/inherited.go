@@ -15,15 +15,15 @@ import (
 // inheritedFile holds an [inherited] value in the directory of a node that has served other machines before release 0.9.0.
 const inheritedFile = "listeners.json"
 
-// The type inherited describes how a node listened before its upgrade. The node keeps listening that way, so that the
-// upgrade locks out no client.
+// inherited describes how a node listened before its upgrade. The node keeps listening that way, so that the upgrade
+// locks out no client.
 type inherited struct {
 	// AllInterfaces reports that :PORT, 0.0.0.0 and [::] stand for all addresses of both families.
 	AllInterfaces bool `json:"all_interfaces"`
 	// PlainHTTP reports that S3 has served plain HTTP beyond loopback. It has no effect once the cluster stores a choice.
 	PlainHTTP bool `json:"plain_http"`
 
-	unsaved string // The unsaved field is the path of the file until the value has been stored.
+	unsaved string // unsaved is the path of the file until the value has been stored.
 }
 
 // inherit determines s.inherited. It must run before the node starts, because only an unmigrated layout shows that the

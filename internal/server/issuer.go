@@ -40,13 +40,13 @@ type issuer struct {
 	keys *auth.Keys
 	// domains holds the gateway's host names, some of which are wildcards. addresses holds the configured IP addresses.
 	domains, addresses []string
-	// The bound field holds the hosts at which the gateway listens.
+	// bound holds the hosts at which the gateway listens.
 	bound []string
 
 	mu        sync.Mutex
-	stored    *layout.Authority           // The stored field is the stored form from which the authority field was decrypted; guarded by mu.
+	stored    *layout.Authority           // stored is the stored form from which the authority field was decrypted; guarded by mu.
 	authority *s3ca.Authority             // guarded by mu
-	issued    map[string]*tls.Certificate // The issued map is indexed by an entry of the domains field or by a local address; guarded by mu.
+	issued    map[string]*tls.Certificate // issued is indexed by an entry of the domains field or by a local address; guarded by mu.
 }
 
 // addNames adds the names under which clients may reach a gateway. It skips the names that no certificate can have.

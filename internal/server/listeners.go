@@ -43,7 +43,7 @@ import (
 type listeners struct {
 	host      hostenv.Host
 	inherited *inherited
-	exact     *exactNetwork // The exact field is nil if a wildcard stands for all addresses of both families.
+	exact     *exactNetwork // exact is nil if a wildcard stands for all addresses of both families.
 
 	metrics *metrics.Server // nil if metrics are not served
 	s3      *s3.Server      // nil if S3 is not served

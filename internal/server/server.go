@@ -22,8 +22,8 @@ import (
 // Server is a running node with its gateway, console, jobs and metrics. No field changes after the start.
 type Server struct {
 	cfg      Config
-	prepared *container.Node   // The prepared field is nil unless the server has a list of disks or is a container.
-	placing  container.Placing // The placing field holds the settings that a container's generated file omits.
+	prepared *container.Node   // prepared is nil unless the server has a list of disks or is a container.
+	placing  container.Placing // placing holds the settings that a container's generated file omits.
 	isPod    bool              // isPod reports that the Helm chart has chosen the listen addresses.
 	// firstRead, unless it is nil, holds the settings that [Start] has read. The file may be a pipe, which can be read only once.
 	firstRead *settings.Node

@@ -29,7 +29,7 @@ const (
 // diskReport is the response of one backend.
 type diskReport struct {
 	disk    wire.DiskSpace
-	limited foci.BackendID // The limited field identifies the disk if it has a size limit.
+	limited foci.BackendID // limited identifies the disk if it has a size limit.
 	held    float64        // held is the fraction of the ring that the backend holds.
 	share   float64        // share is the fraction of the bucket's content that the backend stores.
 	// garbage is the disk space that compaction will free, and shrinking is the space that conversion will free.

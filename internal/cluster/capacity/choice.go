@@ -48,7 +48,7 @@ func (c *Cluster) Try(r Redundancy) (Choice, error) {
 // trial is a change of redundancy for which the planner has yet to run.
 type trial struct {
 	Redundancy
-	now, start       *layout.Model // The start field has only the placements that remain after the change.
+	now, start       *layout.Model // start has only the placements that remain after the change.
 	defaults, target layout.Placement
 }
 

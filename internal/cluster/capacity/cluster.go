@@ -12,8 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/core/placement"
 )
 
-// The constant notable is the smallest loss of space that is worth reporting, as a fraction of one disk or of all
-// disks.
+// notable is the smallest loss of space that is worth reporting, as a fraction of one disk or of all disks.
 const notable = 0.05
 
 // Cluster describes an automatic cluster.

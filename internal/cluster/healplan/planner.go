@@ -34,9 +34,9 @@ type planner struct {
 	// The remaining fields serve automatic placement.
 	backlog *backlog
 	facts   []layout.Fact                     // facts holds the content of each update in the cluster.
-	placed  *layout.Layout                    // The placed field is the layout that carries out the next task, if this step has planned that task.
+	placed  *layout.Layout                    // placed is the layout that carries out the next task, if this step has planned that task.
 	rebuild *evacuation                       // rebuild is the plan for this step's batch of rebuilds, or nil.
-	added   map[foci.BackendID]foci.BackendID // The added field holds the disks of the new backends in the layout that is being verified.
+	added   map[foci.BackendID]foci.BackendID // added holds the disks of the new backends in the layout that is being verified.
 }
 
 // Plan implements [healing.Planner].

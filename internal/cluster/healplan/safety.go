@@ -110,7 +110,7 @@ func (p *planner) allPlacements() []layout.Placement {
 	return p.placements
 }
 
-// A need is the number of usable owners that a move requires in a list of groups.
+// need is the number of usable owners that a move requires in a list of groups.
 type need struct {
 	groups   []foci.Group
 	owners   int

@@ -15,8 +15,7 @@ import (
 const (
 	// headroom is a safety factor. A move may exceed its estimated size by this factor and still leave the margin free.
 	headroom = 1.05
-	// The constant unlimited is the room of a backend that has space for the whole ring in addition to its running
-	// move.
+	// unlimited is the room of a backend that has space for the whole ring in addition to its running move.
 	unlimited = 2.0
 )
 

@@ -43,18 +43,18 @@ type store struct {
 
 	lineage foci.Birth
 
-	writing wait.Mutex       // The writing lock is held during a commit, and guards the batches and marker fields.
+	writing wait.Mutex       // writing is held during a commit, and guards the batches and marker fields.
 	batches uint64           // batches is the number of the last committed batch.
 	marker  *atomicfs.Marker // marker is stored outside the database, and holds a lower bound on the batches field.
 
 	// onDamage, unless it is nil, is called when a read or a compaction finds damage.
 	onDamage atomic.Pointer[func(error)]
 
-	saving     wait.Mutex               // The saving lock is held while a snapshot is compared and written.
+	saving     wait.Mutex               // saving is held while a snapshot is compared and written.
 	superseded atomic.Pointer[snapshot] // superseded is the earlier of the two snapshots that save last compared.
 
-	// The reading lock is held for each read, and guards the closed field. Raft's shutdown does not wait for the
-	// goroutine that reads the log for metrics, and Pebble panics if it is used after Close.
+	// reading is held for each read, and guards the closed field. Raft's shutdown does not wait for the goroutine that
+	// reads the log for metrics, and Pebble panics if it is used after Close.
 	reading sync.RWMutex
 	closed  bool
 

@@ -19,7 +19,7 @@ type BucketEditor struct {
 	isCoded bool
 	// isFixed reports that [BucketEditor.Create] gives the new bucket a fixed number of replicas.
 	isFixed bool
-	// The follows field reports that [BucketEditor.Create] leaves the new bucket on the placement of [DefaultBucket].
+	// follows reports that [BucketEditor.Create] leaves the new bucket on the placement of [DefaultBucket].
 	follows bool
 	// compression is the state in which [BucketEditor.Create] starts the new bucket.
 	compression Compression

@@ -125,9 +125,9 @@ func (ed MemberEditor) SetAddresses(node foci.NodeID, addrs []route.Address) (*L
 // memberChange is a draft in which the members change.
 type memberChange struct {
 	draft
-	touched map[foci.Group]bool     // The touched field holds the groups whose token ranges must be divided again.
-	leaving map[foci.BackendID]bool // The leaving field holds the backends that the change removes.
-	adopted map[foci.Group]bool     // The adopted field holds the groups in which the moves of healing already carry out the change.
+	touched map[foci.Group]bool     // touched holds the groups whose token ranges must be divided again.
+	leaving map[foci.BackendID]bool // leaving holds the backends that the change removes.
+	adopted map[foci.Group]bool     // adopted holds the groups in which the moves of healing already carry out the change.
 
 	mayShare bool // mayShare lets a disk take over several lost slots of a range.
 }

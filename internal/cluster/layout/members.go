@@ -28,7 +28,7 @@ type Node struct {
 	Leaving bool `json:"leaving,omitempty"`
 	// Place is where the node last ran. Only an automatic cluster records it.
 	Place Place `json:"place,omitzero"`
-	// SparedAt is the last epoch at which a loss of data was accepted because a move was waiting for one of the node's
+	// SparedAt is the last epoch at which a loss of data was accepted for a move that was waiting for one of the node's
 	// extra backends. The node keeps every directory that might belong to that backend.
 	SparedAt foci.Epoch `json:"spared_at,omitempty"`
 }

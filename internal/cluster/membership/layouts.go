@@ -41,7 +41,8 @@ type layouts struct {
 	// the layout of a large cluster has several megabytes, and many peers may fetch it from one node at once.
 	fetchTimeout time.Duration
 
-	// The adopting lock serializes adoption, so that an older layout is never persisted after a newer one.
+	// adopting serializes adoption, so that an older layout is never persisted
+	// after a newer one.
 	adopting lockorder.WaitMutex[lockorder.Adoption]
 
 	mu lockorder.Mutex[lockorder.Leaf]

@@ -30,7 +30,7 @@ func (m *Members) Listening(open []bool) {
 	m.cfg.Paths.RoutesChanged()
 }
 
-// The move method replaces the addresses in our own route, which gossip then sends to every peer.
+// move replaces the addresses in our own route, which gossip then sends to every peer.
 func (v *view) move(addrs []route.Address, now int64) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()

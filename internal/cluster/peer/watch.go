@@ -25,7 +25,7 @@ type Watch struct {
 	AfterRead func()
 
 	mu       sync.Mutex
-	versions map[foci.Name]foci.Version // The versions map has the zero version for a missing record.
+	versions map[foci.Name]foci.Version // versions has the zero version for a missing record.
 	bucket   *status.BucketCondition
 	isSealed bool
 

@@ -20,7 +20,7 @@ type HistoryLimitRequest struct {
 
 // HistoryLimitPlan is the effect of a [HistoryLimitRequest].
 type HistoryLimitPlan struct {
-	From      compaction.HistoryLimit `json:"from"` // The From field has the highest limits that any of the bucket's backends applies.
+	From      compaction.HistoryLimit `json:"from"` // From has the highest limits that any of the bucket's backends applies.
 	To        compaction.HistoryLimit `json:"to"`
 	Inherited bool                    `json:"inherited,omitempty"` // Inherited reports that From comes from the nodes' settings.
 	Uneven    bool                    `json:"uneven,omitempty"`    // Uneven reports that those settings differ.

@@ -32,7 +32,7 @@ const (
 
 // doubts tracks the objects that are in doubt on one backend.
 type doubts struct {
-	// The examined field holds the in-doubt flags whose objects have been looked up. Only the goroutine of Run uses it.
+	// examined holds the in-doubt flags whose objects have been looked up. Only the goroutine of Run uses it.
 	examined map[wire.UnconfirmedRange]bool
 
 	mu      sync.Mutex // guards objects

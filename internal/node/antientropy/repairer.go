@@ -68,7 +68,7 @@ type Config struct {
 type Repairer struct {
 	cfg     Config
 	asked   chan struct{}
-	damaged chan struct{} // The damaged channel signals that a backend has found damage.
+	damaged chan struct{} // damaged signals that a backend has found damage.
 	pending atomic.Int64  // calls of Ask that no round has served yet
 
 	mu      sync.Mutex // guards the fields below

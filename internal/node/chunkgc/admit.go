@@ -40,9 +40,9 @@ func (c *Collector) isRecent(chunks foci.Version, now int64) bool {
 }
 
 // checkReferences returns an error unless each upload meets one of two conditions. The first is that this replica
-// references the upload. The second is that, according to the watermark, this replica cannot have reported the upload
-// as unreferenced. The second condition matters when a key's version is far ahead of the clocks, which makes a new
-// upload look old.
+// references the upload. The second is that, according to the watermark, the upload cannot have been reported as
+// unreferenced. The second condition matters when a key's version is far ahead of the clocks, which makes a new upload
+// look old.
 func (c *Collector) checkReferences(b *store.Backend, id foci.ID, old record.ManifestList) error {
 	watermark := b.Watermark(id).Version
 	for i := range old {

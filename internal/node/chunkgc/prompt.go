@@ -38,14 +38,14 @@ var (
 type watchlist struct {
 	mu       sync.Mutex
 	objects  map[foci.ID]watched
-	complete bool  // The complete field is false if the list may lack objects, so that the index must be scanned.
+	complete bool  // complete is false if the list may lack objects, so that the index must be scanned.
 	nextScan int64 // nextScan is the earliest time of that scan, in Unix nanoseconds.
 }
 
 // watched is an object on a watchlist. The times are in Unix nanoseconds.
 type watched struct {
 	due      int64 // when to examine the object
-	earliest int64 // The earliest field is a lower bound on the due field. A write can bring the due time forward, but not below this bound.
+	earliest int64 // earliest is a lower bound on the due field. A write can bring the due time forward, but not below this bound.
 	deferred bool  // the lead group has had its head start
 }
 

@@ -33,8 +33,8 @@ type requests struct {
 	latest Report
 	wake   chan struct{}
 
-	// The disputed field reports that the current pass met an expired manifest record whose content is still kept
-	// elsewhere. That is not a failure, but a short wait may resolve it.
+	// disputed reports that the current pass met an expired manifest record whose content is still kept elsewhere.
+	// That is not a failure, but a short wait may resolve it.
 	disputed atomic.Bool
 }
 

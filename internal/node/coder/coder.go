@@ -40,8 +40,8 @@ type Coder struct {
 
 	shrunk, expanded, rebuilt, decoded, codedWrites, fallbackWrites atomic.Uint64
 
-	spreading atomic.Int64  // The spreading field counts the running calls of Spread.
-	recoding  chan struct{} // The recoding field has an element for each batch that a recoder is converting.
+	spreading atomic.Int64  // spreading counts the running calls of Spread.
+	recoding  chan struct{} // recoding has an element for each batch that a recoder is converting.
 
 	mu      sync.Mutex
 	workers map[foci.BackendID]*worker // guarded by mu

@@ -36,21 +36,21 @@ const (
 type outcome uint8
 
 const (
-	waiting  outcome = iota // The outcome waiting means that the record needs another attempt.
-	done                    // The outcome done means that the record has the right form, or is gone.
-	ignored                 // The outcome ignored means that the record cannot be decoded and is not needed.
-	lost                    // The outcome lost means that the record is needed and cannot be decoded at the moment.
-	optional                // The outcome optional is like waiting, but the full copy may never be able to shrink, so no conversion waits for it.
-	deferred                // The outcome deferred means that records with fewer shards come first.
+	waiting  outcome = iota // waiting means that the record needs another attempt.
+	done                    // done means that the record has the right form, or is gone.
+	ignored                 // ignored means that the record cannot be decoded and is not needed.
+	lost                    // lost means that the record is needed and cannot be decoded at the moment.
+	optional                // optional is like waiting, but the full copy may never be able to shrink, so no conversion waits for it.
+	deferred                // deferred means that records with fewer shards come first.
 )
 
 // task is one attempt to convert a record.
 type task struct {
 	store.HeldRecord
 	merging   bool          // merging is the value of [erasure.Replica.Merging].
-	former    wire.Target   // The former field is the previous owner of a merging record, or zero.
+	former    wire.Target   // former is the previous owner of a merging record, or zero.
 	mayRecode bool          // mayRecode reports that the task belongs to a recoder, which limits the space of the full copies.
-	ended     func(outcome) // The ended callback is called once, on any goroutine.
+	ended     func(outcome) // ended is called once, on any goroutine.
 
 	isOptional bool // isOptional makes the task report the outcome optional instead of waiting.
 	isBlocked  bool // isBlocked reports that a full or unavailable disk has blocked the attempt.

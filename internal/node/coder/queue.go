@@ -42,17 +42,17 @@ type queued struct {
 // Every record of a sweep gets one attempt. If the queue is over its capacity, a record whose attempt fails is dropped, and is left
 // to the next sweep. Stuck records therefore cannot keep other records out.
 type queue struct {
-	capacity int // The capacity field limits the records that are new or have failed. The limit is doubled for missing stubs.
+	capacity int // capacity limits the records that are new or have failed. The limit is doubled for missing stubs.
 
 	mu       sync.Mutex
 	records  map[key]*queued
 	arrivals uint64
-	untried  int // The untried field counts the swept records that have had no attempt.
+	untried  int // untried counts the swept records that have had no attempt.
 
 	stamp      string             // stamp identifies the layout for which the sweep has counted its records; see [stampOf].
 	isSweeping bool               // isSweeping reports that the sweep has further records.
 	unswept    map[string]Backlog // unswept counts, by bucket, the records that the sweep has yet to list.
-	dropped    map[string]Backlog // The dropped field counts the records that did not fit. It has an entry for each bucket that needs another sweep.
+	dropped    map[string]Backlog // dropped counts the records that did not fit. It has an entry for each bucket that needs another sweep.
 }
 
 // beginSweep empties the queue.

@@ -49,9 +49,9 @@ type recoder struct {
 	stop    func() // stop ends the recoder, and waits for its goroutine.
 
 	mu        sync.Mutex
-	left      map[string]Backlog // The left field counts the records that the running pass has not converted. It is guarded by mu.
+	left      map[string]Backlog // left counts the records that the running pass has not converted. It is guarded by mu.
 	isCounted bool               // isCounted reports that left is complete. It is guarded by mu.
-	unclean   map[string]bool    // The unclean field marks the entries that need another pass. It is guarded by mu.
+	unclean   map[string]bool    // unclean marks the entries that need another pass. It is guarded by mu.
 	hasFailed bool               // hasFailed reports that the running pass has left a record unconverted. It is guarded by mu.
 }
 

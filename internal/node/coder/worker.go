@@ -29,7 +29,7 @@ type worker struct {
 	queue   queue
 	sweeper sweeper
 	woken   chan struct{}
-	hurry   atomic.Bool // The hurry field ends the delays of all waiting records.
+	hurry   atomic.Bool // hurry ends the delays of all waiting records.
 
 	recoder atomic.Pointer[recoder] // recoder is nil unless the backend is converting buckets to another code.
 	// spaceChecked is when [worker.makeRoom] last checked the disk. It is zero unless a bucket is changing its code.
@@ -195,7 +195,7 @@ func (w *worker) sweep(ctx context.Context, l *layout.Snapshot, stamp string) er
 // of chunks, so that a sweep need not read their headers.
 func mayHaveWork(l *layout.Snapshot, g foci.Group) func(*record.Entry) bool {
 	var expands bool
-	var lowest, highest uint32 // The variables lowest and highest bound the size thresholds of the buckets in the Coding state, or are zero.
+	var lowest, highest uint32 // lowest and highest bound the size thresholds of the buckets in the Coding state, or are zero.
 	fitting := map[record.Shard]bool{}
 	for name := range l.Buckets {
 		s := l.SchemeOf(name)

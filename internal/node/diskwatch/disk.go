@@ -36,7 +36,7 @@ type Sleep struct {
 	// IsAllowed reports whether unused disks may sleep at present. It must not block.
 	IsAllowed func() bool
 
-	wakes atomic.Uint64 // The wakes counter rises while a call waits for one of the disks to spin up.
+	wakes atomic.Uint64 // wakes rises while a call waits for one of the disks to spin up.
 }
 
 // Disk is the disk of one directory. All methods may be called concurrently.
@@ -44,7 +44,7 @@ type Disk struct {
 	cfg      Config
 	interval time.Duration // interval is the time between two ticks.
 	monitor  monitor
-	index    monitor // The index field watches the device of an external index, whose calls say nothing about the disk's progress.
+	index    monitor // index watches the device of an external index, whose calls say nothing about the disk's progress.
 	watch    sync.Once
 	shed     atomic.Pointer[func(error)]
 	pin      *vfs.Pin
@@ -56,7 +56,7 @@ type Disk struct {
 	refusal atomic.Pointer[foci.Error] // nil while the disk is in service; written under mu
 	hangs   atomic.Uint64
 	errors  atomic.Uint64 // errors counts the errors of the device.
-	checked atomic.Uint64 // The checked field is the value of the errors field at the start of the last Check.
+	checked atomic.Uint64 // checked is the value of the errors field at the start of the last Check.
 
 	mu        sync.Mutex // guards the fields below
 	closed    bool
@@ -71,7 +71,7 @@ type monitor struct {
 	mu      sync.Mutex
 	machine diskhealth.Machine // guarded by mu
 	service diskhealth.Service // guarded by mu
-	rolled  time.Duration      // The rolled field is the start of the current period over which the service time is measured. It is guarded by mu.
+	rolled  time.Duration      // rolled is the start of the current period over which the service time is measured. It is guarded by mu.
 	wakes   uint64             // wakes is the last seen value of [Sleep.wakes]. It is guarded by mu.
 	origin  time.Time          // origin is the zero of the monitor's clock.
 	reads   atomic.Uint64

@@ -21,13 +21,12 @@ type DiskChange struct {
 	Base    *layout.Snapshot
 	// Next is the result of the request without AcceptLower. [DiskChange.Check] completes Next.
 	Next *layout.Layout
-	// The Seen field describes the disks now. The Expected field also has the new disks, and the sizes under the new
-	// limits.
+	// Seen describes the disks now. The Expected field also has the new disks, and the sizes under the new limits.
 	Seen, Expected *healplan.Observation
 
 	before, after *projection
-	// The unchanged field is the placement that the planner would reach without the request, or nil. Earlier changes
-	// and failures may already lower a tolerance.
+	// unchanged is the placement that the planner would reach without the request, or nil. Earlier changes and failures
+	// may already lower a tolerance.
 	unchanged *projection
 }
 

@@ -12,7 +12,7 @@ import (
 // disks predicts the free space of the disks in an inventory.
 type disks struct {
 	inventory status.Inventory
-	added     map[uint64]float64 // The added field holds the bytes that each disk gains. A negative value frees space.
+	added     map[uint64]float64 // added holds the bytes that each disk gains. A negative value frees space.
 }
 
 func newDisks(inventory status.Inventory) disks { return disks{inventory, map[uint64]float64{}} }

@@ -73,10 +73,10 @@ func convert(l *layout.Snapshot, q *status.GroupsRequest, want layout.Placement,
 	return coding.StopCoding(q.Bucket, want.Groups, absent)
 }
 
-// awaitedGroups returns the failed groups without which a bucket's conversion cannot end. The change of groups may not
-// wait for such a group. The conversion still needs the group afterwards, either to shrink its copies or to confirm
-// that it has only full copies. A canceled conversion needs that confirmation too, because the group may have pulled
-// stubs from a group that has joined.
+// awaitedGroups returns the failed groups without which a bucket's conversion cannot end. The conversion needs such a
+// group even if the change of groups does not wait for it. Afterwards, the group has either to shrink its copies or to
+// confirm that it has only full copies. A canceled conversion needs that confirmation too, because the group may have
+// pulled stubs from a group that has joined.
 func awaitedGroups(next *layout.Layout, bucket string, inventory status.Inventory) []foci.Group {
 	s, target := next.SchemeOf(bucket), sorted(next.TargetOf(bucket).Groups)
 	if s == nil || s.State == erasure.Leaving && slices.Equal(target, s.Keep) {

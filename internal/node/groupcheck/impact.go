@@ -166,7 +166,7 @@ func placementsInUse(l *layout.Snapshot) []usedPlacement {
 
 // Outlook describes the placement of a new bucket.
 type Outlook struct {
-	// The Objects field covers only the bucket's objects. The Stated field also includes the default groups; see
+	// Objects covers only the bucket's objects. The Stated field also includes the default groups; see
 	// [layout.Buckets.StatedTolerance].
 	Objects, Stated report.Tolerance
 	// Room compares a bucket on the default groups with the new bucket.

@@ -22,9 +22,9 @@ type projection struct {
 	seen     *healplan.Observation
 	defaults layout.Placement
 
-	received []float64           // The received field holds the bytes that each disk receives during the moves.
-	initial  []float64           // The initial field holds the bytes of each disk before the planner's moves.
-	moved    map[foci.Group]bool // The moved field holds the groups in which the planner moves slots.
+	received []float64           // received holds the bytes that each disk receives during the moves.
+	initial  []float64           // initial holds the bytes of each disk before the planner's moves.
+	moved    map[foci.Group]bool // moved holds the groups in which the planner moves slots.
 	obstacle error               // obstacle says why the placement stops short of its goal.
 }
 

@@ -23,11 +23,11 @@ const (
 
 // forecast is one run of a [healplan.Forecaster]. It has its own goroutine, so that it never delays a repair.
 type forecast struct {
-	former *[]status.HealingGap // The former field is the result of the previous run, or nil.
+	former *[]status.HealingGap // former is the result of the previous run, or nil.
 
 	done    chan struct{} // done is closed when the fields below are set.
 	gaps    []status.HealingGap
-	expires time.Time // The expires field is the time after which a request starts a new forecast.
+	expires time.Time // expires is the time after which a request starts a new forecast.
 }
 
 // result returns the newest result, or nil if the first run has not finished.

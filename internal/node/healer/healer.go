@@ -39,18 +39,18 @@ type Healer struct {
 	forecasting sync.WaitGroup
 
 	mu       sync.Mutex
-	latest   *status.Healing // The latest field is nil unless the node is a keeper and has finished a round. It is immutable.
-	forecast *forecast       // The forecast field is nil if and only if the latest field is nil.
-	asked    chan struct{}   // The asked channel is closed when the next round has a result. It is nil if nobody waits.
+	latest   *status.Healing // latest is nil unless the node is a keeper and has finished a round. It is immutable.
+	forecast *forecast       // forecast is nil if and only if the latest field is nil.
+	asked    chan struct{}   // asked is closed when the next round has a result. It is nil if nobody waits.
 	actions  map[healing.Kind]uint64
 }
 
 // watch is the state of a node's rounds while the node is a keeper. Only Run uses it.
 type watch struct {
 	decider  *healplan.Decider
-	began    time.Time // The began field is the origin of the decider's monotonic clock.
+	began    time.Time // began is the origin of the decider's monotonic clock.
 	observed *healplan.Observation
-	logged   map[waitKey]bool // The logged field holds the present waits that this leader has logged.
+	logged   map[waitKey]bool // logged holds the present waits that this leader has logged.
 	failure  string           // failure is the error of the last commit, or empty.
 	last     round
 

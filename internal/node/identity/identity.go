@@ -29,15 +29,15 @@ type Identity struct {
 	Node        foci.NodeID      `json:"node"`
 	Saved       uint64           `json:"saved,omitempty"` // number of saves; see spareFile
 	Incarnation foci.Incarnation `json:"incarnation"`     // incarnation of the most recent start
-	// The Earlier field holds the incarnations of the preceding starts, newest last. They let the node discard an
+	// Earlier holds the incarnations of the preceding starts, newest last. They let the node discard an
 	// incarnation from a wrong clock once the clock is corrected.
 	Earlier []foci.Incarnation `json:"earlier,omitempty"`
 	// Backends maps each directory that has held a backend to that backend's id. If such a directory is
 	// empty, it is a new disk and must not serve as that backend. Paths inside the node's directory
 	// start with "./", so that the node's directory can be moved.
 	Backends map[string]foci.BackendID `json:"backends,omitempty"`
-	// The Anew field lists the backends that were reinitialized in an empty directory after a loss. Other nodes may not
-	// know about the loss.
+	// Anew lists the backends that were reinitialized in an empty directory after a loss. Other nodes
+	// may not know about the loss.
 	Anew    []foci.BackendID `json:"anew,omitempty"`
 	Uploads UploadAges       `json:"uploads,omitzero"`
 	// Disks describes the disks of the backends.

@@ -27,7 +27,7 @@ const (
 // Copy is the part of a node's directory that the node also keeps on its data disks. It contains no secret.
 type Copy struct {
 	Node foci.NodeID `json:"node"`
-	// The Written field shows which copy is newer if two copies have the same layout but different keys.
+	// Written shows which copy is newer if two copies have the same layout but different keys.
 	Written time.Time `json:"written"`
 	// KeyFingerprints identifies the cluster keys, with the key in use first; see [FingerprintKeys].
 	KeyFingerprints []string       `json:"key_marks"`

@@ -17,7 +17,7 @@ type metric struct {
 	desc   *prometheus.Desc
 }
 
-// The variable all lists a node's metric families, and ofMounts lists a mount's families. Both follow the order of the
+// all lists a node's metric families, and ofMounts lists a mount's families. Both follow the order of the
 // documentation.
 var all, ofMounts []*metric
 

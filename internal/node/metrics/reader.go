@@ -19,7 +19,7 @@ type clusterReader[T any] struct {
 	interval time.Duration
 
 	mu      sync.Mutex
-	running chan struct{} // The running channel is closed when the current read ends. It is nil between reads.
+	running chan struct{} // running is closed when the current read ends. It is nil between reads.
 	result  T
 	readAt  time.Time // readAt is when the last finished read began, or zero if that read failed.
 }

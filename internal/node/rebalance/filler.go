@@ -80,11 +80,11 @@ type filling struct {
 	stop  context.CancelFunc // stop ends the work.
 	moved atomic.Int64       // number of objects copied
 	why   atomic.Pointer[string]
-	stuck atomic.Pointer[layout.Move] // The stuck field is the move for which too few old owners are usable, or nil.
+	stuck atomic.Pointer[layout.Move] // stuck is the move for which too few old owners are usable, or nil.
 
 	stageBegan time.Time // stageBegan is the start of the current task.
 	copied     *copied
-	regrouping atomic.Pointer[report.GroupWork] // The regrouping field is nil unless the backend works on a change of groups.
+	regrouping atomic.Pointer[report.GroupWork] // regrouping is nil unless the backend works on a change of groups.
 }
 
 // paceOf returns the task for a move's current stage. The merge stage has a higher priority and no rate limit, because

@@ -92,10 +92,9 @@ func (f *Filler) prefill(ctx context.Context, w *filling, l *layout.Snapshot, at
 type prefillRound struct {
 	sources  []*prefiller
 	capacity int           // capacity is the size of each source's window.
-	expected atomic.Int64  // The expected field estimates the number of missing content records.
-	fetches  chan struct{} // The fetches field has an element for each request whose records have not reached the writer.
-	// The advanced callback is called after each batch that has added records, with the share of the expected records
-	// that are stored.
+	expected atomic.Int64  // expected estimates the number of missing content records.
+	fetches  chan struct{} // fetches has an element for each request whose records have not reached the writer.
+	// advanced is called after each batch that has added records, with the share of the expected records that are stored.
 	advanced func(copied float64)
 }
 

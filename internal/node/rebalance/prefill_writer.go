@@ -26,7 +26,7 @@ func (r *fetchedRecord) cost() int64 { return int64(len(r.store.Record.Payload))
 // batchWriter stores the records of concurrent prefills in large batches.
 type batchWriter struct {
 	*puller
-	advanced func(records int) // The advanced callback receives the running total after each batch that has added records.
+	advanced func(records int) // advanced receives the running total after each batch that has added records.
 	records  int               // records counts the added records.
 	moved    int               // moved counts the new objects.
 

@@ -12,8 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// The constant parts is the number of parts into which a move's ranges are split. The progress record has one bit per
-// part and old owner.
+// parts is the number of parts into which a move's ranges are split. The progress record has one
+// bit per part and old owner.
 const parts = 256
 
 // stage is the work on one stage of a move.

@@ -52,7 +52,7 @@ type puller struct {
 	sets   []uint32      // group sets that contain both groups; see [layout.Snapshot.SharedSets]
 	set    uint32        // the set that is being compared
 	depth  int           // depth of the shallower digest tree, once known
-	// The history field makes the puller also fetch earlier versions, which digest sums do not cover.
+	// history makes the puller also fetch earlier versions, which digest sums do not cover.
 	history     bool
 	promises    *promiseTracker       // nil in the copy stage, while the old owner is still in quorum
 	promised    foci.Version          // the compare-and-set promise that the source reported in its first response

@@ -20,7 +20,7 @@ type regroupTask struct {
 	w        *filling
 	change   *layout.Regroup
 	cfg      rangetransfer.Config
-	promised map[foci.BackendID]foci.Version // The promised field holds the first promise that each source has reported.
+	promised map[foci.BackendID]foci.Version // promised holds the first promise that each source has reported.
 }
 
 // regroup does a backend's work in the current stage of the layout's change of groups.

@@ -19,7 +19,7 @@ import (
 type merger struct {
 	*puller
 	layout  *layout.Snapshot
-	serving bool          // The serving field reports whether the backend is in quorum for the bucket.
+	serving bool          // serving reports whether the backend is in quorum for the bucket.
 	bytes   *atomic.Int64 // bytes counts the payload that was received.
 }
 
@@ -29,8 +29,8 @@ type gap struct {
 	newest  foci.Version // newest is the source's newest version.
 	content foci.Version // content is the oldest missing version from the base up, or zero.
 	history foci.Version // history is the oldest missing version below the base, or zero.
-	// The entire field reports whether the log can be pulled from its start, together with other logs. It is set if
-	// such a pull repeats few bytes and its first response includes the base.
+	// entire reports whether the log can be pulled from its start, together with other logs. It is set if such a pull
+	// repeats few bytes and its first response includes the base.
 	entire bool
 }
 

@@ -28,7 +28,7 @@ type rescuer struct {
 	// mayHold reports whether an old owner has to be asked about a record of the given set of groups.
 	mayHold func(o ring.Member, set uint32) bool
 	timeout func(ring.Member) time.Duration
-	failed  sync.Map // The failed field holds the error of each old owner that has not responded, so that a pull waits for such an owner only once.
+	failed  sync.Map // failed holds the error of each old owner that has not responded, so that a pull waits for such an owner only once.
 }
 
 func (f *Filler) newRescuer(fragments []ring.Fragment, mayHold func(ring.Member, uint32) bool) *rescuer {

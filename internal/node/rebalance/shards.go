@@ -15,8 +15,8 @@ const rebuildRetry = 2 * time.Second
 // shardWork tracks the rebuilding of shards that follows a task's pulls.
 type shardWork struct {
 	done    bool
-	waiting string // The waiting field says why the last attempt has failed.
-	stuck   string // The stuck field is set if the last attempt found records that cannot be decoded.
+	waiting string // waiting says why the last attempt has failed.
+	stuck   string // stuck is set if the last attempt found records that cannot be decoded.
 }
 
 // rebuildShards rebuilds the shards for which a task has pulled stubs, and reports whether the task may end. It stops early

@@ -114,8 +114,7 @@ func lineOf(e *alerting.Event) string {
 	return "TEST This message comes from foci alerts test."
 }
 
-// The markup replacer escapes links and mentions. The entities are Slack's, and an invisible space breaks a mention
-// such as @channel.
+// markup escapes links and mentions. The entities are Slack's, and an invisible space breaks a mention such as @channel.
 var markup = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "@", "@\u200b", "](", "] (")
 
 // literal escapes one line, because a finding can quote names that users have chosen.

@@ -54,7 +54,7 @@ type Config struct {
 type Service struct {
 	Config
 	store     Store
-	changed   chan struct{} // The changed channel wakes the writer of the file.
+	changed   chan struct{} // changed wakes the writer of the file.
 	redefined chan struct{} // redefined wakes Run.
 
 	mu      sync.Mutex // mu guards watches.

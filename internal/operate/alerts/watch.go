@@ -53,9 +53,9 @@ type memory struct {
 type watch struct {
 	*Service
 	id string
-	// The failing field reports that the stand-in has logged a failed delivery. Only the goroutine of standBy uses it.
+	// failing reports that the stand-in has logged a failed delivery. Only the goroutine of standBy uses it.
 	failing bool
-	// The sent field counts the messages that the webhook has accepted.
+	// sent counts the messages that the webhook has accepted.
 	sent atomic.Uint64
 
 	turn      wait.Mutex // turn serializes the rounds, and guards the fields below.
@@ -63,8 +63,8 @@ type watch struct {
 	checkedAt time.Time
 	unprobed  int             // unprobed counts the checks since the last probe.
 	allUp     bool            // allUp reports that every node responded in the last check.
-	refused   map[string]bool // The refused field has the IDs of the messages that the webhook has refused.
-	// The throttled field is the last response that requested a pause. The pause ends at throttledUntil.
+	refused   map[string]bool // refused has the IDs of the messages that the webhook has refused.
+	// throttled is the last response that requested a pause. The pause ends at throttledUntil.
 	throttled      error
 	throttledUntil time.Time
 

@@ -52,9 +52,9 @@ type Result struct {
 	// Spare is the number of further group failures that the version survives. In the states Unreadable and NoQuorum it
 	// is negative, and its magnitude is the minimum number of groups that must return.
 	Spare int `json:"spare"`
-	// The Lacking field is the number of groups that have neither a reachable copy nor a reachable shard of a record.
-	// If the version has several records, the field holds the maximum over those records. It can be positive for a
-	// healthy version, because a read needs only one copy.
+	// Lacking is the number of groups that have neither a reachable copy nor a reachable shard of a record. If the
+	// version has several records, the field holds the maximum over those records. It can be positive for a healthy
+	// version, because a read needs only one copy.
 	Lacking int `json:"lacking"`
 }
 

@@ -31,7 +31,7 @@ type groupState struct {
 type lister struct {
 	*replicas
 	prefix  string
-	after   string // The after field is the key that was returned last.
+	after   string // after is the key that was returned last.
 	layout  *layout.Snapshot
 	cursors []cursor
 }
@@ -40,7 +40,7 @@ type lister struct {
 type cursor struct {
 	backend *layout.Backend
 	keys    []wire.Listed // keys holds the rest of the page.
-	after   string        // The after field is where the next page begins.
+	after   string        // after is where the next page begins.
 	more    bool
 }
 

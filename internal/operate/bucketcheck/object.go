@@ -20,8 +20,8 @@ import (
 const (
 	// chunkWindow is the number of chunks of one manifest record that are inspected at a time.
 	chunkWindow = 8
-	// The constant deleted is the spare count of a record that has been replaced or freed. It is the lowest int, so the
-	// minimum over several records equals this constant if any of the records was deleted.
+	// deleted is the spare count of a record that has been replaced or freed. It is the lowest int, so the minimum over
+	// several records equals this constant if any of the records was deleted.
 	deleted = math.MinInt
 )
 
@@ -32,12 +32,12 @@ type object struct {
 	name   foci.Name
 	id     foci.ID
 	groups []foci.Group
-	// The responded field is the lowest number of groups that have responded about the key's own records.
+	// responded is the lowest number of groups that have responded about the key's own records.
 	responded int
-	current   versioning.Current // The current field has the state and, for a versioned object, the ID and the header.
+	current   versioning.Current // current has the state and, for a versioned object, the ID and the header.
 
 	mu      sync.Mutex
-	lacking int // The lacking field is Result.Lacking for the version that is being checked. It is guarded by mu.
+	lacking int // lacking is Result.Lacking for the version that is being checked. It is guarded by mu.
 }
 
 // checkKey calls emit for the current content of a key, and then for its noncurrent versions.

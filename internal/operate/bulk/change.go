@@ -76,7 +76,7 @@ type version struct {
 	cursor   foci.Version
 	size     int64
 	isMarker bool
-	replaced time.Time // The replaced field is when the next version was added. It is zero for the current version.
+	replaced time.Time // replaced is when the next version was added. It is zero for the current version.
 }
 
 func versionOf(v *client.ObjectVersion, replaced time.Time) version {

@@ -86,8 +86,8 @@ type object struct {
 	name    foci.Name
 	current client.ObjectVersion
 	content *version  // content is the newest listed version that is not a delete marker, or nil.
-	older   []version // The older field holds the noncurrent versions that the task has not seen yet, newest first.
-	more    bool      // The more field reports that the task will be called again, with older versions.
+	older   []version // older holds the noncurrent versions that the task has not seen yet, newest first.
+	more    bool      // more reports that the task will be called again, with older versions.
 	result  Result
 }
 
@@ -140,7 +140,7 @@ func (r *Runner) Run(ctx context.Context, versions iter.Seq2[client.ObjectVersio
 func (r *Runner) objects(versions iter.Seq2[client.ObjectVersion, error]) iter.Seq2[*object, error] {
 	return func(yield func(*object, error) bool) {
 		var o *object
-		var newer time.Time // This is the time at which the previous version of the listing was added.
+		var newer time.Time // newer is the time at which the previous version of the listing was added.
 		for v, err := range versions {
 			switch {
 			case err != nil:

@@ -38,7 +38,7 @@ type Records struct {
 	repositories backupplan.Known
 	healing      *manage.HealingStatus   // healing is nil if the check of healing has failed.
 	usage        map[string]client.Usage // usage is nil unless a bucket has versions or a quota, and the usage could be read.
-	results      []result                // The results field has one entry for each row of the checks table.
+	results      []result                // results has one entry for each row of the checks table.
 }
 
 type result struct {
@@ -66,8 +66,7 @@ const (
 // the findings that it has.
 var checks = []struct {
 	name string
-	// The stored field reports that the check reads objects. Without a quorum it is skipped, instead of waiting for its
-	// timeout.
+	// stored reports that the check reads objects. Without a quorum it is skipped, instead of waiting for its timeout.
 	stored bool
 	run    func(*reader, context.Context) ([]doctor.Finding, error)
 }{

@@ -240,8 +240,7 @@ func (s *Summary) skippedText() string {
 	return strings.Join(names, ", ")
 }
 
-// The function roughly rounds a duration up to a whole number of a single unit, so that an age never seems lower than
-// it is.
+// roughly rounds a duration up to a whole number of a single unit, so that an age never seems lower than it is.
 func roughly(d time.Duration) string {
 	unit, name := 24*time.Hour, "day"
 	switch {

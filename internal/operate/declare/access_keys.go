@@ -29,7 +29,7 @@ type accessKey struct {
 }
 
 const (
-	inherit = "inherit" // The constant inherit means that the key has the rights of its user. The empty text would mean no rights.
+	inherit = "inherit" // inherit means that the key has the rights of its user. The empty text would mean no rights.
 	never   = "never"
 )
 

@@ -58,7 +58,7 @@ type bucket struct {
 	Logging       *logging          `yaml:"logging"`
 	Notifications []eventRule       `yaml:"notifications"`
 
-	creating       bool // The creating field is true while the bucket is not usable yet.
+	creating       bool // creating is true while the bucket is not usable yet.
 	degradedPolicy bool // degradedPolicy reports whether the gateways cannot enforce the policy as it is written.
 }
 

@@ -77,5 +77,5 @@ func (d *Declaration) filesWith(section string) (found []*file) {
 	return found
 }
 
-// The at method adds the file's name and the position of a YAML node to an error.
+// at adds the file's name and the position of a YAML node to an error.
 func (f *file) at(n *yaml.Node, err error) error { return fmt.Errorf("%s: %w", f.name, at(n, err)) }

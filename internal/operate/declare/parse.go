@@ -21,7 +21,7 @@ import (
 // MaxSize limits one file of a declaration, in bytes.
 const MaxSize = 4 << 20
 
-// The constant none is the value of an optional mapping that is absent, as in "website: none".
+// none is the value of an optional mapping that is absent, as in "website: none".
 const none = "none"
 
 // parse parses the text of one file.
@@ -83,7 +83,7 @@ func syntaxHint(text string) string {
 
 func invalid(format string, args ...any) error { return foci.Errorf(foci.Invalid, format, args...) }
 
-// The function at adds the position of a YAML node to an error.
+// at adds the position of a YAML node to an error.
 func at(n *yaml.Node, err error) error {
 	if err == nil {
 		return nil

@@ -30,14 +30,14 @@ import (
 type phase int
 
 const (
-	preparing  phase = iota // The preparing phase creates and protects resources, and grants nothing.
-	narrowing               // The narrowing phase takes access away, and stops jobs.
-	switching               // The switching phase makes mixed changes with one write each.
+	preparing  phase = iota // preparing creates and protects resources, and grants nothing.
+	narrowing               // narrowing takes access away, and stops jobs.
+	switching               // switching makes mixed changes with one write each.
 	widening                // widening grants access.
-	starting                // The starting phase sets up everything that needs the new access, such as jobs.
-	expiring                // The expiring phase sets lifecycle rules, when versioning and mirrors are in place.
-	concluding              // The concluding phase weakens protection, and removes resources that have become unused.
-	moving                  // The moving phase starts changes of groups, which keep the layout busy.
+	starting                // starting sets up everything that needs the new access, such as jobs.
+	expiring                // expiring sets lifecycle rules, when versioning and mirrors are in place.
+	concluding              // concluding weakens protection, and removes resources that have become unused.
+	moving                  // moving starts changes of groups, which keep the layout busy.
 )
 
 type action func(context.Context) error
@@ -100,7 +100,7 @@ type mixedChange struct {
 	entry *entry
 	// class is the record's category, such as users. An access decision depends on at most one record of each class.
 	class string
-	// The direct field makes the change without a meet. The narrow and widen fields are nil if the record has no meet.
+	// direct makes the change without a meet. The narrow and widen fields are nil if the record has no meet.
 	direct, narrow, widen action
 }
 

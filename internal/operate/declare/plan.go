@@ -64,20 +64,20 @@ type Plan struct {
 	*cluster
 	declaration *Declaration
 	options     Options
-	why         string // The why field is the reason in the layout's history.
+	why         string // why is the reason in the layout's history.
 	next        state
 	graph       graph // graph describes next.
 	entries     []*entry
 	byID        map[id]*entry
-	protected   map[id]bool // The protected field has the resources that are never pruned.
+	protected   map[id]bool // protected has the resources that are never pruned.
 	probes      []action    // probes run before the first step, and change nothing.
-	found       *Resource   // The found field is the resource that a watched request has read.
+	found       *Resource   // found is the resource that a watched request has read.
 	steps       []step
 	batch       peer.Batch // batch holds the settings that have not been committed yet.
 	mixed       []mixedChange
 	digests     digests
-	grants      account.Grants    // The grants field is nil until a bucket is created or removed.
-	move        *report.GroupPlan // The move field is the latest change of groups that the plan has started.
+	grants      account.Grants    // grants is nil until a bucket is created or removed.
+	move        *report.GroupPlan // move is the latest change of groups that the plan has started.
 
 	destinationSecrets map[string]destination.Secret // destinationSecrets has the secrets that the plan stores.
 	// readSecret returns a declared secret. Only the plan of a declaration gets a function that reads files and variables.

@@ -122,14 +122,14 @@ type entry struct {
 	id
 	Edit
 	file      *file
-	key, node *yaml.Node // The key and node fields locate the resource in the file.
+	key, node *yaml.Node // key and node locate the resource in the file.
 	plan      action     // plan validates the resource and adds its steps.
 }
 
 func (e *entry) isNew() bool { return e.Action == Create }
 
-// The changed field reports whether the resource is new, or has a setting that changes. Other resources are not
-// validated, so a cluster always accepts its own printed state.
+// changed reports whether the resource is new, or has a setting that changes. Other resources are not validated, so
+// a cluster always accepts its own printed state.
 func (e *entry) changed() bool { return e.isNew() || len(e.Differences) > 0 }
 
 // has reports whether the declaration has a setting.

@@ -20,7 +20,7 @@ import (
 // unless it needs all of them. The other kinds are always read in full.
 type selection struct {
 	names []string // names lists the selected resources. An empty list sets no restriction.
-	after string   // The after field selects only the names that sort after its value.
+	after string   // after selects only the names that sort after its value.
 	limit int      // limit is the page size, or zero for no limit.
 }
 

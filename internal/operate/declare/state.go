@@ -125,17 +125,17 @@ func graphOf(s *state) graph {
 type cluster struct {
 	cl      *client.Client
 	session *client.Session
-	// The printing field selects the printed form, which has references to secrets, and omits the default groups.
+	// printing selects the printed form, which has references to secrets, and omits the default groups.
 	printing bool
-	// The partial field reports that the old state has only the resources that one request needs. The printed form then
-	// has no references to secrets.
+	// partial reports that the old state has only the resources that one request needs. The printed form then has no
+	// references to secrets.
 	partial bool
 
 	old         state
 	jobs        []job.Job
 	limits      map[throttle.Subject]limit // limits is empty if the state is partial.
 	fileSystems map[string]bool
-	// The stored field is set only while a range of buckets is being read.
+	// stored is set only while a range of buckets is being read.
 	stored storedSettings
 
 	mu    sync.Mutex // mu guards notes, because resources are read concurrently.

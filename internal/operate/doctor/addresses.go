@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
-// The silent check finds nodes that do not respond at all. Their addresses get no separate findings.
+// silent finds nodes that do not respond at all. Their addresses get no separate findings.
 func (e *examination) silent() {
 	for i := range e.reports {
 		if r := &e.reports[i]; !r.Self && e.isSilent(r.ID) {
@@ -59,7 +59,7 @@ type addressProbes struct {
 	firstError        string   // error of the first failed probe
 }
 
-// The addresses check finds addresses that do not answer.
+// addresses finds addresses that do not answer.
 func (e *examination) addresses() {
 	for _, t := range e.probesByAddress() {
 		if len(t.failed) == 0 || e.isLoneLoopback(t.Addr) {
@@ -84,7 +84,7 @@ func (e *examination) isLoneLoopback(addr string) bool {
 	return len(e.nodes) == 1 && ip.IsLoopback()
 }
 
-// The packets check finds route tables that drop large packets, which suggests a wrong MTU.
+// packets finds route tables that drop large packets, which suggests a wrong MTU.
 func (e *examination) packets() {
 	paths, whys := map[foci.Table][]string{}, map[foci.Table]string{}
 	for i := range e.reports {

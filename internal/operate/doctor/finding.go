@@ -40,7 +40,7 @@ type Finding struct {
 
 	// variant separates the findings that have the same code and subject.
 	variant string
-	// The wait field is the reason why healing is waiting, if the finding reports such a reason. Otherwise it is zero.
+	// wait is the reason why healing is waiting, if the finding reports such a reason. Otherwise it is zero.
 	wait manage.HealingWait
 	// isShared reports that the finding stands for several disks, of which the subject is only the first.
 	isShared bool

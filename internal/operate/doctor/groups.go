@@ -45,7 +45,7 @@ func Unused(l *layout.Snapshot, nodes []inspect.NodeStatus, g foci.Group) (Findi
 type placement struct {
 	*layout.Snapshot
 	nodesOf map[foci.Group][]foci.NodeID
-	working map[foci.NodeID]bool // The working field holds the storage nodes that are up and not leaving.
+	working map[foci.NodeID]bool // working holds the storage nodes that are up and not leaving.
 	unused  []foci.Group
 	hasData map[foci.Group]bool
 }

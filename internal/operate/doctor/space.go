@@ -135,7 +135,7 @@ func (c *Context) fitDeletion(f *Finding) {
 		return
 	}
 	var total int64
-	var oldest, largest string // The "oldest" bucket has the most old versions, and the "largest" bucket has the most data.
+	var oldest, largest string // oldest is the bucket with the most old versions, and largest is the bucket with the most data.
 	for _, name := range slices.Sorted(maps.Keys(c.Usage)) {
 		u := c.Usage[name]
 		total += u.Bytes + u.VersionBytes

@@ -30,8 +30,8 @@ func (e *examination) tables() map[foci.Table][]*Node {
 	return all
 }
 
-// The unreachable check finds nodes that the clients in some route table cannot reach, either directly or through a
-// relay. A relay needs an address in the clients' table and in one of the node's tables.
+// unreachable finds nodes that the clients in some route table cannot reach, either directly or
+// through a relay. A relay needs an address in the clients' table and in one of the node's tables.
 func (e *examination) unreachable() {
 	tables := e.tables()
 	for _, t := range slices.Sorted(maps.Keys(tables)) {
@@ -48,7 +48,7 @@ func (e *examination) unreachable() {
 	}
 }
 
-// The lone check finds tables that contain only one node, and so connect no nodes.
+// lone finds tables that contain only one node, and so connect no nodes.
 func (e *examination) lone() {
 	tables := e.tables()
 	for _, t := range slices.Sorted(maps.Keys(tables)) {
@@ -70,8 +70,8 @@ type preference struct {
 	on     []string
 }
 
-// The classes check finds nodes that have no address in any of a class's preferred tables. Traffic to such a node falls
-// back to another table, which defeats the intended separation.
+// classes finds nodes that have no address in any of a class's preferred tables. Traffic to such a node falls back to
+// another table, which defeats the intended separation.
 func (e *examination) classes() {
 	for _, p := range e.preferences() {
 		for i := range e.nodes {

@@ -22,10 +22,10 @@ type Roster struct {
 type departure string
 
 const (
-	// The state disabling is stored before the user is disabled. Another node, or a later attempt, would otherwise
-	// conclude that an administrator has disabled the user.
+	// disabling is stored before the user is disabled. Another node, or a later attempt, would otherwise conclude that an
+	// administrator has disabled the user.
 	disabling departure = "disabling"
-	// The state disabled means that the deployment has disabled the user.
+	// disabled means that the deployment has disabled the user.
 	disabled departure = "disabled"
 	// wasDisabled means that the user was already disabled. Only an administrator enables such a user.
 	wasDisabled departure = "was-disabled"

@@ -99,7 +99,7 @@ type viewpoint struct {
 // viewpoints returns the distinct viewpoints that remain after the nodes have stopped. A connected cluster has none.
 func (c *stopCheck) viewpoints() (all []viewpoint) {
 	var running []foci.NodeID
-	unlinked := map[foci.NodeID][]foci.NodeID{} // The unlinked map has an entry for each node that has run long enough to open its links.
+	unlinked := map[foci.NodeID][]foci.NodeID{} // unlinked has an entry for each node that has run long enough to open its links.
 	for i := range c.Nodes {
 		if n := &c.Nodes[i]; n.Node != nil && !slices.Contains(c.stopped, n.ID) {
 			running = append(running, n.ID)

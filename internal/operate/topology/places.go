@@ -41,7 +41,7 @@ func domainNamer(places layout.Places, nodes []foci.NodeID, groupCounts ...int) 
 	return func(n foci.NodeID) string { return fmt.Sprint(places.MachineOf(n)) }
 }
 
-// A holding is the set of backends that one node has in one group.
+// holding is the set of backends that one node has in one group.
 type holding struct {
 	node     foci.NodeID
 	group    foci.Group

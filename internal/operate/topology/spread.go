@@ -22,8 +22,8 @@ type NodeMove struct {
 	From     foci.Group       `json:"from"`
 	To       foci.Group       `json:"to"`
 	Backends []foci.BackendID `json:"backends"`
-	// The Later field reports that the move waits for another move, because the group in the From field would otherwise
-	// have no backend.
+	// Later reports that the move waits for another move, because the group in the From field would otherwise have no
+	// backend.
 	Later bool `json:"later,omitempty"`
 }
 

@@ -32,8 +32,8 @@ type StopVerdict struct {
 	WaitFor      []string `json:"wait_for,omitempty"` // WaitFor lists the conditions that must end first.
 	Warnings     []string `json:"warnings,omitempty"` // Warnings lists the effects that do not forbid the stop.
 
-	// The Needed field reports that a bucket or the keepers would stop working without the nodes, although a healthy
-	// cluster could spare them.
+	// Needed reports that a bucket or the keepers would stop working without the nodes, although a healthy cluster
+	// could spare them.
 	Needed bool `json:"-"`
 	// NeededLater reports that a bucket or the keepers have already stopped working, and will need the nodes once they
 	// recover. One missed status request has the same effect as an outage.
@@ -57,12 +57,12 @@ func shortList(texts []string) string { return strings.Join(FirstOf(texts, maxLi
 type handicap uint8
 
 const (
-	unavailable handicap = 1 << iota // The handicap unavailable means that the backend is down, has failed or is being refilled.
+	unavailable handicap = 1 << iota // unavailable means that the backend is down, has failed or is being refilled.
 	takingOver                       // takingOver means that the backend is out of quorum for the token ranges of its move.
-	lagging                          // The handicap lagging means that the backend is out of quorum for unknown token ranges or objects.
+	lagging                          // lagging means that the backend is out of quorum for unknown token ranges or objects.
 	readOnly
-	incomplete // The handicap incomplete means that the backend lacks shards.
-	damaged    // The handicap damaged means that the backend has damaged records, which another backend may have intact.
+	incomplete // incomplete means that the backend lacks shards.
+	damaged    // damaged means that the backend has damaged records, which another backend may have intact.
 	keyless    // keyless means that the backend's node lacks a master key.
 	stopping
 
@@ -74,11 +74,11 @@ type stopCheck struct {
 	*ClusterState
 	stopped   []foci.NodeID
 	handicaps map[foci.BackendID]handicap
-	causes    map[foci.BackendID]string // The causes field describes the handicaps other than stopping.
+	causes    map[foci.BackendID]string // causes describes the handicaps other than stopping.
 	finalRing *ring.Ring                // finalRing is the ring after all moves.
 
 	verdict   StopVerdict
-	permanent bool // The permanent field reports that even a healthy cluster cannot spare the nodes.
+	permanent bool // permanent reports that even a healthy cluster cannot spare the nodes.
 }
 
 // CheckStop decides whether the cluster works without the given nodes. Every token range of every bucket, and of the

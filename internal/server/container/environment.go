@@ -89,7 +89,7 @@ type environment struct {
 	redundancy     capacity.Redundancy
 	hasFlags       bool        // hasFlags reports that the settings come from foci serve or foci survive.
 	isListInFile   bool        // isListInFile reports that the configuration file names the disks.
-	certified      foci.NodeID // The certified field is the node's ID in the certificate of [tls].
+	certified      foci.NodeID // certified is the node's ID in the certificate of [tls].
 	keyFile        string      // keyFile is the file from which the keys field was read.
 	givenAddresses []settings.Address
 	addresses      []settings.Address            // addresses is the result of [machine.chooseAddresses].

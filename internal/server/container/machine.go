@@ -32,7 +32,7 @@ const (
 type machine struct {
 	*starter
 	plan          *startup.Plan      // plan is the latest plan of the start.
-	remembered    []settings.Address // The remembered field holds the addresses that the start would have used without --addr.
+	remembered    []settings.Address // remembered holds the addresses that the start would have used without --addr.
 	start         Start
 	wasOnLoopback bool // wasOnLoopback is the result of [Node.WasOnLoopback].
 }

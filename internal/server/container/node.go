@@ -48,15 +48,14 @@ type Node struct {
 	machine *machine
 	// pickGroup returns the group in which the node joins a layout, or 0 for automatic placement.
 	pickGroup func(context.Context, *layout.Layout) (foci.Group, error)
-	// The declared function returns the users and buckets. If some secrets are missing, it returns the rest and an
-	// error.
+	// declared returns the users and buckets. If some secrets are missing, it returns the rest and an error.
 	declared func() (*provision.Declaration, error)
 	// upkeep, unless it is nil, runs when the node has started, and then periodically.
 	upkeep func(context.Context)
 
 	probation probation
 
-	served    *node.Node // The served field is nil until the node has started.
+	served    *node.Node // served is nil until the node has started.
 	stopTasks context.CancelFunc
 	tasks     sync.WaitGroup
 }

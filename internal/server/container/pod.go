@@ -51,7 +51,7 @@ type Pod struct {
 
 	joiningSince time.Time // joiningSince is when the pod first tried to choose its group in a running cluster.
 
-	registered  bool      // The registered field reports whether this process has registered as a founder.
+	registered  bool      // registered reports whether this process has registered as a founder.
 	reachedAPI  time.Time // reachedAPI is when the pod last read its Secret from the Kubernetes API.
 	certificate []byte    // certificate is the S3 gateway's certificate at the last check.
 }

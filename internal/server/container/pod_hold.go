@@ -33,8 +33,8 @@ type hold struct {
 	verdicts func(ctx context.Context, others []string) (alone, together *topology.StopVerdict, err error)
 	// deniedUntil is the time after which a denial by the Kubernetes API counts as an uninstall.
 	deniedUntil time.Time
-	// The listed field reports whether this pod has already listed the release's pods. Only the first list shows
-	// whether all pods were deleted together.
+	// listed reports whether this pod has already listed the release's pods. Only the first list shows whether all pods
+	// were deleted together.
 	listed bool
 	// outageSince is when the current series of checks first found the quorum lost, or zero.
 	outageSince time.Time

@@ -36,7 +36,7 @@ type podSpec struct {
 	ServiceAccount string `json:"serviceAccount"`
 	// Secret is the name of the Secret that the pods write.
 	Secret string `json:"secret"`
-	// The Given field describes the Secret in which the user can provide a layout and keys.
+	// Given describes the Secret in which the user can provide a layout and keys.
 	Given struct {
 		Name     string `json:"name"`
 		Dir      string `json:"dir"`      // Dir is the mount point. It is empty if there is no such Secret.

@@ -15,7 +15,7 @@ import (
 type probation struct {
 	plan  *startup.Plan
 	facts *startup.Facts
-	calls chan net.Addr // The calls field holds the address of a foreign node whose connection attempt has not been examined yet.
+	calls chan net.Addr // calls holds the address of a foreign node whose connection attempt has not been examined yet.
 	// ctx is the context that [Node.Begin] returns, and the stop function cancels it. If the node stops because of a
 	// foreign node, [Node.End] returns the cause of that cancellation.
 	ctx  context.Context
@@ -29,7 +29,7 @@ func (p *probation) noteCall(from net.Addr) {
 	}
 }
 
-// The type yielded wraps the error with which a node has stopped because of a foreign node.
+// yielded wraps the error with which a node has stopped because of a foreign node.
 type yielded struct{ error }
 
 // ErrNotServed keeps the listeners closed if a new cluster is stopped before it serves.

@@ -21,10 +21,10 @@ const (
 // retryBackoff gives the upper bound of each pause of [retry].
 var retryBackoff = backoff.Policy{First: 50 * time.Millisecond, Max: 2 * time.Second}
 
-// The type fatal marks an error that ends [retry].
+// fatal marks an error that ends [retry].
 type fatal struct{ error }
 
-// The type waiting is the error of a step that waits for another process. It is logged at once.
+// waiting is the error of a step that waits for another process. It is logged at once.
 type waiting string
 
 func (w waiting) Error() string { return string(w) }

@@ -37,10 +37,10 @@ type starter struct {
 	facts startup.Facts
 
 	id   identity.Identity                // id is zero unless the directory has an identity.
-	keys map[startup.KeySource][]auth.Key // The keys field omits the sources that have no keys.
+	keys map[startup.KeySource][]auth.Key // keys omits the sources that have no keys.
 	// saveSecrets, unless it is nil, stores the further secrets that belong to the cluster keys.
 	saveSecrets func() error
-	// The founded field is the layout that this start has generated, or nil.
+	// founded is the layout that this start has generated, or nil.
 	founded *layout.Layout
 }
 
@@ -90,7 +90,7 @@ func (s *starter) run(ctx context.Context) (*startup.Plan, error) {
 	}
 }
 
-// The found method founds a cluster: it generates the key and the layout in memory.
+// found creates (founds) a new cluster. It generates the key and the layout in memory.
 func (s *starter) found(p *startup.Plan) error {
 	plan, err := s.kind.describe(p)
 	if err != nil {

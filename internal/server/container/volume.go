@@ -75,7 +75,7 @@ type volumeState struct {
 	SystemDisk string `json:"system_disk,omitempty"`
 	// Founded reports that the node has generated the cluster key for its named disks.
 	Founded bool `json:"founded,omitempty"`
-	// The New field reports that the node has created a cluster, and that the cluster has not served yet.
+	// New reports that the node has created a cluster, and that the cluster has not served yet.
 	New bool `json:"new,omitempty"`
 	// Invitation is the ID of the secret that the node has exchanged for a cluster key. The Cluster field names that
 	// cluster.
