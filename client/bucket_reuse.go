@@ -32,7 +32,7 @@ func (s *Session) checkReuse(ctx context.Context, bucket string) error {
 	}
 	return &foci.Error{
 		Kind: foci.Invalid, Where: "bucket " + bucket, Fix: "first run foci bucket create " + bucket + ", or use another name",
-		Msg: "the bucket was removed, and a new object would get its former redundancy instead of the default",
+		Msg: "the bucket was removed, and a new object would give the bucket its former redundancy instead of the default",
 	}
 }
 

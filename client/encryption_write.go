@@ -84,7 +84,7 @@ func (s *Session) labelContent(ctx context.Context, rec *record.Record) error {
 }
 
 var errAppendUnseen = &foci.Error{
-	Kind: foci.Denied, Msg: "an append of more than 4 MiB must find out whether the object is encrypted, but the client may not read the object",
+	Kind: foci.Denied, Msg: "an append of more than 4 MiB needs to know whether the object is encrypted, but the client may not read the object",
 	Fix: "append at most 4 MiB at a time, ask for encryption explicitly, or use a credential with the right to read",
 }
 

@@ -293,7 +293,7 @@ func (u *Upload) record(ctx context.Context, parts []Part, o *PutOptions) (*reco
 	}
 	manifests := manifestsOf(parts)
 	if len(manifests) > foci.MaxParts {
-		return nil, foci.Errorf(foci.TooLarge, "the shared parts consist of %d parts of their sources, the limit is %d", len(manifests), foci.MaxParts)
+		return nil, foci.Errorf(foci.TooLarge, "the upload has %d parts if each copied part counts as the parts of its source, and the limit is %d", len(manifests), foci.MaxParts)
 	}
 	if manifests.Chunks() > foci.MaxChunks {
 		return nil, foci.Errorf(foci.TooLarge, "the parts have %d chunks in total, the limit is %d", manifests.Chunks(), foci.MaxChunks)

@@ -172,7 +172,7 @@ func noSigner(nodes []*signer) error {
 		return &foci.Error{
 			Kind: foci.Unreachable, Err: nodes[i].err,
 			Msg: "cannot sign a link: no directly reachable node serves S3, and the request to " + signerNames(nodes, (*signer).failed) + " failed",
-			Fix: "start a node that serves S3, which is n1 if foci up started the cluster; if that node is up, " +
+			Fix: "start a node that serves S3, such as n1 in a cluster from foci up; if that node is already up, " +
 				"run the command where the node is directly reachable, because a relay cannot pass on this request",
 		}
 	}

@@ -80,7 +80,7 @@ func (s *Session) PutVersion(ctx context.Context, n foci.Name, r io.Reader, size
 func (o *PutVersionOptions) check(size, now int64) error {
 	switch {
 	case o.ID.Time <= 0 || o.ID.Nonce == 0 || o.Written.Time < o.ID.Time:
-		return foci.Errorf(foci.Invalid, "a version needs an ID with a time after 1970 and a nonce, and its content cannot be older than its ID")
+		return foci.Errorf(foci.Invalid, "a version needs an ID with a nonce and a time after 1970, and the time in Written must not be earlier than the ID's time")
 	case o.Written.Time > now+int64(foci.MaxClockAhead):
 		return &foci.Error{
 			Kind: foci.ClockAhead, Msg: "the version's time " + time.Unix(0, o.Written.Time).UTC().Format(time.RFC3339) + " is in the future",

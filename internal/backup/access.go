@@ -25,7 +25,7 @@ func (r *restoring) accessWarnings(ctx context.Context) (warnings []string) {
 			}
 			continue
 		}
-		warnings = append(warnings, fmt.Sprintf("the secret of user %[1]s was not restored, because this cluster has created that user with its own secret; "+
+		warnings = append(warnings, fmt.Sprintf("the secret of user %[1]s was not restored, because this cluster has already created that user with its own secret; "+
 			"give the clients the new secret, or set the old secret with foci user rotate-secret %[1]s --only --secret FILE", name))
 	}
 	nodes, _ := inspect.Nodes(ctx, r.client)

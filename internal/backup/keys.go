@@ -66,7 +66,7 @@ func (r *restoring) unwrap(ctx context.Context) archive.UnwrapFunc {
 			return nil, &foci.Error{
 				Kind: foci.Invalid, Where: r.dir, Err: foci.Cause(missing),
 				Msg: "the backup is encrypted under master key " + d.Name + " with fingerprint " + d.Master.String() + ", which the nodes lack",
-				Fix: "append the master key file that was in use when the backup ended to the master key file of every node, and run the command again; " +
+				Fix: "find the master key file that was in use when the backup ended, append it to the master key file of every node, and run the command again; " +
 					"foci cluster-key recover --out gets that file from an encrypted repository",
 			}
 		}

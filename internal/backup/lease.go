@@ -21,7 +21,7 @@ func WithLease(ctx context.Context, from Source, warn func(error), read func() e
 		return err
 	}
 	if err != nil {
-		warn(fmt.Errorf("a schedule could remove the backup while it is being read, because the repository cannot be written: %w", err))
+		warn(fmt.Errorf("the repository cannot be written to record that the backup is in use, so a schedule could remove the backup while it is being read: %w", err))
 		return read()
 	}
 	err = read()

@@ -153,7 +153,7 @@ func (r *restoring) dropWidenedProviders(ctx context.Context) error {
 		n := held.Name(it.Kind, it.Name)
 		isWidened, err := r.isWidened(ctx, n)
 		if err == nil && isWidened {
-			r.warn("OpenID provider %s is not restored, because a lost role or person could allow more access: add the provider again", it.Name)
+			r.warn("OpenID provider %s is not restored, because the record of a role or person may be lost, and the provider could allow more access without that record: add the provider again", it.Name)
 			_, err = r.done.s.Remove(ctx, n)
 		}
 		if err != nil {

@@ -36,7 +36,7 @@ func (r *objectRestore) keepRestrictions(ctx context.Context, v *savedVersion) e
 		case err != nil:
 			return err
 		case isTested:
-			return refuse("the object has other tags than in the backup, and a policy tests tags")
+			return refuse("the object has other tags than in the backup, and a policy has a condition on tags")
 		}
 	}
 	if present.ACL == "" || saved.ACL != "" { // withholdGrants has dealt with a saved ACL.

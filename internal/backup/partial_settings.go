@@ -67,8 +67,8 @@ func (p *partial) isCreating(ctx context.Context) (bool, error) {
 		}
 		return false, &foci.Error{
 			Kind: foci.PreconditionFailed, Where: "bucket " + p.ToBucket,
-			Msg: "an earlier restore failed while it created this bucket, and somebody else may have created the bucket since",
-			Fix: "to get the saved settings, remove the bucket first; if you only run the command again, the bucket keeps its present settings",
+			Msg: "an earlier restore failed while it was creating this bucket, and somebody else may have created the bucket since",
+			Fix: "to get the saved settings, remove the bucket first; if you run the command again without removing it, the bucket keeps its present settings",
 		}
 	}
 	present, err := catalog.New(p.session, time.Now).Marker(ctx, p.ToBucket)
@@ -140,7 +140,7 @@ func (p *partial) settingFor(ctx context.Context, prefix, bucketMarker string) (
 }
 
 func (p *partial) warnOfCopy() {
-	p.warn("bucket %s gets only the restrictions among the S3 settings of bucket %s, and no grants or lifecycle rules", p.ToBucket, p.Bucket)
+	p.warn("bucket %s gets only those S3 settings of bucket %s that restrict access; it gets no grants or lifecycle rules", p.ToBucket, p.Bucket)
 }
 
 // deniesForCopy returns a policy with the Deny statements that the copies need, or nil if they need none.
@@ -235,7 +235,7 @@ func (p *partial) checkExisting(ctx context.Context) error {
 	}
 	return &foci.Error{
 		Kind: foci.Invalid, Where: "bucket " + p.ToBucket,
-		Msg: "its policy would not deny access to the copies where a policy denies access to the originals in bucket " + p.Bucket,
+		Msg: "its policy would not protect the restored copies: it lacks a statement that denies access to the originals in bucket " + p.Bucket,
 		Fix: "name a new bucket with --as, which then gets the Deny statements",
 	}
 }

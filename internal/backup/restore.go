@@ -237,7 +237,7 @@ func (r *restoring) requireEmpty(ctx context.Context, own ...string) error {
 			what = got.Logs[0].Name.String()
 		}
 	}
-	return &foci.Error{Kind: foci.Invalid, Where: r.dir, Msg: "the cluster is not empty: it contains " + what, Fix: "restore into a newly created cluster, or restore one bucket with --bucket; a cluster with deleted objects is not empty"}
+	return &foci.Error{Kind: foci.Invalid, Where: r.dir, Msg: "the cluster is not empty: it contains " + what, Fix: "restore into a newly created cluster, or restore one bucket with --bucket; deleting the objects does not make a cluster empty"}
 }
 
 // loadAll loads the units that are not loaded yet.

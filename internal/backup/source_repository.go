@@ -118,7 +118,7 @@ func catalogLoss(c *repo.Catalog) error {
 	case c.Partial:
 		return fmt.Errorf("the objects of a catalog are lost (%d in total): %w", c.Missing, c.Damage)
 	}
-	return fmt.Errorf("a catalog does not match its checksum, and was used because it matches its totals: %w", c.Damage)
+	return fmt.Errorf("a catalog does not match its checksum, but was used anyway because its totals are correct: %w", c.Damage)
 }
 
 func isObject(e *repo.Entry) bool { return e.Kind == repo.Live || e.Kind == repo.Removed }

@@ -154,7 +154,7 @@ func (h *permissionHandlers) removePolicy(w http.ResponseWriter, r *http.Request
 	page := link("/buckets/policy", "bucket", bucket)
 	if ok, err := h.ui.confirmed(w, r, confirmation{
 		Title: "Remove the policy of " + bucket + "?", Button: "Remove policy", Cancel: page,
-		Text: "The access that the policy allows ends, and the access that the policy denies becomes possible.",
+		Text: "Requests that only this policy allows will be refused. Requests that this policy denies may then succeed.",
 	}); !ok {
 		return err
 	}

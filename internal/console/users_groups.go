@@ -133,7 +133,7 @@ func (h *userGroupHandlers) setDisabled(disabled bool) handler {
 		if disabled {
 			done, c = "Disabled", confirmation{
 				Title: "Disable the user group " + name + "?", Button: "Disable user group",
-				Text: "The members lose the access that its policies allow within two seconds. Its Denies still apply.",
+				Text: "Within two seconds, the members lose the access that its policies allow. Its Deny statements still apply.",
 			}
 		}
 		c.Cancel = userGroupURL(name)

@@ -144,7 +144,7 @@ func (ls *layoutService) queryHistoryLimits(ctx context.Context, l *layout.Snaps
 		if len(own) == 0 || n.Epoch < epoch {
 			return s, &foci.Error{
 				Kind: foci.Unreachable, Where: "bucket " + bucket,
-				Msg: "a higher or first history limit needs all of the bucket's backends, but backend " + b.ID.Short() + " of node " + l.NodeName(b.Node) + " is down or has an outdated layout",
+				Msg: "setting the first history limit, or raising the limit, needs all of the bucket's backends, but backend " + b.ID.Short() + " of node " + l.NodeName(b.Node) + " is down or has an outdated layout",
 				Fix: "start the node, or replace the backend",
 			}
 		}

@@ -24,7 +24,7 @@ func (w *diskWatcher) setAside(o *opening) error {
 	}
 	kept, err := store.SetAside(o.disk.FS(), o.dir, time.Unix(0, w.cfg.Now()))
 	if err == nil {
-		event.Of(w.log, event.Disk).Warn("the files of a damaged backend were set aside; delete them when the refill has finished, unless it needed --accept-loss", "backend", o.id.Short(), "dir", kept)
+		event.Of(w.log, event.Disk).Warn("the files of a damaged backend were set aside; delete them when the refill has finished, but keep them if the refill needed --accept-loss", "backend", o.id.Short(), "dir", kept)
 	}
 	return err
 }

@@ -30,7 +30,7 @@ func (ls *layoutService) resolve(id foci.BackendID) {
 				return
 			}
 			if !errors.Is(err, errDecisionChanged) && ls.running.Err() == nil {
-				ls.log.Warn("cannot start to refill a lost backend, or take its disk back, yet; the node keeps trying", "backend", id.Short(), "err", err)
+				ls.log.Warn("cannot yet refill a lost backend or return its disk to service; the node keeps trying", "backend", id.Short(), "err", err)
 			}
 			wait.For(ls.running, claimBackoff.Delay(attempt))
 		}

@@ -107,7 +107,7 @@ func (ls *layoutService) rotateKey(ctx context.Context, q *status.ChangeRequest,
 		if l.CurrentKey(q.RotateKey) == nil {
 			return nil, &foci.Error{
 				Kind: foci.NotFound, Where: "master key " + q.RotateKey, Msg: "nothing has been encrypted under this key, so there is nothing to rotate",
-				Fix: "delete the older generations from the master key file; the first use takes the newest generation",
+				Fix: "delete the older generations from the master key file; the first encryption uses the newest generation",
 			}
 		}
 		return l.EditKeys().PutKeys(keys)

@@ -126,7 +126,7 @@ func (e *env) storeDenyFile(ctx context.Context) {
 		switch {
 		case err == nil:
 			failures = 0
-			log.Info("the cluster has stored the clients in this node's deny file", "entries", len(q.Add))
+			log.Info("the cluster has stored revocations for the clients that this node's deny file lists", "entries", len(q.Add))
 		case ctx.Err() == nil:
 			failures++
 			log.Warn("the clients in this node's deny file cannot be stored in the cluster yet; the node denies them and keeps trying", "err", err)

@@ -131,7 +131,7 @@ func (s *Server) newNode(cfg node.Config) (*node.Node, error) {
 		s.cfg.ChangeNode(&cfg)
 	}
 	if cfg.Place.Machine == settings.HiddenMachine {
-		cfg.Logger.Info("the container hides its host, so all such nodes count as one machine; if they run on several hosts, set machine in foci.toml")
+		cfg.Logger.Info("the node cannot identify the host of its container, so all such nodes count as one machine; if they run on several hosts, set machine in foci.toml")
 	}
 	n, err := node.New(cfg)
 	if err != nil || s.prepared == nil {

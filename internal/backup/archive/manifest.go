@@ -189,7 +189,7 @@ func (m *Manifest) check() error {
 		total.Add(&f.Counts)
 	}
 	if !over {
-		return damaged("no file reaches the end of the ring")
+		return damaged("the listed files do not reach the end of the token ring")
 	}
 	if total != m.Total {
 		return damaged("the totals do not match the listed files")

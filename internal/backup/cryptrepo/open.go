@@ -84,7 +84,7 @@ func Open(ctx context.Context, raw repo.Store, a Access) (*Repository, error) {
 // ErrNotEncrypted returns the error for a recovery key that was given for a plain backup.
 func ErrNotEncrypted(location string) error {
 	return &foci.Error{
-		Kind: foci.Invalid, Where: location, Msg: "the backups are not encrypted, so the recovery key cannot show that they are yours",
+		Kind: foci.Invalid, Where: location, Msg: "the backups are not encrypted, so the recovery key cannot verify that your cluster made them",
 		Fix: "if you have made them without encryption, omit --recovery-key and unset FOCI_RECOVERY_KEY; otherwise somebody has replaced them",
 	}
 }
@@ -113,7 +113,7 @@ func (s *keyed) unlockWithKey(ctx context.Context, headers []*recoverykey.Header
 	}
 	return &foci.Error{
 		Kind: foci.Denied, Where: s.String(), Msg: "the recovery key does not open this repository",
-		Fix: "give the recovery key that the cluster had at its last backup into this repository; if this is that key, somebody has replaced the repository",
+		Fix: "give the recovery key that the cluster had at its last backup into this repository; if you have already given that key, somebody has replaced the repository",
 	}
 }
 

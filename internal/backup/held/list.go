@@ -274,7 +274,7 @@ func describeSecret(content []byte) string {
 		effect = fmt.Sprintf("the %d old secrets and named keys of this administrator", adopted)
 	}
 	if account.IsRestricted(content) {
-		effect += ", who also gets the old policies or is DISABLED again"
+		effect += "; the administrator also gets the old policies back, or is DISABLED again"
 	} else {
 		effect += "; the new secret stays valid"
 	}

@@ -57,7 +57,7 @@ func Discard(ctx context.Context, s Store, backups []Backup) (Freed, error) {
 		if failed := markRemoved(ctx, s, id); failed != nil {
 			return freed, cmp.Or[error](err, &foci.Error{
 				Kind: foci.KindOf(failed), Where: s.String(), Msg: "the backups are removed, but their removal cannot be recorded", Err: failed,
-				Fix: "when foci doctor reports them as vanished, accept the loss as it advises",
+				Fix: "when foci doctor reports them as vanished, follow its advice to accept the loss",
 			})
 		}
 	}

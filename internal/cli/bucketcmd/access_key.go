@@ -131,7 +131,7 @@ may have that access key.
 			}
 			hasPolicies := len(user.Policies)+len(user.Groups) > 0 // A policy may grant what the rights lack.
 			if has, err := rights.Parse(user.Rights); err == nil && !hasPolicies && k.Limit != nil && !has.Covers(*k.Limit) {
-				a.Message("user %s has only the rights %q, so the key gets the others only if a bucket policy or an ACL grants them", user.Name, user.Rights)
+				a.Message("user %s has only the rights %q, so the key gets its further rights only if a bucket policy or an ACL grants them", user.Name, user.Rights)
 			}
 			return printPair(a, pair)
 		})

@@ -124,7 +124,7 @@ func (q *GroupRequest) report(ctx context.Context, a *command.App, cl *client.Cl
 		return err
 	}
 	if int(q.Replicas) > len(p.Target) {
-		a.Message("the cluster has too few disks for %d replicas, and adds the others when it gets more disks", q.Replicas)
+		a.Message("the cluster has too few disks for %d replicas, and adds the missing replicas when it gets more disks", q.Replicas)
 	}
 	if p.Unchanged && (p.Erasure == "" || !q.Wait || q.DryRun) { // A bucket that already has the requested code may still be shrinking its copies.
 		return nil

@@ -90,7 +90,7 @@ within a second. A role's limit applies to each user and each OpenID person in t
 		})
 	}
 	c.Flags().Int64Var(&given.Requests, "requests", 0, "most requests per second; 0 means no limit")
-	c.Flags().Var((*display.Size)(&given.Bytes), "bandwidth", "most bytes of content per second, for uploads and downloads together, such as 50MiB; 0 means no limit")
+	c.Flags().Var((*display.Size)(&given.Bytes), "bandwidth", "maximum content bytes per second, for uploads and downloads together, such as 50MiB; 0 means no limit")
 	r.Add(a, c)
 	return c
 }

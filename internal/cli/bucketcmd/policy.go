@@ -109,7 +109,7 @@ func warnAboutClaims(ctx context.Context, a *command.App, s *client.Session, tex
 		named = append(named, p.PolicyClaims...)
 	}
 	for _, claim := range policy.ClaimsExcept(named) {
-		a.Message("no provider names the claim %q, so it matches no Allow and every Deny; name it with foci provider set NAME --policy-claim CLAIM", claim)
+		a.Message("no provider names the claim %q, so an Allow that uses the claim never matches, and a Deny that uses it always matches; name it with foci provider set NAME --policy-claim CLAIM", claim)
 	}
 }
 

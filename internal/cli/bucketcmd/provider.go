@@ -110,7 +110,7 @@ After --unblock, the person must log in again and create new keys.
 	}
 	flags.add(c)
 	c.Flags().StringArrayVar(&flags.block, "block", nil, "subject or name of a person who gets no role; can be repeated")
-	c.Flags().StringArrayVar(&flags.unblock, "unblock", nil, "subject or name whose block ends; can be repeated")
+	c.Flags().StringArrayVar(&flags.unblock, "unblock", nil, "subject or name to unblock; can be repeated")
 	r.Add(a, c)
 	return c
 }
@@ -187,7 +187,7 @@ people are rejected within two seconds.
 				return err
 			}
 			if err := (account.Users{Session: s}).RemoveKeysOfProvider(c.Context(), args[0]); err != nil {
-				a.Message("the keys of the provider's people are invalid, but foci access-key ls may still list them: %v", err)
+				a.Message("the keys of the people who logged in through the provider are invalid, but foci access-key ls may still list them: %v", err)
 			}
 			return nil
 		})

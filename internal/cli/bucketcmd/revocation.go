@@ -119,7 +119,7 @@ Do not use --serial for a stolen credential, because a renewal changes the seria
 				return err
 			}
 			if slices.ContainsFunc(p.OwnEntries(), func(own string) bool { return slices.Contains(entries, own) }) {
-				a.Message("this command's own credential is revoked; a server replaces the admin.credential that it has created, " +
+				a.Message("this command's own credential is revoked; if a server created this credential as admin.credential, that server replaces the file, " +
 					"and foci client-credential creates a credential with another name")
 			}
 			return printRevocations(a, "revoked", entries)
@@ -212,7 +212,7 @@ func liftRevocations(ctx context.Context, a *command.App, p *peer.Peer, key auth
 		return err
 	}
 	if !p.Layout().HasOneNode() { // Only the node that has served the request has checked its file.
-		a.Message("a revocation returns if the deny file of any node still names the client")
+		a.Message("the client is revoked again if the deny file of any node still names it")
 	}
 	return printRevocations(a, "lifted", entries)
 }

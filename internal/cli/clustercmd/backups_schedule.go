@@ -79,10 +79,10 @@ func formatTiming(r *backupplan.Report) string {
 // addRetentionFlags adds the flags that set a retention.
 func addRetentionFlags(f *pflag.FlagSet, r *schedule.Retention) {
 	f.IntVar(&r.Last, "keep-last", 0, "keep this `number` of the newest backups")
-	f.IntVar(&r.Hourly, "keep-hourly", 0, "keep the first backup of this `number` of hours")
-	f.IntVar(&r.Daily, "keep-daily", 0, "keep the first backup of this `number` of days")
-	f.IntVar(&r.Weekly, "keep-weekly", 0, "keep the first backup of this `number` of weeks")
-	f.IntVar(&r.Monthly, "keep-monthly", 0, "keep the first backup of this `number` of months")
+	f.IntVar(&r.Hourly, "keep-hourly", 0, "`number` of hours whose first backup is kept")
+	f.IntVar(&r.Daily, "keep-daily", 0, "`number` of days whose first backup is kept")
+	f.IntVar(&r.Weekly, "keep-weekly", 0, "`number` of weeks whose first backup is kept")
+	f.IntVar(&r.Monthly, "keep-monthly", 0, "`number` of months whose first backup is kept")
 }
 
 // retentionFlags has the same order as [schedule.Retention.Counts].

@@ -108,7 +108,7 @@ func setDefaultErasure(ctx context.Context, a *command.App, r *command.Remote, c
 	if !raises && !parsed.IsWide() {
 		defer bucketcmd.ExplainPlacement(ctx, a, cl, &client.Bucket{Groups: d.Groups, Erasure: &client.BucketErasure{Code: d.Code, State: "coding"}})
 	} else if raises && !dryRun {
-		a.Message("the default replicas rise in the background; follow them with foci layout placement --wait")
+		a.Message("the added default replicas are copied in the background; follow them with foci layout placement --wait")
 	}
 	return showDefaultErasure(a, d, l.IsAutomatic(), dryRun)
 }

@@ -63,6 +63,6 @@ func showReplicas(a *command.App, cl *client.Client) error {
 		if now == wanted {
 			return a.Line("the cluster has %s", command.Plural(now, "default replica"))
 		}
-		return a.Line("the cluster has %s, and changes to %d as far as its disks allow", command.Plural(now, "default replica"), wanted)
+		return a.Line("the cluster has %s, and moves toward %d as far as its disks allow", command.Plural(now, "default replica"), wanted)
 	})
 }

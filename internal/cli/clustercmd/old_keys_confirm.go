@@ -180,7 +180,7 @@ func (k *oldKeyStep) restoreS3Authority(ctx context.Context, node *nodeFiles, te
 	for deadline := time.Now().Add(k.remote.Timeout); exists(path); {
 		if time.Now().After(deadline) || !wait.For(ctx, keyPoll) {
 			return &foci.Error{
-				Kind: foci.NotReady, Where: path, Msg: "the node has not taken the old authority for S3 yet",
+				Kind: foci.NotReady, Where: path, Msg: "the node has not loaded the old cluster's certificate authority for S3 yet",
 				Fix: "check that this machine's node runs, read its log, and repeat this command",
 			}
 		}

@@ -223,7 +223,7 @@ func (c *redundancyChange) run(ctx context.Context, s *redundancyFacts) error {
 func (c *redundancyChange) spread(ctx context.Context, s *redundancyFacts) error {
 	t := s.Trade()
 	if t == nil {
-		return c.report("no higher tolerance is being held back, so nothing changes")
+		return c.report("giving up space would not raise the fault tolerance, so nothing changes")
 	}
 	effect := fmt.Sprintf("this spreads the data to %s; the usable space goes from %v to %v", t.Benefit, display.Size(t.Before), display.Size(t.After))
 	switch {

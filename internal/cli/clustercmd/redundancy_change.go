@@ -52,7 +52,7 @@ func (c *redundancyChange) check(ctx context.Context, s *redundancyFacts) (effec
 	case choice.Lacks > 0:
 		return "", &foci.Error{
 			Kind: foci.TooLarge, Msg: fmt.Sprintf("too little space: a disk lacks %v for the conversion to %s, so this run has changed nothing", display.Size(choice.Lacks), c.to.Describe()),
-			Fix: "add disks or delete data; to convert single buckets and keep their tolerance, use foci bucket set",
+			Fix: "add disks or delete data; to convert one bucket at a time and keep its fault tolerance, use foci bucket set",
 		}
 	case s.Outage != "":
 		return "", &foci.Error{
@@ -144,7 +144,7 @@ func (c *redundancyChange) convert(ctx context.Context) error {
 		}
 	}
 	if have := len(c.layout().DefaultGroups); have < c.to.Replicas {
-		c.a.Message("the cluster has too few disks for %d replicas, and adds the others when it gets more disks", c.to.Replicas)
+		c.a.Message("the cluster has too few disks for %d replicas, and adds the missing replicas when it gets more disks", c.to.Replicas)
 	}
 	if !c.spreads {
 		return nil

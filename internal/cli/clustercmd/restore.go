@@ -171,7 +171,7 @@ func (f *restoreFlags) inheritRepositories(ctx context.Context, cl *client.Clien
 	var admin backups.Admin
 	admin.Session = cl.Session(client.SessionOptions{})
 	if err := admin.Inherit(ctx, origin); err != nil {
-		return []string{"the cluster does not know its old repositories, so check that each is in place before its next backup: " + err.Error()}
+		return []string{"the cluster does not know its old backup repositories, so check that each repository is in place before the next backup to it: " + err.Error()}
 	}
 	return nil
 }

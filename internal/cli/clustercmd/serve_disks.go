@@ -139,7 +139,7 @@ func describeSafety(ctx context.Context, n *node.Node) [][2]string {
 		space = fmt.Sprintf("%v usable, %v free, with %s", display.Size(room.Total), display.Size(room.Free), space)
 	}
 	if !newBuckets.IsCoded() && len(newBuckets.Groups) < l.Automatic.Replicas {
-		space += fmt.Sprintf("; the replicas rise to %d when there are enough disks", l.Automatic.Replicas)
+		space += fmt.Sprintf("; the number of replicas rises to %d when there are enough disks", l.Automatic.Replicas)
 	}
 	if s.Disks.Up < s.Disks.Total {
 		return [][2]string{{"space", space}, {"WARNING", fmt.Sprintf("only %d of %d disks are in service; run foci doctor", s.Disks.Up, s.Disks.Total)}}
@@ -151,7 +151,7 @@ func describeSafety(ctx context.Context, n *node.Node) [][2]string {
 		rows = append(rows, [2]string{"note", "data may still move to new disks; foci status then shows the final figures"})
 	}
 	if s.Disks.Total == 2 && l.Automatic.Replicas > 1 {
-		rows = append(rows, [2]string{"note", "two copies stop serving when one is gone; if it is gone for good, foci survive continues on the other"})
+		rows = append(rows, [2]string{"note", "two copies stop serving when one is gone; if it is gone for good, run foci survive to continue on the other copy"})
 	}
 	for _, f := range doctor.Hardware(l, o.Nodes) {
 		if f.ApplyAcceptance(l.Layout); !f.Accepted {

@@ -210,8 +210,8 @@ const byItself = "extract it by itself, with the path of a new file as the targe
 
 var (
 	errUnclean  = local(errors.New("its name is not a valid local path; " + byItself))
-	errInTheWay = local(errors.New("the target has another kind of file at its path or at its folder's path; " + byItself))
-	errExists   = local(errors.New("the local file has other content, and keeps it; use --overwrite or another target"))
+	errInTheWay = local(errors.New("another kind of file is in the way, at its local path or at the path of its folder; " + byItself))
+	errExists   = local(errors.New("the local file has other content, and is left unchanged; use --overwrite or another target"))
 )
 
 // tolerate adds the error of one item to the report. It returns the errors that would also affect the remaining items.

@@ -84,7 +84,7 @@ func importCommand(a *command.App) *cobra.Command {
 	f.BoolVar(&o.AllowPlaintext, "allow-plaintext", false, "store objects that the source encrypts in plain text if the cluster has no default master key")
 	f.StringVar(&keyFile, "hidden-keys", "", "also import the keys in this `FILE`, one on each line, which MinIO does not list because they lie below an object")
 	f.IntVar(&o.Parallel, "parallel", 16, "number of keys to copy concurrently")
-	f.Var(&bandwidth, "bandwidth", "most bytes per second to read from the source, such as 50MiB; 0 means no limit")
+	f.Var(&bandwidth, "bandwidth", "maximum bytes per second read from the source, such as 50MiB; 0 means no limit")
 	r.Add(a, c)
 	r.AddEncrypt(c)
 	return c

@@ -92,7 +92,7 @@ func (o *mirrorOptions) add(f *pflag.FlagSet) {
 	f.BoolVar(&o.spec.AllowPlaintext, "allow-plaintext", false, "copy encrypted objects even if the destination stores them unencrypted")
 	f.BoolVar(&o.spec.SkipEncrypted, "skip-encrypted", false, "leave out the encrypted objects that the destination cannot store encrypted, instead of reporting them as failing")
 	f.StringVar(&o.spec.Prefix, "prefix", "", "mirror only the keys that begin with this text, and leave all other keys alone on both sides")
-	f.Var((*display.Size)(&o.spec.BytesPerSecond), "bandwidth", "most bytes of content per second, such as 50MiB; 0 means no limit")
+	f.Var((*display.Size)(&o.spec.BytesPerSecond), "bandwidth", "maximum content bytes per second, such as 50MiB; 0 means no limit")
 	command.DurationVar(f, &o.interval, "interval", mirror.DefaultInterval, "time between two snapshots of a file system")
 }
 

@@ -162,7 +162,7 @@ func (m *Mount) guardMount() {
 		m.guard, err = startGuard(e)
 	}
 	if err != nil {
-		m.cfg.Logger.Warn("if this process is killed, its programs may hang until root runs foci umount --force", "err", err)
+		m.cfg.Logger.Warn("if this process is killed, programs that use the mount may hang until root runs foci umount --force", "err", err)
 	}
 }
 

@@ -66,7 +66,7 @@ func (m *Mount) awaitGivingUp(ctx context.Context, signals <-chan os.Signal, rec
 		case <-ctx.Done():
 			return
 		case <-slow:
-			m.cfg.Logger.Warn("still storing changes; if the cluster has no quorum, a second signal gives up and loses them; on full disks, a third signal does", "pid", os.Getpid())
+			m.cfg.Logger.Warn("still storing changes; if the cluster has no quorum, a second signal gives up and loses them; on full disks, giving up takes a third signal", "pid", os.Getpid())
 		case <-signals:
 			if received++; received == 2 {
 				probe = time.After(0)

@@ -82,7 +82,7 @@ func rmCommand(a *command.App) *cobra.Command {
 			case !filter.IsZero() && !o.recursive:
 				return command.Usagef("--include and --exclude apply to the objects below a prefix: add -r")
 			case only != client.Condition{} && (many || oneVersion):
-				return command.Usagef("--if-version and --fence apply to a single object: name one KEY, without -r and --version or --versions")
+				return command.Usagef("--if-version and --fence apply to a single object: name one KEY, and leave out -r, --version and --versions")
 			case oneVersion && many:
 				return command.Usagef("--version applies to a single object: name one KEY, without -r and --versions")
 			case bypass && !oneVersion && !o.purges():

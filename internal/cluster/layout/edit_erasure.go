@@ -107,7 +107,7 @@ func (ed ErasureEditor) StopCoding(bucket string, keep, absent []foci.Group) (*L
 	case r != nil:
 		return nil, r.refusal(where)
 	case len(keep) == 0 || !isSubset(keep, ed.base.GroupsOf(bucket)) || len(slices.Compact(sortedGroups(keep))) != len(keep):
-		return nil, refuse(foci.Invalid, where, "full copies can be restored only on different groups among "+GroupList(ed.base.GroupsOf(bucket))+", which hold the shards",
+		return nil, refuse(foci.Invalid, where, "each restored full copy needs its own location: name different groups among "+GroupList(ed.base.GroupsOf(bucket))+", which hold the shards",
 			"turn erasure coding off on some of these groups, and change the groups afterwards")
 	}
 	next := newDraft(ed.base)

@@ -166,7 +166,7 @@ func (ed MoveEditor) Reinstate(id foci.BackendID, generation foci.Birth) (*Layou
 	}
 	p := m.Predecessor
 	if p == nil || generation.IsZero() || !p.Birth.IsZero() && p.Birth != generation {
-		return nil, refuse(foci.Invalid, next.name(id), "the directory did not serve directly before the refill", "refill the directory")
+		return nil, refuse(foci.Invalid, next.name(id), "the directory is not the one that was in service just before the refill", "refill the directory")
 	}
 	complete := make(map[TokenRange]bool, len(p.TokenRanges))
 	for _, a := range p.TokenRanges {

@@ -30,7 +30,7 @@ func (ed MemberEditor) MakeAutomatic() (*Layout, error) {
 		if len(kept) > 0 {
 			fix = "move such a bucket to the default groups, for example with " + GroupsCommand(kept[0], GroupList(next.DefaultGroups))
 		}
-		return nil, refuse(foci.PreconditionFailed, "layout", "every group stores a bucket that has groups of its own, so Foci could place nothing", fix)
+		return nil, refuse(foci.PreconditionFailed, "layout", "every group stores a bucket that has groups of its own, so nothing is left for automatic placement", fix)
 	}
 	for i := range next.Vacancies {
 		if v := &next.Vacancies[i]; v.State == Vacant && !pinned[v.Group] {

@@ -105,7 +105,7 @@ func (ms *Members) SpreadFirstKeepers(ps Places) {
 func (ed KeeperEditor) Spread(ps Places) (*Layout, error) {
 	next := newDraft(ed.base)
 	if next.Keepers = ed.base.SpreadKeepers(ps); next.Keepers == nil {
-		return nil, refuse(foci.Invalid, "layout", "no other keepers would be on more machines or zones", "add a node on another machine")
+		return nil, refuse(foci.Invalid, "layout", "no other choice of keepers would cover more machines or zones", "add a node on another machine")
 	}
 	return next.validated()
 }

@@ -96,7 +96,7 @@ func (l *Layout) targetForReplicas(bucket string, n int) ([]foci.Group, error) {
 	case len(s.Keep) == n:
 		return s.Keep, nil
 	case n < 2 || n > len(s.Groups):
-		return nil, refuse(foci.Invalid, where, fmt.Sprintf("erasure code %v converts directly only to between 2 and %d replicas", s.Code, len(s.Groups)),
+		return nil, refuse(foci.Invalid, where, fmt.Sprintf("erasure code %v can be converted directly only if the number of replicas is from 2 to %d", s.Code, len(s.Groups)),
 			"first run foci bucket set "+bucket+" --erasure off --wait")
 	}
 	return l.groupsToKeep(bucket, n), nil

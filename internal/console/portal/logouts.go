@@ -141,7 +141,7 @@ func (l *logouts) close(log *slog.Logger) {
 	defer cancel()
 	if lost := l.retry(ctx); lost > 0 {
 		log.Warn("the console stops with logouts that it could not store, so their sessions stay valid until they expire; "+
-			"the audit lines console.logout that have a reason name the people", "logouts", lost)
+			"to find the people, search the audit log for console.logout lines that have a reason", "logouts", lost)
 	}
 }
 

@@ -31,7 +31,7 @@ func (v *visit) Share(ctx context.Context, n foci.Name, o client.ShareOptions) (
 	now := time.Now().UTC().Truncate(time.Second)
 	if end := v.client.SessionLimit(); !end.IsZero() && end.Sub(now) < o.Expires {
 		o.Expires = end.Sub(now).Truncate(time.Second)
-		warnings = append(warnings, "The link expires earlier than you chose, because your own access ends then, completely or in part.")
+		warnings = append(warnings, "The link expires earlier than you chose, because some or all of your own access ends at that earlier time.")
 	}
 	creds, err := v.directory.Issue(ctx, v.client, account.SessionRequest{Name: account.ShareSession, Duration: max(o.Expires, account.MinDuration)}, now)
 	if err != nil {

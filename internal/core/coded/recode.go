@@ -23,7 +23,7 @@ type Recode struct {
 	open   int                     // open counts the writes without a response.
 }
 
-var errCensusOutdated = foci.Errorf(foci.Busy, "the layout has changed since the census of the record")
+var errCensusOutdated = foci.Errorf(foci.Busy, "the layout has changed since the record's copies and shards were counted")
 
 // NewRecode returns the machine for the action [erasure.Recode]. The full copy must be verified, and must not change until the
 // machine is idle. NewRecode encodes the record, so do not call it under a shared lock.

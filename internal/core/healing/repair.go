@@ -206,7 +206,7 @@ func (s *step) resolveRecovery(b *Backend) {
 			return
 		}
 		a := s.drain(Retire, b, b.Cause)
-		a.describe(b, problem+", but has already lost ranges", "moving the rest, so that it can return empty")
+		a.describe(b, problem+", but has already lost ranges", "moving its remaining data away, so that it can rejoin as an empty disk")
 		if s.try(a) == nil {
 			return
 		}

@@ -43,7 +43,7 @@ func Admit(s *wire.Store, newest foci.Version, watermark record.Watermark, now i
 	v := s.Record.Version
 	chunk := s.Record.Op == record.OpChunk
 	if !chunk && !watermark.Version.Less(v) && (!s.Repair || s.Watermark != watermark) {
-		return foci.Errorf(foci.BelowWatermark, "version %v is not newer than the watermark %v, up to which removed objects in its token range were destroyed", v, watermark.Version)
+		return foci.Errorf(foci.BelowWatermark, "version %v is not newer than the watermark %v; in its token range, removed objects up to that watermark have been destroyed", v, watermark.Version)
 	}
 	e := s.Evidence
 	e.Held = max(e.Held, newest.Time, watermark.Version.Time)

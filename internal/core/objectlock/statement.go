@@ -57,7 +57,7 @@ func IsKnown(s Statement, set *wire.VersionSetReply) bool {
 var (
 	errFloor    = lockedError("in a bucket with object lock, versions can be deleted only one at a time", "repeat the request with a current client")
 	errHeld     = lockedError("cannot delete the version: it has a legal hold", "lift the hold first")
-	errUnstored = foci.Errorf(foci.Outbid, "the bucket has object lock, and no quorum holds the record that is named as a version")
+	errUnstored = foci.Errorf(foci.Outbid, "the bucket has object lock, and the request names a version, but no quorum holds the record of that version")
 )
 
 // validate continues with next if all the statements may be stored.

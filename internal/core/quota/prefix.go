@@ -39,7 +39,7 @@ func (l PrefixLimit) CheckBuckets(prefix string, others, removed int64) error {
 	if others >= l.Buckets {
 		return refusal(msg, "remove a bucket", raisePrefix)
 	}
-	msg += fmt.Sprintf(", including %d removed ones whose settings are kept until a day after their last deletion", removed)
+	msg += fmt.Sprintf(", including %d removed ones, which count until a day after their last object was deleted", removed)
 	return refusal(msg, "reuse the name of a removed bucket, wait", raisePrefix)
 }
 

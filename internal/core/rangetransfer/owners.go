@@ -111,7 +111,7 @@ func (m *Machine) missing() (why string) {
 			}
 			need := m.needed(set)
 			if has < need {
-				return fmt.Sprintf("buckets on %s: old owners that have not lost their content: %d, needed: %d; restore these objects from a backup", groups(set), has, need)
+				return fmt.Sprintf("buckets on %s: only %d of the previous owners still have their data, and the move needs %d; restore these objects from a backup", groups(set), has, need)
 			}
 			if why == "" {
 				why = fmt.Sprintf("buckets on %s: old owners pulled from: %d, needed: %d%s", groups(set), need-m.lacks(p, set), need, failed)

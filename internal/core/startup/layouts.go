@@ -71,7 +71,7 @@ func newestLayout(dirs []*Dir) (*Layout, error) {
 		if !newest.Layout.Follows(dir.Copy.Layout.Source) {
 			other := dirs[slices.IndexFunc(dirs, func(o *Dir) bool { return o.Copy == newest })]
 			return nil, invalid("", dir.Path+" and "+other.Path+" have been used separately, and each may hold writes that the other lacks",
-				"name only the disks of one side, and unmount the others")
+				"choose which side to keep, name only the disks of one side, and unmount the others")
 		}
 	}
 	return newest.Layout, nil
@@ -224,7 +224,7 @@ func (d *decision) hasSeenNamesake() bool {
 
 // refuseNamesake keeps a node from taking over its namesake's ID when the namesake is merely rebooted.
 func (d *decision) refuseNamesake() error {
-	fix := "give this node another name with " + d.Request.Terms.Name + "; to replace that node, stop it for good, and start this node with a new secret from foci invite or with an empty directory"
+	fix := "give this node another name with " + d.Request.Terms.Name + "; to replace the existing node instead, stop it for good, and start this node with a new secret from foci invite or with an empty directory"
 	if d.Request.Kind == Pod {
 		fix = "stop that node for good, and delete this pod together with its empty volume claims"
 	}

@@ -28,7 +28,7 @@ import (
 
 var (
 	errErased = &foci.Error{
-		Kind: foci.Gone, Msg: "the version ID cannot be used, because that version was deleted permanently, or the object's older versions were", Fix: "store the content as a new version",
+		Kind: foci.Gone, Msg: "the version ID cannot be used, because that version was deleted permanently, or the object's older versions were deleted", Fix: "store the content as a new version",
 	}
 	errUnversioned = &foci.Error{Kind: foci.Invalid, Msg: "the bucket does not keep versions", Fix: "enable versioning"}
 	errMigrating   = &foci.Error{Kind: foci.Busy, Msg: "the bucket's earlier versions are still being migrated", Fix: "try again when foci bucket stat no longer shows the migration"}

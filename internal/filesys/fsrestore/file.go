@@ -50,7 +50,7 @@ func (r *Restore) refuseToReplace(saved, found *mount.Attr) error {
 	case !r.Overwrite:
 		return errors.New("it has other content than in the backup: pass --overwrite to replace it")
 	case typeOf(found) != fsformat.ModeSymlink && typeOf(found) == typeOf(saved) && !sameOwners(saved, found):
-		return errors.New("it has other content, and its owner, group or ACL has changed since the backup: move the file away to get the saved file with its former access")
+		return errors.New("it has other content, and its owner, group or ACL has changed since the backup: move the file away, so that the saved file can be restored with its former permissions")
 	}
 	return nil
 }

@@ -150,7 +150,7 @@ func (a Admin) ChooseMachine(spec *backupplan.Spec) error {
 	fix := "name one of these machines: " + strings.Join(all, ", ")
 	switch isLocal := !strings.HasPrefix(spec.Repository, s3repo.Scheme); {
 	case !isLocal && spec.Machine != "":
-		return &foci.Error{Kind: foci.Invalid, Where: spec.Repository, Msg: "a schedule for an S3 store runs on any machine", Fix: "omit the machine"}
+		return &foci.Error{Kind: foci.Invalid, Where: spec.Repository, Msg: "a schedule for an S3 store cannot name a machine, because any machine can run it", Fix: "omit the machine"}
 	case !isLocal || slices.Contains(all, spec.Machine):
 	case spec.Machine != "":
 		return &foci.Error{Kind: foci.Invalid, Where: "machine " + foci.Clip(spec.Machine), Msg: "the cluster has no such machine", Fix: fix}

@@ -102,7 +102,7 @@ func (w *statementWriter) noteImpliedActions(has func(string) bool) {
 			return has(request) == w.s.isDeny() || has(action) != w.s.isDeny()
 		})
 	}
-	w.note(lacking(putObject, putTagging, putLegalHold), putObject, "an upload with tags or with a legal hold needs a further action in Foci")
+	w.note(lacking(putObject, putTagging, putLegalHold), putObject, "an upload with tags or with a legal hold needs permission for a further action in Foci")
 	if w.s.isDeny() {
 		w.note(lacking(getObject, getTagging, "s3:GetObjectVersionTagging"), getObject, "a Deny of reading tags also stops the copying of an object with tags in Foci")
 		if has(getVersion) && !has(getVersionAttributes) {

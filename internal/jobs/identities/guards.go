@@ -48,7 +48,7 @@ func (r *run) prepareGuards(ctx context.Context) error {
 	case err == nil:
 		r.guards.fence = &policy{translation: &translation{compiled: stored.Compile()}, identity: fenceIdentity, name: name}
 		if fenced := slices.DeleteFunc(slices.Clone(r.Buckets), r.guards.isOpen); len(fenced) > 0 {
-			r.reportf(Access, fenceIdentity, "the policy %s denies access to buckets that MinIO now has too: %s; take them out with foci policy set", name, nameSome(fenced))
+			r.reportf(Access, fenceIdentity, "the policy %s denies access to buckets that now also exist in MinIO: %s; remove them from the policy with foci policy set", name, nameSome(fenced))
 		}
 	case foci.KindOf(err) != foci.NotFound:
 		return err

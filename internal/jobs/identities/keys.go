@@ -82,7 +82,7 @@ func (r *run) importKey(ctx context.Context, access string, k *serviceAccount, o
 		own.add(p)
 		spec.Policies, problem = own.names(), cmp.Or(problem, own.problem)
 		if o.name != k.Parent && p.usesName() {
-			problem = cmp.Or(problem, "its policy uses the name of its parent, which differs in Foci")
+			problem = cmp.Or(problem, "its policy uses the name of its parent user, who has another name in Foci")
 		}
 		r.reportPolicy(p, []*holder{h})
 	}

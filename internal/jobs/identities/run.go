@@ -204,7 +204,7 @@ func (r *run) reportDifferences() {
 	if len(r.holders) > 0 {
 		r.Report(Finding{
 			Kind: Access, Identity: "all key pairs", Actions: []string{iam.ListAllBuckets},
-			Message: "Foci lists the buckets in which a key may do anything, and MinIO the buckets that the key may list or locate",
+			Message: "Foci lists the buckets in which a key has any access, whereas MinIO lists the buckets that the key may list or locate",
 		})
 	}
 }

@@ -106,7 +106,7 @@ func (r *run) accessOf(ctx context.Context, name string, own grant, groups []*gr
 		}
 	}
 	if len(a.Groups) > account.MaxUserGroups {
-		problem = fmt.Sprintf("a user of Foci is in at most %d user groups, and not %d", account.MaxUserGroups, len(a.Groups))
+		problem = fmt.Sprintf("a user of Foci can be in at most %d user groups, but this user is in %d", account.MaxUserGroups, len(a.Groups))
 		a.Groups = nil // A subset of the user groups could allow requests that the remaining user groups deny.
 	}
 	for _, p := range all {

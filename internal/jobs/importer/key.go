@@ -245,7 +245,7 @@ func (k *keySync) restore(ctx context.Context, p *planner, source []entry, pl *p
 		k.reportOn(pl.steps[i].entry, Kept, "the version was deleted in Foci"+useOverwrite)
 		return nil
 	case !inOrder:
-		k.reportOn(pl.steps[i].entry, Kept, "the version was deleted in Foci, and cannot return below newer versions")
+		k.reportOn(pl.steps[i].entry, Kept, "the version was deleted in Foci, and cannot be imported again, because Foci has newer versions")
 		return nil
 	}
 	floor := time.Now().UnixNano()

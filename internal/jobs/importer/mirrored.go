@@ -72,7 +72,7 @@ func (k *keySync) skipMirrored(ctx context.Context, source []entry) ([]entry, er
 	if !slices.ContainsFunc(f.Copies, func(c mirrorplan.Remote) bool { return c.Own }) {
 		return source, nil
 	}
-	k.reportOnce(Note, "a mirror has copied versions of this bucket to the source, and they are not imported again; "+
+	k.reportOnce(Note, "a mirror has copied versions of this bucket to the source, and the import skips those versions; "+
 		"use foci mirror failback to fetch deletions too, and to continue that mirror")
 	return neededOf(pl.steps, &f), nil
 }

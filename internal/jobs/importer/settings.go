@@ -223,7 +223,7 @@ var unsupported = []struct {
 func (b *bucket) listUnsupported(ctx context.Context) {
 	// MinIO also lists the uploads of other buckets, so a listed upload may not belong to this bucket.
 	if text, _ := b.source.setting(ctx, b.from, "uploads", "ListMultipartUploadsResult"); hasElement(text, "Upload") {
-		b.reportf(Note, "the source lists unfinished multipart uploads; an upload is imported by the first run after its completion")
+		b.reportf(Note, "the source lists unfinished multipart uploads; to import such an upload, run the command again after the upload has completed")
 	}
 	var unknown []string
 	for _, u := range unsupported {

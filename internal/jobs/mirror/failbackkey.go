@@ -153,7 +153,7 @@ const fixConflict = "; add --overwrite to take the destination's content, or kee
 func (r *returning) syncCurrent(ctx context.Context, plan *mirrorplan.FailbackPlan) error {
 	switch {
 	case plan.Conflict:
-		r.tell(Conflict, "", "both sides have changed the object, and this cluster did so last"+fixConflict)
+		r.tell(Conflict, "", "both sides have changed the object, and this cluster's change is newer"+fixConflict)
 	case plan.Reverts && !r.allows(discard{version: &r.Source[len(r.Source)-1], what: "the destination has older content"}):
 	case len(plan.Fetches) > 0:
 		if err := r.fetchCurrent(ctx, plan.Fetches[0].Copy); err != nil {
@@ -240,7 +240,7 @@ func (r *returning) revive(ctx context.Context, i int) error {
 			return r.fetchVersion(ctx, mirrorplan.Fetch{Copy: i, ID: foci.Version{Time: max(fetches[n-1].ID.Time, r.Now)}})
 		}
 	}
-	r.tell(Retained, r.ids[i], "this cluster has permanently deleted the version or a later one, so it stays only at the destination")
+	r.tell(Retained, r.ids[i], "this cluster has permanently deleted the version or a later one, so the version is not fetched and stays at the destination")
 	return nil
 }
 
@@ -291,7 +291,7 @@ func (r *returning) fetchAppends(ctx context.Context) (err error) {
 		case r.Copies[i].Written > r.Source[r.Copies[i].Holds].Written:
 			r.tell(Conflict, r.ids[i], "both sides have appended to the version; add --overwrite to take the destination's content")
 		default:
-			r.tell(Conflict, r.ids[i], "both sides have appended to the version, and this cluster did so last; save the destination's content, and run foci mirror resume --overwrite")
+			r.tell(Conflict, r.ids[i], "both sides have appended to the version, and this cluster's append is newer; save the destination's content, and run foci mirror resume --overwrite")
 		}
 	}
 	return nil
@@ -320,7 +320,7 @@ func (r *returning) dropVersions(ctx context.Context, drops []int) error {
 func (r *returning) drop(ctx context.Context, v *mirrorplan.Local, contentStays bool) (dropped bool, err error) {
 	switch {
 	case v.Marker && contentStays:
-		r.tell(Retained, v.ID.String(), "the delete marker is gone at the destination, but may hide a version that stays")
+		r.tell(Retained, v.ID.String(), "the delete marker is gone at the destination, but stays in this cluster, because it may hide a version that is kept")
 		return false, nil
 	case !v.Marker && !r.allows(discard{version: v, what: "the version is gone at the destination"}):
 		return false, nil

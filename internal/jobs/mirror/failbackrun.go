@@ -147,7 +147,7 @@ func (f *failback) loadProgress(ctx context.Context, jobs job.Store, j *job.Job)
 	return err
 }
 
-const unknownArrivals = "it is not known which writes had reached the destination, so objects that only this cluster has stay, and are listed as unsent"
+const unknownArrivals = "it is not known which writes had reached the destination, so objects that exist only in this cluster are kept, and are listed as unsent"
 
 func (f *failback) report(finding Finding) {
 	f.reporting.Lock()
@@ -248,7 +248,7 @@ func (f *failback) checkIdentity(ctx context.Context) error {
 	}
 	if shared {
 		f.arrived, f.backlog = 0, nil
-		f.note("the destination has none of the mirror's earlier copies, so it may be a new bucket; objects that only this cluster has stay, and are listed as unsent")
+		f.note("the destination has none of the mirror's earlier copies, so it may be a new bucket; objects that exist only in this cluster are kept, and are listed as unsent")
 		return nil
 	}
 	f.unrelated = true

@@ -21,7 +21,7 @@ func deferLock(err error) error {
 	return runner.Deferred(&foci.Error{
 		Kind: foci.NoQuorum, Err: foci.Cause(errors.Join(errLockWaits, err)),
 		Msg: errLockWaits.Error() + "; the first lock of a version needs every group of the destination",
-		Fix: "run foci node ls and foci layout groups against the destination; the lock follows when all groups are ready",
+		Fix: "run foci node ls and foci layout groups against the destination; the mirror copies the lock when all groups are ready",
 	})
 }
 
@@ -32,7 +32,7 @@ func deferInsertion(err error) error {
 	}
 	return runner.Deferred(&foci.Error{
 		Kind: foci.NoQuorum, Err: foci.Cause(err),
-		Msg: "copying a version that is older than 12 hours, or that lies below a newer or a deleted version, needs every group of the destination",
+		Msg: "copying a version that is older than 12 hours, or that precedes an existing or a deleted version, needs every group of the destination",
 		Fix: "run foci node ls against the destination, and start the node that is down",
 	})
 }

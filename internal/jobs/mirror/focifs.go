@@ -43,7 +43,7 @@ func (t *fileSystemTarget) Prepare(ctx context.Context) (notes []string, err err
 	}
 	notes, err = t.prepareEncryption(ctx, source, t.cluster.Bucket(t.options.Bucket).Encryption.IsZero())
 	if !t.options.Delete {
-		notes = append(notes, fmt.Sprintf("the destination keeps every snapshot until it has %d, and then drops snapshots that are close to their neighbors", fsreplica.MaxKept))
+		notes = append(notes, fmt.Sprintf("the destination keeps every snapshot until it has %d, and then thins out the snapshots that are closest in time", fsreplica.MaxKept))
 	}
 	return append(notes, "the destination is read-only until foci fs promote; the source's own snapshots, schedule and quota are not copied"), err
 }

@@ -102,7 +102,7 @@ func (v *fociVerifier) versions(ctx context.Context) error {
 		return err
 	case own == nil && top.src == nil:
 	case own == nil:
-		v.add(Differs, top.src, "a newer version that this mirror did not write is current")
+		v.add(Differs, top.src, "a newer version is current at the destination, and this mirror did not write it")
 	case !isLive(top.src):
 		v.add(Differs, top.dst, "a version that the source has deleted is current")
 	case !isLive(top.dst) || own.Source != top.src.Written:

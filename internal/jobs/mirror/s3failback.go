@@ -72,7 +72,7 @@ func (s *s3SecondSite) hasNullCopy(ctx context.Context) (bool, error) {
 			continue
 		}
 		if cmp.Or(v.VersionID, mirrorplan.NullID) == mirrorplan.NullID && wholeSeconds(v.LastModified) >= wholeSeconds(t.spec.Created) {
-			s.run.note("the destination got its versioning after the mirror was added, so only current versions can count as deleted")
+			s.run.note("the destination got its versioning after the mirror was added, so the failback can detect deletions only of current versions")
 			return true, nil
 		}
 	}
@@ -317,7 +317,7 @@ func (k *s3Return) newMeta(ctx context.Context, p mirrorplan.Pair) (func([]byte)
 	keepAge := k.src.Settings().Versioning == client.VersioningOff
 	return func(old []byte) ([]byte, error) {
 		if len(old) > 0 && attributesOf(old) == nil {
-			return nil, withFix(foci.Errorf(foci.Conflict, "the copy has new tags, but the object has metadata of another program"), "remove the tags at the destination")
+			return nil, withFix(foci.Errorf(foci.Conflict, "the copy has new tags, but the object's metadata is not in the S3 format, so it cannot hold tags"), "remove the tags at the destination")
 		}
 		a := objmeta.Decode(old)
 		a.Tags = tags

@@ -77,7 +77,7 @@ func (k *s3Key) omissions(plan *mirrorplan.Plan) error {
 		msg = "the destination has another object with this key, which the mirror did not write and does not overwrite"
 		fix = fixNotOwn
 	case len(plan.Skipped) > 0 && !k.spec.SkipEncrypted:
-		msg = fmt.Sprintf("version %s is encrypted with a customer's key (SSE-C), which an S3 store needs to store it", k.sourceID(plan.Skipped[0]))
+		msg = fmt.Sprintf("version %s is encrypted with a customer's key (SSE-C), and an S3 store cannot store the version without that key", k.sourceID(plan.Skipped[0]))
 		fix = "mirror the bucket to another Foci cluster, or give the mirror --skip-encrypted"
 	case slices.ContainsFunc(k.details, func(d s3Details) bool { return d.badTags }):
 		msg, fix = "the content is copied, but not its tags, because a tag has a character outside ASCII", "change the tags"

@@ -135,7 +135,7 @@ func (f *follower) checkpoint(now time.Time) (records []job.Failure, revision ui
 	case status.Error != "":
 		*problem = "the destination is not accepting deliveries: " + status.Error
 	case status.Full:
-		*problem = "too many keys are failing to record them all, so the job's position has stopped"
+		*problem = "too many keys are failing, and the job cannot record them all, so its position in the change feed has stopped advancing"
 	default:
 		*problem = ""
 	}

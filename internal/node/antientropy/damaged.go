@@ -64,7 +64,7 @@ func (c *Repairer) replaceDamaged(ctx context.Context, rereads bool) {
 		c.mu.Unlock()
 		if more && outcomes[unlisted] > 0 {
 			if err := b.Integrity().RequestScrub(); err != nil {
-				c.cfg.Log.Warn("cannot start the scrub that would find the bad records that did not fit in the backend's list", "backend", lb.ID.Short(), "err", err)
+				c.cfg.Log.Warn("the backend's list of bad records has overflowed, and the scrub to find the unlisted records cannot start", "backend", lb.ID.Short(), "err", err)
 			}
 		}
 	})

@@ -26,7 +26,7 @@ func CheckReservations(l *layout.Snapshot, next *layout.Layout, q *status.Change
 		if q.GiveUp == r.Old || q.AcceptLoss && takesOverFrom(next.Moves, q.Refill, r.Old) {
 			return &foci.Error{
 				Kind: foci.PreconditionFailed, Where: "backend " + r.Old.Short(),
-				Msg: "foci layout spread is moving the backend's disk, so its node would delete the objects that have not been copied",
+				Msg: "foci layout spread is moving the backend's disk, so after this change its node would delete the objects that have not been copied",
 				Fix: "remove the disk's reservation with foci backend remove " + r.ID.Short() + ", and repeat the command",
 			}
 		}

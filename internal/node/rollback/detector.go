@@ -310,7 +310,7 @@ func (r *Detector) Refusal(id foci.BackendID) error {
 	switch {
 	case v == diskgen.Undecided:
 		e.Kind, e.RetryAfter = foci.Busy, 50*time.Millisecond
-		e.Msg = "the directory is new, and too few nodes have responded to rule out that an earlier directory was lost"
+		e.Msg = "the directory is new, and may replace a lost directory; too few nodes have responded to rule that out"
 		e.Fix, e.Err = "start the other nodes", foci.Cause(health.Cause(report.RefusalUnconfirmed))
 	case v == diskgen.Returning:
 		e.Kind, e.Msg = foci.NotReady, "the earlier directory has returned during a refill, and the cluster is checking that it is complete"

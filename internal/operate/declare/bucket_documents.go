@@ -92,7 +92,7 @@ func (c *cluster) readDocuments(ctx context.Context, name string, b *bucket) err
 		b.Tags[key] = tags.Get(key)
 	}
 	if rule.BucketKeyEnabled || b.Encryption == client.DefaultKey && rule.Default.SSEAlgorithm == s3xml.KMS {
-		c.note("bucket %s reports BucketKeyEnabled or aws:kms to S3 clients, which the declaration lacks", name)
+		c.note("bucket %s reports BucketKeyEnabled or aws:kms to S3 clients, but the declaration does not include that setting", name)
 	}
 	if len(corsText) == 0 {
 		return nil

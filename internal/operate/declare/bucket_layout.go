@@ -122,7 +122,7 @@ func (b *bucketChange) checkHistory() error {
 	case equal(b.old.History, h):
 		return nil
 	case h == nil:
-		return b.refuse("history", "a bucket cannot return to the nodes' setting: declare versions and age")
+		return b.refuse("history", "a bucket with its own history limit cannot return to the nodes' default: declare versions and age")
 	case b.old.History == nil && (child(n, "versions") == nil || child(n, "age") == nil):
 		return b.refuse("history", "the bucket has no history setting yet: declare both versions and age")
 	}

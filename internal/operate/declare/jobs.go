@@ -84,7 +84,7 @@ func (mirrors) read(_ context.Context, c *cluster, _ selection) (map[string]mirr
 			return nil, err
 		}
 		if !s.Overwrite.IsZero() {
-			c.note("mirror %s may overwrite other data at its destination, which the declaration lacks", j.Name)
+			c.note("mirror %s may overwrite other data at its destination, but the declaration does not include that permission", j.Name)
 		}
 		all[j.Name] = mirroringOf(j.Bucket, j.Destination, &s, j.Interval)
 	}
@@ -277,7 +277,7 @@ func (schedules) plan(_ context.Context, p *Plan, e *entry, old, next backup) er
 	case !e.isNew() && old.Plain != next.Plain:
 		return e.refuse("plain", "the encryption of a repository cannot change: declare a schedule with another name and repository")
 	case !e.isNew() && next.keepsLess(old):
-		e.risk("backups expire that the present schedule keeps")
+		e.risk("the new schedule expires backups that the present schedule keeps")
 	}
 	var spec backupplan.Spec
 	j := job.Job{Name: e.name, Kind: job.Backup, Destination: at.S3.Destination}

@@ -191,7 +191,7 @@ func (p *Plan) planBarrierRemoval() {
 	for _, holder := range p.graph.sortedIDs() {
 		if slices.ContainsFunc(p.graph[holder], func(r reference) bool { return r.to == e.id }) {
 			held = true
-			p.options.Notify(fmt.Sprintf("%v is denied everything, because an interrupted run has left the policy %s: declare its policies", holder, barrier))
+			p.options.Notify(fmt.Sprintf("%v is denied everything, because an interrupted run has left the policy %s attached: declare its policies", holder, barrier))
 		}
 	}
 	if held {

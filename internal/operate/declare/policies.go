@@ -169,7 +169,7 @@ func (p *Plan) warnAboutClaims(e *entry, text document) {
 		named = append(named, provider.PolicyClaims...)
 	}
 	for _, claim := range iam.LoadIdentityPolicy([]byte(text), nil).ClaimsExcept(named) {
-		e.warn("no provider lists the claim %q in policy_claims, so it matches no Allow and every Deny", claim)
+		e.warn("no provider lists the claim %q in policy_claims, so an Allow that uses the claim never matches, and a Deny that uses it always matches", claim)
 	}
 }
 

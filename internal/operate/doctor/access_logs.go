@@ -41,7 +41,7 @@ func AccessLogs(problems []accesslog.Problem, more bool) (found []Finding) {
 	}
 	if more {
 		found = append(found, note(AccessLogBroken, Subject{Type: "further buckets"},
-			fmt.Sprintf("only the first %d access logs are checked before they lose lines", CheckedLogs),
+			fmt.Sprintf("only the settings of the first %d access logs are checked", CheckedLogs),
 			do("no action is needed; any other log is reported when it loses a line")))
 	}
 	return found

@@ -73,7 +73,7 @@ func scheduleRemedy(s *job.Status, r *backupplan.Report, state backupplan.State)
 func incompleteRemedy(repeat remedy.Step) remedy.Steps {
 	return remedy.Steps{
 		do("fix the cause, such as a missing disk, a missing master key or a damaged file system; then %v", repeat),
-		lose("if the object that is named is lost, restore, overwrite or delete the object; then %v", repeat),
+		lose("if the finding names a lost object, restore, overwrite or delete the object; then %v", repeat),
 	}
 }
 

@@ -200,7 +200,7 @@ func (p *placement) fragile(names []string, t layout.Tolerance) Finding {
 	if better := p.extend(nil, slices.Concat(groups, p.GroupsOf(""), all), safeGroups); better != nil {
 		f.SetSteps(do("spread the replicas over three nodes with %v", setGroups(names[0], layout.GroupList(better))))
 	} else {
-		f.SetSteps(do("until three groups share no node, create groups with %v; then run %v",
+		f.SetSteps(do("create groups with %v until you have three groups that share no node; then run %v",
 			run("foci disk add NODE --group %d --dir DIR", all[len(all)-1]+1), setGroups(names[0], "GROUPS")))
 	}
 	if names[0] != "" && names[0] != layout.DefaultBucket {

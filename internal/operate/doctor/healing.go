@@ -128,7 +128,7 @@ var obstacles = map[healing.Reason]string{
 	healing.NoRoom:        "the other disks have too little room",
 	healing.LessTolerance: "the cluster would then survive fewer failures",
 	healing.NoQuorum:      "too few other disks work",
-	healing.NoSources:     "the working disks lack some of it",
+	healing.NoSources:     "the working disks lack some of the data",
 }
 
 // isCausedBy reports whether a wait of healing is the result of a failure. A wait of automatic placement names no disk,

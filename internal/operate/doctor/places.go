@@ -117,7 +117,7 @@ func crowdedKeepers(l *layout.Snapshot, places layout.Places) (found []Finding) 
 	for _, machine := range slices.Sorted(maps.Keys(on)) {
 		if on[machine] > 1 && 2*on[machine] >= len(keepers) {
 			why := fmt.Sprintf("the machine runs %d of the %d nodes that vote on layout changes, so the layout cannot change during its outage", on[machine], len(keepers))
-			found = append(found, New(KeepersCrowded, named("machine", machine), why, do("start all nodes; the cluster then moves a vote within a minute")))
+			found = append(found, New(KeepersCrowded, named("machine", machine), why, do("start all nodes; within a minute, the cluster then chooses a voting node on another machine")))
 		}
 	}
 	return found

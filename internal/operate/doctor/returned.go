@@ -28,7 +28,7 @@ func returnedDisks(s *manage.HealingStatus, n *inspect.NodeStatus) (found []Find
 			f.Severity = Note
 			f.SetSteps(do("no action is needed"), do("to keep the old data, run %v", run("foci healing off")))
 		case b.Refusal.Cause == report.RefusalLastCopies:
-			f.addSteps(lose("to give the unreadable objects up, run %v", run("%s --accept-loss", refillDisk(b.ID))))
+			f.addSteps(lose("to give up the unreadable objects, run %v", run("%s --accept-loss", refillDisk(b.ID))))
 		}
 		found = append(found, f)
 	}

@@ -87,7 +87,7 @@ func (e *examination) remedyFor(n *inspect.NodeStatus, b *report.BackendReport) 
 	if isMergeable(b) && e.outdatedDisks > 1 {
 		return remedy.Steps{
 			do("several disks are outdated, and the other disks may lack some of their data: mount the disks that have replaced them"),
-			do("or keep this disk's data with %v, which can make a failed write take effect", run("foci disk refill --merge %s", b.ID.Short())),
+			do("or keep this disk's data with %v, but a write that was reported as failed may then take effect", run("foci disk refill --merge %s", b.ID.Short())),
 		}
 	}
 	return unservedRemedy(n, b)

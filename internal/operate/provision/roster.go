@@ -48,7 +48,7 @@ func DisableUnlisted(ctx context.Context, cl *client.Client, r *Roster, log *slo
 		}
 		switch err := a.disable(ctx, name, r.Release); {
 		case foci.KindOf(err) == foci.Corrupt:
-			log.Error("a user that has left the values cannot be disabled; use foci user disable", "user", name, "err", err)
+			log.Error("a user that has left the Helm values cannot be disabled; use foci user disable", "user", name, "err", err)
 		case err != nil:
 			return about("user", name, err)
 		}
@@ -85,7 +85,7 @@ func (a applier) disable(ctx context.Context, name, release string) error {
 	if err := users.Change(ctx, name, func(access *account.Access) { access.Disabled = true }); err != nil {
 		return err
 	}
-	a.log.Warn("disabled a user that has left the values; foci user enable restores its access", "user", name)
+	a.log.Warn("disabled a user that has left the Helm values; foci user enable restores its access", "user", name)
 	r.Departure = disabled
 	_, err = a.users().Put(ctx, name, r, version)
 	return err

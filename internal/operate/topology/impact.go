@@ -130,8 +130,8 @@ func GrowthWarning(before, after int) string {
 	if before < 3 || even >= after { // Fewer than three replicas tolerate no outage anyway.
 		return ""
 	}
-	return fmt.Sprintf("the change passes through %d replicas, of which %d must respond; keep all machines running until it ends, "+
-		"because a machine or zone may hold several of them", even, even/2+1)
+	return fmt.Sprintf("during the change, the data temporarily has %d replicas, of which %d must respond; keep all machines running until it ends, "+
+		"because a machine or zone may hold several of those replicas", even, even/2+1)
 }
 
 // PlacesWarning returns the warning about a change of groups that lowers the tolerance for machines or zones, or "".

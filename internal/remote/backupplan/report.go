@@ -120,7 +120,7 @@ func problems(s *job.Status, m *Memo, now time.Time) map[State]string {
 	cause := cmp.Or(s.Reason, s.Activity)
 	switch age := now.Sub(cmp.Or(m.Began, s.Job.Start.Time)); {
 	case age < -maxSkew:
-		all[Late] = join("the schedule's last time is in the future, so a clock is or was wrong", cause)
+		all[Late] = join("the schedule's newest backup or its start is dated in the future, so a clock is or was wrong", cause)
 	case age <= LateAfter(s.Job.Interval):
 	case m.Backup == "":
 		all[Late] = join("no backup has finished for "+display.Duration(age), cause)

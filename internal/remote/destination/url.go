@@ -46,7 +46,7 @@ func (d *Destination) CheckURL(secret Secret, hasStored bool) error {
 	given := Destination{Name: d.Name, Kind: Webhook, Address: secret.URL}
 	switch {
 	case secret.URL == "" && d.HidesURL() && !hasStored:
-		return d.errNoURL("the address hides its path, and no such URL is stored")
+		return d.errNoURL("the address hides its path, and the full URL is neither given nor stored")
 	case secret.URL == "":
 		return nil
 	case !d.HidesURL() || given.HidesURL() || given.ShownAddress() != d.Address:

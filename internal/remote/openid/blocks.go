@@ -64,7 +64,7 @@ func (p *Provider) endBlocks(old *Provider, now time.Time) error {
 		p.ended = append(p.ended, endedBlock{value, stamp})
 	}
 	if len(p.ended) > maxEndedBlocks {
-		msg := fmt.Sprintf("more than %d people would have been unblocked within %d days", maxEndedBlocks, blockMemory/(24*time.Hour))
+		msg := fmt.Sprintf("at most %d people can be unblocked within %d days", maxEndedBlocks, blockMemory/(24*time.Hour))
 		return p.fail(foci.TooLarge, msg, "unblock fewer people, or try again later")
 	}
 	return nil

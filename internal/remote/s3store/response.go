@@ -62,7 +62,7 @@ func isObject(req *http.Request, res *http.Response) bool {
 }
 
 // errForeignNotFound has the class [Down].
-var errForeignNotFound = errors.New("the response has the status 404 but is not an S3 error, so a proxy has no route to the store, or the address is wrong")
+var errForeignNotFound = errors.New("the response has the status 404 but is not an S3 error, so either a proxy cannot reach the store or the address is wrong")
 
 // checkNotFound fails unless a response with the status 404 comes from an S3 store. A proxy sends that status while the store
 // restarts, and minio-go would conclude that the key does not exist.

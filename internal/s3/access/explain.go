@@ -98,7 +98,7 @@ func (q *access) describe(client *account.Client, denial *s3err.Fault) Explanati
 	case e.Source == ByRights:
 		e.Reason = fmt.Sprintf("the rights %q include %s=%s", client.Rights.String(), q.name.Bucket, q.right)
 		if slices.Contains(weakeningCalls, q.call) && !client.Rights.Allows(rights.Admin, "") {
-			e.Reason += ", which is enough unless the request weakens the bucket or a lock"
+			e.Reason += ", which is enough unless the request weakens the bucket's protection or a lock"
 		}
 	case e.Source == ByACL:
 		e.Reason = "a grant in the ACL of the bucket or the object"

@@ -103,7 +103,7 @@ func (c *Checker) passesOnTooMuch(q *access, r *iam.Request) bool {
 	}
 	t, missing := q.missingAction(r, passedOn[q.call], c.req.Client.Policies, c.req.Client.Rights)
 	if missing {
-		q.why.note = fmt.Sprintf("%s also needs the read right, because it could pass on %s", q.call, t.Action)
+		q.why.note = fmt.Sprintf("%s also needs the read right, because the request could grant %s to others", q.call, t.Action)
 	}
 	return missing
 }

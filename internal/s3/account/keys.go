@@ -125,7 +125,7 @@ func (u Users) AddOwnKey(ctx context.Context, c *Client, k KeySpec, secret strin
 	case k.AccessKey != "":
 		return Pair{}, &foci.Error{Kind: foci.Denied, Msg: "only an administrator may choose an access key", Fix: "leave out the access key, or ask an administrator"}
 	case !limit.IsZero() && limit.Before(time.Now()):
-		return Pair{}, &foci.Error{Kind: foci.Invalid, Msg: "this login is older than the maximum duration of your keys", Fix: "log out, and log in again"}
+		return Pair{}, &foci.Error{Kind: foci.Invalid, Msg: "this login is older than the maximum duration of your keys, so a new key would already have expired", Fix: "log out, and log in again"}
 	case k.Expires.IsZero():
 		k.Expires = limit
 	case !limit.IsZero() && k.Expires.After(limit):

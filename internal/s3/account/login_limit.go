@@ -53,7 +53,7 @@ func (c *Client) errKeyTooLong() error {
 		}
 	}
 	return &foci.Error{
-		Kind: foci.Invalid, Msg: "the key cannot outlive your roles, which end for keys at " + end,
+		Kind: foci.Invalid, Msg: "the key cannot outlive your roles, and a key can hold them only until " + end,
 		Fix: "choose an earlier expiry, or ask an administrator to raise the role's maximum duration for keys",
 	}
 }

@@ -158,7 +158,7 @@ func (u Users) updateHistory(ctx context.Context, o observation) (isNewLoss bool
 }
 
 // ErrLossNotStored is the cause of a refused login or token. Its kind is NotReady.
-var ErrLossNotStored = errors.New("the person has lost a role, and the cluster cannot take that role from the person's earlier keys and sessions")
+var ErrLossNotStored = errors.New("the person has lost a role, and the cluster cannot remove that role from the person's earlier keys and sessions")
 
 // noteLostRoles removes the roles that a person has lost from the person's earlier keys, logins and sessions. After a
 // failure, the server keeps trying in the background. A server that restarts forgets those attempts, so a login that

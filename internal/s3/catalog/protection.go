@@ -176,7 +176,7 @@ func (c *Catalog) Check(ctx context.Context, e Edit) error {
 	return err
 }
 
-var errGrantsBypass = s3err.AccessDenied.With("A policy cannot allow s3:BypassGovernanceRetention unless its author may weaken the bucket. " +
+var errGrantsBypass = s3err.AccessDenied.With("A policy cannot allow s3:BypassGovernanceRetention unless its author has the right to weaken the bucket's protection. " +
 	"Remove the action, or ask a user with the admin right to store the policy.")
 
 // check returns the author of the edited setting, and the version of the setting that it has checked the edit against.

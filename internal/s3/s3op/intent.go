@@ -80,7 +80,7 @@ func (o *Operation) CheckIntent(r *http.Request, query url.Values) error {
 		}
 	}
 	if meant := byName[query.Get("x-id")]; meant != nil && !o.canServe(meant) {
-		return OtherCall(s3err.InvalidArgument, fmt.Sprintf("The request is meant as %s, but its path and method select %s.", meant.Name, o.Name))
+		return OtherCall(s3err.InvalidArgument, fmt.Sprintf("The request's x-id parameter names %s, but its path and method select %s.", meant.Name, o.Name))
 	}
 	if name := o.foreignHeader(r); name != "" {
 		return OtherCall(s3err.InvalidArgument, reason(fmt.Sprintf("the header %.60q", strings.ToLower(name))))

@@ -116,7 +116,7 @@ func (n *Node) provision(ctx context.Context) {
 		n.log.Error("a declared user is skipped until its secret is valid", "err", err)
 	}
 	if err := n.disableUnlisted(ctx, d.Roster); err != nil && ctx.Err() == nil {
-		n.log.Error("the users that have left the values cannot be disabled; the node tries again in a minute", "err", err)
+		n.log.Error("the users that have left the Helm values cannot be disabled; the node tries again in a minute", "err", err)
 	}
 	digest := d.Digest()
 	if digest == n.vol.state().Applied {
@@ -152,7 +152,7 @@ func (n *Node) disableUnlisted(ctx context.Context, r *provision.Roster) error {
 	if listed == n.vol.state().Roster {
 		return nil
 	}
-	err := retry(ctx, n.log, "the users that have left the values cannot be disabled yet", func() error {
+	err := retry(ctx, n.log, "the users that have left the Helm values cannot be disabled yet", func() error {
 		err := provision.DisableUnlisted(ctx, client.Hosted(n.served.Peer()), r, n.log)
 		if provision.IsRefusal(err) {
 			return fatal{err}

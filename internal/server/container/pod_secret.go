@@ -207,7 +207,7 @@ func (p *Pod) syncSecret(ctx context.Context) (*cluster, error) {
 	}
 	p.reachedAPI = time.Now()
 	if _, isOurs := secret.Data[stateField]; !isOurs && len(secret.Data) > 0 {
-		return nil, waiting("the pods need the name of Secret " + p.spec.Secret + ", which holds other data: copy that Secret to another name, and delete it")
+		return nil, waiting("the pods must store their state in Secret " + p.spec.Secret + ", which holds other data: copy that Secret to another name, and delete it")
 	}
 	shared, err := decodeSecret(secret.Data)
 	if err != nil {

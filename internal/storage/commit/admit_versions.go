@@ -25,7 +25,7 @@ func (c *committer) admitVersions(s *wire.Store, state *record.ReplicaState) (ex
 	return versionset.Admit(s, state, buckets.VersioningOf(s.Record.Name.Bucket))
 }
 
-var errFloorBlocked = foci.Errorf(foci.PreconditionFailed, "the floor would erase an inserted version")
+var errFloorBlocked = foci.Errorf(foci.PreconditionFailed, "deleting all older versions would erase an inserted version")
 
 // limitFloor checks whether a version blocks the floor that a write proposes; see [versionset.Blocks]. If so, the write
 // erases only the version ID of the proposed floor, and no older versions. An intermediate erasure on the way to that

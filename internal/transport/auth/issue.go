@@ -155,7 +155,7 @@ func (a *Authority) Client(name string, r rights.Rights, now time.Time) ([]byte,
 
 // bundleText returns the content of a client's credential file.
 func bundleText(name string, r rights.Rights, cert, key, ca []byte) []byte {
-	header := fmt.Sprintf("# Foci client credential of %s, rights %q. Give it with --credential or FOCI_CREDENTIAL; it is not good for a node.\n", name, r)
+	header := fmt.Sprintf("# Foci client credential of %s, rights %q. Give it with --credential or FOCI_CREDENTIAL; a node cannot use it.\n", name, r)
 	return slices.Concat([]byte(header), cert, key, ca)
 }
 

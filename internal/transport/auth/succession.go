@@ -89,7 +89,7 @@ func parseSuccessions(text []byte) (all []succession, err error) {
 	for pair := range slices.Chunk(certs, 2) {
 		s := succession{former: pair[0], endorsement: pair[1]}
 		if !s.isSigned() {
-			return nil, foci.Errorf(foci.Invalid, "a certificate is not signed by the former authority before it")
+			return nil, foci.Errorf(foci.Invalid, "a certificate is not signed by the former authority that comes before it in the file")
 		}
 		all = append(all, s)
 	}

@@ -93,7 +93,7 @@ func (e *Endpoint) refusal(contents []byte) error {
 func (e *Endpoint) checkWelcome(w *Welcome, hello *Hello, certName auth.Name) error {
 	switch {
 	case w.Protocol != hello.Protocol:
-		return foci.Errorf(foci.Protocol, "the peer has welcomed protocol %d, but this program speaks protocol %d", w.Protocol, hello.Protocol)
+		return foci.Errorf(foci.Protocol, "the peer has responded with protocol %d, but this program speaks protocol %d", w.Protocol, hello.Protocol)
 	case w.Auth != hello.Auth:
 		return foci.Errorf(foci.Denied, "the peer uses authentication step %d, but this process requested step %d", w.Auth, hello.Auth)
 	case w.Node.IsZero():
