@@ -25,7 +25,7 @@ func (c *committer) admitVersions(s *wire.Store, state *record.ReplicaState) (ex
 	return versionset.Admit(s, state, buckets.VersioningOf(s.Record.Name.Bucket))
 }
 
-var errFloorBlocked = foci.Errorf(foci.PreconditionFailed, "the floor would erase an inserted version")
+var errFloorBlocked = foci.Errorf(foci.PreconditionFailed, "deleting all older versions would erase an inserted version")
 
 // limitFloor checks a write that proposes a floor, which erases all versions up to a given ID. A version may block that
 // floor; see [versionset.Blocks]. The write then erases only the version with the given ID, and no older versions. If
