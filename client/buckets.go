@@ -303,7 +303,7 @@ func (s *Session) quorumCounters(ctx context.Context, l *layout.Snapshot, names 
 	counters, err := peer.AskOwners(ctx, rule, false, func(ctx context.Context, o ring.Member, _ ring.Coverage) ([]wire.BucketUsage, error) {
 		target := wire.Target{Epoch: l.Epoch, Group: o.Group, Backend: o.Backend}
 		m, err := call(ctx, &wire.Usage{Target: target, Buckets: names})
-		if foci.KindOf(err) == foci.Denied { // If the request names no buckets, the node reports only the buckets on which the client has a right.
+		if foci.KindOf(err) == foci.Denied { // Retry without names, so that the node reports only the buckets on which the client has a right.
 			m, err = call(ctx, &wire.Usage{Target: target})
 		}
 		if err != nil {

@@ -101,8 +101,9 @@ func (s *Session) sharing() *Session {
 	return &next
 }
 
-// sharingRefused reports whether the replicas definitely rejected a manifest record with shared chunks. They do so if
-// too many keys share the chunks, or if the chunks are being freed. Copying the content instead may then succeed.
+// sharingRefused reports whether the replicas definitely rejected a manifest record with shared chunks, for a reason
+// that copying the content may avoid. Such a reason is that too many keys share the chunks, or that the chunks are
+// being freed.
 func sharingRefused(err error) bool {
 	if kind := foci.KindOf(err); err == nil || kind == foci.OutcomeUnknown || kind == foci.PreconditionFailed || errors.Is(err, foci.ErrQuotaExceeded) {
 		return false

@@ -20,7 +20,7 @@ import (
 // Info describes an object.
 type Info struct {
 	Name    foci.Name
-	Version foci.Version // Version is the content's newest transaction. For content with appends, it may be a later [Session.Void].
+	Version foci.Version // Version is the content's newest transaction. For content with appends, it may be the version of a later [Session.Void].
 	Base    foci.Version // Base is the put that the appends follow, or zero if there is none.
 	Size    int64        // bytes
 	Appends int          // Appends is the number of appends since Base.

@@ -56,9 +56,9 @@ type Item struct {
 	Written   foci.Version
 
 	// Hash identifies the content and metadata that one put stored. Items with the same nonzero Hash have equal content
-	// and metadata. Equal content does not imply an equal Hash for large, multipart, compressed or encrypted objects.
-	// Each write of an encrypted object has its own Hash. Hash does not protect against forgery. It is zero if unknown,
-	// for example for an object with appends.
+	// and metadata. Equal content and metadata do not imply an equal Hash for large, multipart, compressed or encrypted
+	// objects. Each write of an encrypted object has its own Hash. Hash does not protect against forgery. It is zero if
+	// unknown, for example for an object with appends.
 	Hash [16]byte
 }
 

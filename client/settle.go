@@ -44,8 +44,8 @@ func (a *announcer) announceAttempt(ctx context.Context, now int64) (int64, erro
 	if a.ballot > a.limit {
 		a.window = min(2*a.window, maxWindow)
 	}
-	// If the object's versions are ahead of the clock, the limit is just above the last ballot instead of a full window
-	// above it. Otherwise each Settle would move the versions further ahead.
+	// The window counts from the clock, not from the last ballot. If that ballot is beyond the window, the limit is
+	// just above the ballot. Otherwise each Settle would move the object's versions further ahead of the clock.
 	a.limit = max(now+int64(a.window), a.ballot+int64(time.Millisecond))
 	return a.limit, a.announce(ctx, time.Unix(0, a.limit))
 }

@@ -120,9 +120,9 @@ func includesObjects(outer, inner []pattern) bool {
 	return !slices.ContainsFunc(inner, func(q pattern) bool { return q.canMatch(objectResource) && !anyIncludes(outer, q) })
 }
 
-// anyIncludes reports whether one of the patterns matches every text that q matches. It tests two examples of q, one
-// short and one long, in which the wildcards are replaced with a character that no policy contains. A "*" in q can
-// therefore be matched only by another "*".
+// anyIncludes reports whether one of the patterns matches every text that q matches. It tests two examples of q. The
+// short example omits each "*", and the long example replaces each "*" with a run of a character that no policy
+// contains. A "*" in q can therefore be matched only by another "*".
 func anyIncludes(patterns []pattern, q pattern) bool {
 	const char = "\x00"
 	name := func(t token) string { return "\x01" + t.key + "\x01" }

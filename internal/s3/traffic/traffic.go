@@ -20,8 +20,8 @@ import (
 // MaxNames limits the users, and also the buckets, that have counters. A further name replaces the least recently used name.
 const MaxNames = 50_000
 
-// Kinds names the kinds of requests. An operation belongs to the kind with which its name begins. The last kind covers
-// all remaining operations.
+// Kinds names the kinds of requests. An operation belongs to the kind with which its name begins, except that form
+// uploads, copies and part uploads count as "put". The last kind covers all remaining operations.
 var Kinds = [...]string{"get", "head", "put", "list", "delete", "other"}
 
 // kindOf returns an index into [Kinds].

@@ -19,7 +19,7 @@ const Reserved = reserved.Bucket
 const (
 	uploads = reserved.Uploads
 	parts   = "part/"
-	end     = "\x01\x01" // end terminates the object key. It sorts before every longer key with the same prefix.
+	end     = "\x01\x01" // end terminates the object key, and makes a key such as "a" sort before longer keys such as "ab".
 	clipped = "~"        // clipped is the marker that precedes the ID if the key was truncated.
 	idLen   = 32
 )
