@@ -50,8 +50,8 @@ const (
 	lastCheckpoint = 5 * time.Second
 )
 
-// partsFor returns the number of parts for a new catalog. The result is a power of two, and is at least the given
-// minimum.
+// partsFor returns the number of parts for a new catalog. The least argument is the minimum, and must be a power of
+// two. The result is then a power of two as well.
 func partsFor(entries uint64, least int) int {
 	for uint64(least)*partEntries < entries {
 		least *= 2

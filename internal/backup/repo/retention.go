@@ -12,8 +12,8 @@ import (
 //
 // Several processes may act on outdated listings at once, as happens when a node has lost the schedule's lock. They
 // never remove the last good backup, because each selected backup has a later backup that replaces it. A draft may have
-// been committed since the listing, so a draft also needs a later backup that replaces it. An abandoned draft needs
-// none.
+// been committed since the listing, so a draft also needs a later backup that replaces it. For an abandoned draft, a
+// later draft can be enough.
 func Expired(all []Backup, owner string, r schedule.Retention) []string {
 	own := slices.DeleteFunc(slices.Clone(all), func(b Backup) bool { return owner == "" || b.Manifest == nil || b.Manifest.Schedule != owner })
 	covers := func(m, other *Manifest) bool { return m.hasBucketsOf(other) && m.lacksNoMoreThan(other) }

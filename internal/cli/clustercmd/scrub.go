@@ -104,7 +104,8 @@ func scrubRun(r *report.ScrubReport) taskRun {
 	return taskRun{backend: r.Backend, requested: r.Asked, ended: r.Ended, errorText: &r.Error}
 }
 
-// addScrub adds a backend's report to its disk's sum. The disk shows the progress of its least scrubbed backend.
+// addScrub adds a backend's report to its disk's sum. Counts are added. The disk gets the lowest pass number and the
+// earliest times of its backends.
 func addScrub(sum, r *report.ScrubReport) {
 	if sum.Phase == "idle" || sum.Phase == "" {
 		sum.Phase = cmp.Or(r.Phase, sum.Phase)

@@ -21,7 +21,7 @@ import (
 //
 //  1. A small file has the hash that the listing reports for the object.
 //  2. A large file has the object's modification time.
-//  3. Two objects have the same hash. For large objects, one is marked as a copy of the other.
+//  3. Two objects have the same hash, or they are large and one is marked as a copy of the other.
 //
 // Missing evidence proves nothing, because encrypted, multipart, appended and versioned objects have no
 // comparable hash. The sync then compares the bytes. If large content turns out to be equal, the sync

@@ -163,8 +163,8 @@ func (k *keySync) syncObject(ctx context.Context) error {
 	return k.note(ctx, e, nil)
 }
 
-// staysDeleted is called for a version that Foci lacks. It reports whether an earlier run has handled the version, in
-// which case the version must not be copied again.
+// staysDeleted is called for a version that Foci lacks. It reports whether the version must not be copied again. That
+// is the case if an earlier run has handled the version, unless Overwrite is set.
 func (k *keySync) staysDeleted(e *entry) bool {
 	return !k.Overwrite && k.earlier.has(handled(k.key, e))
 }

@@ -160,8 +160,8 @@ func (f *failback) note(format string, args ...any) {
 	f.report(Finding{Kind: Note, Detail: fmt.Sprintf(format, args...)})
 }
 
-// hasArrived reports whether a write of the given time has reached the destination. The write must precede the mirror's
-// position, and must not be in the backlog.
+// hasArrived reports whether a write of the given time precedes the mirror's position, and its key is not failing. Such
+// a write has reached the destination, unless it is in the backlog. hasArrived does not check the backlog.
 func (f *failback) hasArrived(key string, written int64) bool {
 	return written < f.arrived && !f.failing[key]
 }
@@ -180,7 +180,7 @@ func (f *failback) run(ctx context.Context) error {
 	if err := f.checkSides(ctx); err != nil {
 		return err
 	}
-	// A key that both sides list as equal needs to be read only to compare its locks, or if the ledger may lack their
+	// A key that both sides list as equal needs to be read only to compare its locks, or if the ledger may lack its
 	// versions.
 	recorded := f.arrived
 	if f.spec.Inherit {

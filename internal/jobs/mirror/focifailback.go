@@ -150,8 +150,8 @@ func (k *fociReturn) matchVersions(ctx context.Context) error {
 		if e == nil || e.Source.IsZero() {
 			continue
 		}
-		// A substitute is paired with its version only if the substitute is current, and the destination also has the
-		// version's own copy.
+		// Unless this failback has fetched it, a substitute is paired with its version only if the substitute is
+		// current, and the destination also has the version's own copy.
 		j, ok := byWritten[e.Source]
 		if ok && k.versions[j].Size == v.Size && (!e.Substitute || k.isFetched(e) || i == len(k.copies)-1 && entries[j] != nil) {
 			c.Holds = j

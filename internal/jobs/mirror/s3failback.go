@@ -300,7 +300,7 @@ func (k *s3Return) newMeta(ctx context.Context, p mirrorplan.Pair) (func([]byte)
 		return nil, err
 	}
 	tags, known, err := k.site.reader.Tags(ctx, k.work.Key, &minio.ObjectInfo{VersionID: k.Copies[p.Copy].ID})
-	var sum mirrorplan.Sum // The sum is zero without tags, and for tags that the mirror cannot send.
+	var sum mirrorplan.Sum // The sum is zero without tags. A source version also has a zero sum if the mirror cannot send its tags.
 	if tags != "" {
 		sum = mirrorplan.SumOf(tags)
 	}
