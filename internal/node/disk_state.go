@@ -25,7 +25,7 @@ type diskState struct {
 	swept  sweepKey    // swept is guarded by turn.
 	isKept atomic.Bool // isKept reports that the node has logged why it keeps the files of a former extra backend.
 
-	mu       sync.Mutex // mu guards the fields below, and is never held with another lock.
+	mu       sync.Mutex // mu guards the fields below. It may be taken while turn is held, so never wait for turn under mu.
 	history  diskhealth.History
 	ioErrors uint64
 	shared   *store.Disk // shared holds the resources that the backend shares with its extra backends.

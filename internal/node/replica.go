@@ -69,8 +69,8 @@ func (rs *replicaService) quorumBackend(in *mesh.Incoming, t *wire.Target, id *f
 }
 
 // partialBackend is like [replicaService.quorumBackend], but lets a merging backend serve a request for the whole
-// backend. The requester must know which ranges are merging: if it had planned the request before those ranges changed
-// owners, the request would be rejected as stale.
+// backend. The requester always knows which ranges are merging, because a request that was planned before those ranges
+// changed owners is rejected as stale.
 func (rs *replicaService) partialBackend(in *mesh.Incoming, t *wire.Target, id *foci.ID) *store.Backend {
 	if a := rs.guard.skew.Load(); a != nil {
 		in.Fail(a.Err())

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	worthwhile = 1.15 // worthwhile is a factor. A conversion is advised only if it increases the space by this factor.
+	worthwhile = 1.15 // worthwhile is the smallest factor of usable space that justifies a conversion made only to gain space.
 	noise      = 1.03 // noise is the factor by which two equally good placements can differ.
 	shardCost  = 0.02 // shardCost is the fraction of space that a code must gain to justify each additional shard.
 	maxTrials  = 3    // maxTrials limits how many candidates the planner evaluates in full for one piece of advice.

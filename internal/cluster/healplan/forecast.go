@@ -22,7 +22,7 @@ type Gap struct {
 }
 
 // turnBudget limits the work of a forecast. In each group, a forecast checks the next turnBudget/n disks in rotation,
-// where n is the number of backends.
+// where n is the number of backends. It checks at least one disk.
 const turnBudget = 200
 
 // Forecaster finds the disks that healing could not rebuild. It simulates the failure of one disk at a time in a copy

@@ -28,7 +28,8 @@ type Room map[foci.BackendID]float64
 // the owner until each move switches, and stays a source until each move finishes. Ranges that are already moving keep
 // their targets. The backend must not be the target of a move; see [HealingEditor.Abandon].
 //
-// If preempt is set, Drain first ends the group's copying moves that retire a disk or that refill a returning disk.
+// If preempt is set, Drain first ends healing's less urgent copying moves in the group: the moves that retire a disk,
+// and the moves that give ranges back to a returning disk.
 func (ed HealingEditor) Drain(id foci.BackendID, f Failure, room Room, preempt bool) (*Layout, error) {
 	return ed.edit(func(next draft) error {
 		b, err := next.backend(id)

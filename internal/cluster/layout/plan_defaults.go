@@ -13,7 +13,7 @@ const (
 	// all of them become default groups. A cluster with more groups needs them for an erasure code, and rarely wants a
 	// replica in each.
 	maxImpliedReplicas = 5
-	// usualReplicas is the number of default groups in such a cluster.
+	// usualReplicas is the number of default groups in a cluster with more than maxImpliedReplicas groups.
 	usualReplicas = 3
 )
 

@@ -12,7 +12,7 @@ type Latitude uint8
 // The latitudes, from the most permissive to the least permissive.
 const (
 	MayWeaken     Latitude = iota
-	MayUndoOwn             // MayUndoOwn also permits weakening a protection if the requester is the user in [Bucket.ProtectedBy].
+	MayUndoOwn             // MayUndoOwn is like MayWeaken for the user in [Bucket.ProtectedBy], and like MayStrengthen for other users.
 	MayStrengthen          // MayStrengthen permits every change that weakens nothing.
 	MayAdd                 // MayAdd permits enabling versioning and object lock, and setting a default where the bucket has none.
 )

@@ -202,8 +202,8 @@ func (v *view) differs(sums []uint64) bool {
 }
 
 // since compares a client's route digest (sums) with this node's digest. A digest is a list of checksums, each of which
-// covers some of the routes. The results are this node's digest, and the routes whose checksum differs from the
-// client's.
+// covers some of the routes. The results are this node's digest, and the routes under each checksum that differs from
+// the client's checksum.
 func (v *view) since(sums []uint64) (ours []uint64, routes []wire.Route) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

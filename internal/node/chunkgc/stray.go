@@ -18,8 +18,8 @@ import (
 //
 // A change of groups also leaves chunks in such a group, but those chunks are in use. Freeing a chunk writes an empty
 // record. If the group later joined the bucket, that empty record would replace the chunk in all groups. freeStrays
-// therefore runs only after the backend's sweep has dropped them. The swept argument is the epoch of the backend's last
-// sweep, and must be read before the chunks are listed.
+// therefore runs only after the backend's sweep has dropped the chunks that such a change left behind. The swept
+// argument is the epoch of the backend's last sweep, and must be read before the chunks are listed.
 func (c *Collector) freeStrays(ctx context.Context, lb *layout.Backend, b *store.Backend, swept foci.Epoch, manifests []record.Record) {
 	l := c.cfg.Host.Layout()
 	if l == nil || swept < l.Regrouped {

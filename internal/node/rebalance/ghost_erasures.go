@@ -60,9 +60,9 @@ func (p *puller) forgetIfUnknown(ctx context.Context, owners []ring.Member, s *s
 		return err
 	}
 	// A record's header may name the erased version as its predecessor. Every replica that gets a copy of that record
-	// would list the version again, so the backend keeps the erasure of such a version. A floor (an erasure of all
-	// versions up to an ID) is forgotten anyway: the backend stores the Keep facts that the headers imply, and
-	// eraseGhostVersions then erases those versions again.
+	// would list the version again, so the backend keeps the erasure of such a version, unless an old owner still keeps
+	// the version. A floor (an erasure of all versions up to an ID) is forgotten anyway: the backend stores the Keep
+	// facts that the headers imply, and eraseGhostVersions then erases those versions again.
 	implied, err := p.to.Garbage().ImpliedKeeps(s.id, e)
 	if err != nil {
 		return err
