@@ -18,7 +18,7 @@ type focis struct {
 	apart  []*member // set if the nodes run in separate processes
 	client *client.Client
 	store  *client.Session
-	others []*client.Client // separate clients, for the loads whose callers share no state
+	others []*client.Client // one client per caller, for the loads whose callers share no state
 	locks  []*lock.Session
 }
 

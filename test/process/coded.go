@@ -13,8 +13,8 @@ func Coded() bool { return os.Getenv("FOCI_CODED") != "" }
 // IsWide reports whether FOCI_CODED is "wide", which selects a wide code.
 func IsWide() bool { return os.Getenv("FOCI_CODED") == "wide" }
 
-// Code returns the code that FOCI_CODED selects, and its groups. The groups are divided among three nodes, and each
-// node holds as many groups as the code has parity shards.
+// Code returns the code that FOCI_CODED selects, and its groups. In a cluster of three nodes, each node holds as many
+// groups as the code has parity shards.
 func Code() (code, groups string) {
 	if IsWide() {
 		return "6+3", "1,2,3,4,5,6,7,8,9"

@@ -83,9 +83,9 @@ type PrepareReply struct {
 	Entries      []FetchedEntry // Entries have no payloads. The first is the base, with its metadata. See AddFenced.
 	More         bool           // there are more entries than the Limit
 	// PassedTrial reports that the replica has exactly the request's layout, and that its quotas and its disk have room
-	// for the version in [Prepare.Trial]. For a tombstone, it reports two things. Trial.Clears is the replica's only
-	// version of the object. Also, the erasure of that version would not get the same record version as an existing
-	// record. It is omitted from the encoding when false.
+	// for the version in [Prepare.Trial]. For a tombstone, it reports two things. First, the replica has no version of
+	// the object other than Trial.Clears. Second, no other record occupies the record version that the erasure of
+	// Trial.Clears would get. It is omitted from the encoding when false.
 	PassedTrial bool
 	// VersionSum is the digest of the object's version set, if a tombstone has passed the trial.
 	VersionSum record.Hash

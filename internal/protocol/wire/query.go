@@ -97,9 +97,9 @@ type Promises struct {
 	Inherited foci.Version
 }
 
-// IsUnconfirmed reports whether the object's content includes records that the replica inherited from diverged owners.
-// The content starts at the given base version. If so, the replica does not count toward a quorum for that content
-// until the content is confirmed.
+// IsUnconfirmed reports whether the object's content, which starts at the given base version, includes records that the
+// replica inherited from diverged owners. If so, the replica does not count toward a quorum for that content until the
+// content is confirmed.
 func (p *Promises) IsUnconfirmed(base foci.Version) bool {
 	return !p.Inherited.IsZero() && !p.Inherited.Less(base)
 }

@@ -121,8 +121,8 @@ func (l *Generations) Decode(r *codec.Reader) {
 type GenerationsReply struct {
 	Founding bool       // the responder had only new backends when it was started
 	Epoch    foci.Epoch // Epoch is the epoch of the responder's layout.
-	// Known lists the states that the responder remembers from other runs of the backends, with at most two for each
-	// backend.
+	// Known lists the states that the responder remembers from other times that the backends' directories were opened,
+	// with at most two for each backend.
 	Known []Generation
 }
 

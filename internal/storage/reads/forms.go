@@ -48,7 +48,7 @@ func (f *Forms) Usage() (map[string]FormUsage, error) {
 }
 
 // Watch makes the backend call fn whenever a write or a repair has made a codable record visible. The record may have
-// any form except that of a loss marker. It replaces the previous function. fn must be quick and must not block.
+// any form except that of a loss marker. Watch replaces the previous function. fn must be quick and must not block.
 func (f *Forms) Watch(fn func(HeldRecord)) { f.watcher.Store(&fn) }
 
 // Notify reports a record that has become visible to the function that was passed to [Forms.Watch].

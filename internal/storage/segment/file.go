@@ -36,7 +36,7 @@ func OpenFile(fs vfs.FS, dir string, number uint64) (*File, error) {
 	if err != nil {
 		if s, noCopy := readSummary(fs, dir, number); noCopy == nil {
 			h, isCopy, err = s.header, true, nil
-			h.Synced = HeaderSize // The summary's Synced offset is too high if the segment was shortened later.
+			h.Synced = HeaderSize // The summary's Synced offset may be too high if the segment was shortened later.
 		}
 	}
 	if err == nil && h.Number != number {

@@ -34,8 +34,8 @@ func (r *Ranges) SweptAt() foci.Epoch { return foci.Epoch(r.sweptAt.Load()) }
 
 // Sweep gives every index row the set number of its bucket, which identifies the set of groups that stores the bucket.
 // It also deletes the objects of the buckets that the backend does not retain. An object stays if its records have the
-// given epoch or a later one. It returns the number of deleted objects. Neither a restart nor an index rebuild brings
-// those objects back.
+// given epoch or a later one. Sweep returns the number of deleted objects. Neither a restart nor an index rebuild
+// brings those objects back.
 //
 // The backend and [Options.Buckets] must have reached the epoch. The afterStep argument has the same meaning as in
 // [Ranges.Forget]. Sweep needs a writable disk only if it changes a row. Only one sweep may run at a time.

@@ -87,8 +87,8 @@ func (v *verdict) isAlways(d *drive, state healing.State) bool {
 	return v.always(func(s *sample) bool { return v.stateIn(s, d) == state })
 }
 
-// exceedsMargin reports whether a drive would be fuller than healing's margin of free space allows, given a number of
-// bytes.
+// exceedsMargin reports whether storing the given number of bytes would leave a drive with less free space than
+// healing's margin.
 func (v *verdict) exceedsMargin(d *drive, stored float64) bool {
 	return v.always(func(s *sample) bool {
 		truth := &s.drives[d.at]

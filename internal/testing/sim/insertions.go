@@ -82,9 +82,9 @@ func (s *versionState) noteFloor(m *wire.Store) {
 	}
 }
 
-// racedInsertions finds the inserted versions that may be erased by the floor of a record that lost to a higher ballot.
-// For each of those versions, it returns a deletion with an unknown outcome. The floor of a deletion is allowed to
-// erase only a version whose insertion was not acknowledged.
+// racedInsertions returns a deletion with an unknown outcome for each inserted version that a floor is allowed to have
+// erased. The floor of a record that lost to a higher ballot may erase any inserted version that it covers. The floor
+// of a deletion may erase only a version whose insertion was not acknowledged.
 func (s *versionState) racedInsertions() (all []check.VersionOp) {
 	for _, o := range s.ops {
 		id, ok := s.inserted[o.Name]

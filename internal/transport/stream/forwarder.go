@@ -289,8 +289,8 @@ func (f *forwarder) settle(u *upload) {
 }
 
 // retain keeps a body in memory after the body's request has been answered, for as long as copies need the body. The
-// memory stays charged to the requester. It closes the upload if no copy needs the body, or if the body does not fit.
-// The caller holds mu.
+// memory stays charged to the requester. retain closes the upload if no copy needs the body, or if the body does not
+// fit. The caller holds mu.
 func (f *forwarder) retain(u *upload) (decisions []share.Decision) {
 	if !u.answered {
 		return nil
