@@ -62,7 +62,7 @@ func (s *Session) StatBucket(ctx context.Context, name string) (Bucket, error) {
 	if err != nil {
 		return Bucket{}, err
 	}
-	b := s.client.Bucket(name) // The reads above have refreshed an outdated layout.
+	b := s.client.Bucket(name) // If the client's layout was outdated, the reads above have refreshed it.
 	b.Created = created
 	if b.Versioning == VersioningOff {
 		b.Versioning = legacy
@@ -108,8 +108,9 @@ func (s *Session) RegisterBucket(ctx context.Context, name string) (foci.Version
 	if err != nil {
 		return foci.Version{}, err
 	}
-	// Of two concurrent creations, at least one sees the other's marker.
-	// The check ignores cancellation, or a caller could disconnect and keep a bucket that exceeds the quota.
+	// Check the quotas after writing the marker: if two buckets are created concurrently, at least one creator then
+	// sees the other's marker. The check ignores cancellation. Otherwise a caller could disconnect and keep a bucket
+	// that exceeds the quota.
 	ctx = context.WithoutCancel(ctx)
 	if err := s.checkBucketQuotas(ctx, name); err != nil {
 		_, undoErr := s.RemoveIf(ctx, reserved.Name(reserved.Marker, name), Condition{IfVersion: made.Version})
@@ -137,7 +138,7 @@ func (s *Session) markerTime(ctx context.Context, name string) (time.Time, error
 	case foci.KindOf(err) != foci.Denied:
 		return time.Time{}, err
 	}
-	// The client is not an administrator, so use the markers that nodes report with bucket names.
+	// Only an administrator can read the marker directly. Other clients get it from the nodes' listing of bucket names.
 	for startAfter := name[:len(name)-1]; ; {
 		page, err := s.reportedBuckets(ctx, name, startAfter)
 		if err != nil || page.next == "" || page.next >= name {
@@ -160,7 +161,7 @@ func (s *Session) hasContent(ctx context.Context, name string) (bool, error) {
 }
 
 // hasObjects reports whether a bucket has objects. A listing may have to skip very many removed keys before it finds an
-// object, so hasObjects first tries the key that it found last.
+// object, so hasObjects first checks the key that its previous call found.
 func (s *Session) hasObjects(ctx context.Context, name string) (bool, error) {
 	if key, known := s.client.seenKeys.byBucket.Load(name); known {
 		if _, err := s.Stat(ctx, foci.Name{Bucket: name, Key: key.(string)}); err == nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// checkReuse refuses a write that would create a bucket with the placement of a removed bucket of the same name, such as a
-// single replica. It sends no request unless the layout has such an entry.
+// checkReuse refuses a write that would implicitly recreate a removed bucket with its former placement, such as a
+// single replica. It sends no request unless the layout still has an entry for such a removed bucket.
 func (s *Session) checkReuse(ctx context.Context, bucket string) error {
 	l := s.client.layout.Load()
 	if !s.client.mayBeReuse(l, bucket) {
@@ -32,7 +32,7 @@ func (s *Session) checkReuse(ctx context.Context, bucket string) error {
 	}
 	return &foci.Error{
 		Kind: foci.Invalid, Where: "bucket " + bucket, Fix: "first run foci bucket create " + bucket + ", or use another name",
-		Msg: "the bucket was removed, and a new object would get its former redundancy instead of the default",
+		Msg: "the bucket was removed, and a new object would give the bucket its former redundancy instead of the default",
 	}
 }
 
@@ -45,15 +45,15 @@ func (c *Client) mayBeReuse(l *layout.Snapshot, bucket string) bool {
 	return !isKnown || epoch != l.Epoch
 }
 
-// needsReuseCheck reports whether an asynchronous write of new content must wait for [Session.checkReuse]. A blocking write
-// has made that check before it read its content.
+// needsReuseCheck reports whether an asynchronous write of new content must wait for [Session.checkReuse]. A
+// synchronous write need not wait, because it runs that check before it reads its content.
 func (m *mutation) needsReuseCheck() bool {
 	isAsync, hasContent := m.future != &m.syncFuture, m.rec.Op == record.OpPut || m.rec.Op == record.OpAppend
 	return isAsync && hasContent && !m.reuseChecked && m.rec.Version.IsZero() && m.s.client.mayBeReuse(m.s.client.layout.Load(), m.rec.Name.Bucket)
 }
 
-// startAfterReuseCheck runs [Session.checkReuse], and then starts or fails the mutation. The mutation keeps the front of its key's
-// queue meanwhile, so that later writes to the key stay behind it.
+// startAfterReuseCheck runs [Session.checkReuse], and then starts or fails the mutation. The mutation stays at the
+// front of its key's write queue meanwhile, so that later writes to the key stay behind it.
 func (m *mutation) startAfterReuseCheck() {
 	ctx, cancel := context.WithCancelCause(m.ctx)
 	defer cancel(nil)

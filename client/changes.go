@@ -18,9 +18,9 @@ type ChangeKind uint8
 
 // The kinds of changes.
 const (
-	// ChangePut is a put, a copy or an append. In a versioned bucket it is a new version with content.
-	// In other buckets it also covers new metadata. A replica that cannot tell whether a noncurrent version is new
-	// reports that version's new metadata as a put too.
+	// ChangePut is a put, a copy or an append. In a versioned bucket it is a new version with content. In other buckets
+	// it also covers new metadata. New metadata on a noncurrent version is reported as a put too, if the replica cannot
+	// tell whether the version itself is new.
 	ChangePut ChangeKind = iota + 1
 	// ChangeRemove left the object without content. In a versioned bucket, no version is left.
 	ChangeRemove
@@ -82,8 +82,9 @@ type ChangeBatch struct {
 	Changes []Change
 	// Cursor resumes the feed after this batch. Save it only after handling this batch and all earlier batches.
 	Cursor ChangeCursor
-	// Through is a time on this process's clock. Except for gaps, this batch and the earlier batches hold every change that began
-	// after the feed's start and that a quorum acknowledged before that time. It stops advancing while a token range has no quorum.
+	// Through is a time on this process's clock. If a change began after the feed's start and a quorum acknowledged it
+	// before Through, then it is in this batch or an earlier batch, unless a gap was reported. Through stops advancing
+	// while a token range has no quorum.
 	Through time.Time
 	// Gap reports that the cluster has lost a part of the history since the previous batch, for example because
 	// it has destroyed tombstones that the feed had not read. List the prefix to find the missed changes.
@@ -106,7 +107,7 @@ const (
 	feedRoundTimeout = 10 * time.Second
 )
 
-// feedPolls spaces the rounds of a feed that has caught up.
+// feedPolls sets the delay between polling rounds once a feed has caught up.
 var feedPolls = backoff.Policy{First: 50 * time.Millisecond, Max: 500 * time.Millisecond}
 
 // Changes starts or resumes a change feed for a bucket. It requires the right to read the bucket.
@@ -135,12 +136,12 @@ func (f *ChangeFeed) open(ctx context.Context, cursor ChangeCursor) error {
 		f.follower = feed.Resume(f.filter, &c)
 		return err
 	}
-	for f.follower = feed.Start(f.filter); !f.follower.Started(); { // A round starts nothing if the layout changes.
+	for f.follower = feed.Start(f.filter); !f.follower.Started(); { // If the layout changes during a round, the feed needs another round to start.
 		if _, err := f.round(ctx); err != nil {
 			return err
 		}
 	}
-	return f.session.client.layout.Load().RefuseExport(f.filter.Bucket) // The feed's requests have refreshed an outdated layout.
+	return f.session.client.layout.Load().RefuseExport(f.filter.Bucket) // If the layout was outdated, the feed's requests have refreshed it.
 }
 
 func (f *ChangeFeed) annotate(err error) error {

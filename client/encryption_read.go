@@ -28,7 +28,7 @@ func (s *Session) checkReadable(e Encryption) error {
 	return nil
 }
 
-// describeAppends sets the encryption of an object that consists only of appends, from its first append.
+// describeAppends fills in the encryption of an object that consists only of appends, using the object's first append.
 // It changes nothing for other objects.
 func (s *Session) describeAppends(ctx context.Context, info *Info, f *quorum.Found) (err error) {
 	if info.Base.IsZero() && !f.Inline {
@@ -37,10 +37,9 @@ func (s *Session) describeAppends(ctx context.Context, info *Info, f *quorum.Fou
 	return err
 }
 
-// appendsEncryption returns the encryption of an object's first append. If all is set, it returns the
-// encryption of the first encrypted append instead. That search downloads the appends that are not stored in
-// chunks, because a replica reports an encryption label only for the first entry of a response and for entries with a
-// payload.
+// appendsEncryption returns the encryption of an object's first append. If the all argument is set, it returns the
+// encryption of the first encrypted append instead. That search downloads the appends that are not stored in chunks,
+// because a replica reports an encryption label only for the first entry of a response and for entries with a payload.
 func (s *Session) appendsEncryption(ctx context.Context, n foci.Name, f *quorum.Found, all bool) (Encryption, error) {
 	if len(s.client.layout.Load().DataKeys) == 0 {
 		return Encryption{}, nil

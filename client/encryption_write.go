@@ -18,7 +18,7 @@ import (
 // another label, such as a copy, runs in a view from [Session.encrypting]. Two rules keep a manifest record and its
 // chunks consistent:
 //
-//  1. A manifest record lists existing chunks under a new label only after the chunks' labels have been looked up.
+//  1. Before the client writes a manifest record with a new label for existing chunks, it looks up the chunks' labels.
 //  2. Content under a customer's key keeps that label, and no other content gets that label.
 
 // encrypting returns a view of the session that writes with exactly the given encryption, which may be none.
@@ -84,7 +84,7 @@ func (s *Session) labelContent(ctx context.Context, rec *record.Record) error {
 }
 
 var errAppendUnseen = &foci.Error{
-	Kind: foci.Denied, Msg: "an append of more than 4 MiB must find out whether the object is encrypted, but the client may not read the object",
+	Kind: foci.Denied, Msg: "an append of more than 4 MiB needs to know whether the object is encrypted, but the client may not read the object",
 	Fix: "append at most 4 MiB at a time, ask for encryption explicitly, or use a credential with the right to read",
 }
 
@@ -106,8 +106,9 @@ func (s *Session) forLargeAppend(ctx context.Context, n foci.Name) (*Session, er
 	return s, nil
 }
 
-// forCopy returns the view of the session that writes a copy of an opened object. If neither the options nor
-// the session set an encryption, the copy uses fallback or, if fallback is zero, the source's encryption.
+// forCopy returns the view of the session that writes a copy of an opened object. If neither the options nor the
+// session set an encryption, the copy uses the fallback argument. If that is zero too, the copy uses the source's
+// encryption.
 func (s *Session) forCopy(ctx context.Context, o *Object, options *PutOptions, fallback Encryption) (*Session, error) {
 	source, err := o.ContentEncryption(ctx)
 	if source.Customer {
@@ -128,8 +129,8 @@ func checkCopy(source, target Encryption) error {
 	}
 }
 
-// chunkLabel looks up how the chunks of one manifest are encrypted. They were all written by one
-// session, so the first chunk stands for all.
+// chunkLabel looks up how the chunks of one manifest are encrypted. They were all written by one session, so the first
+// chunk represents all of them.
 func (s *Session) chunkLabel(ctx context.Context, n foci.Name, m *record.Manifest) (record.Encryption, error) {
 	first := paging.Chunk{Upload: m.Upload, Version: m.Version, Size: uint32(m.ChunkLen(0))}
 	fetch, op, err := s.newFetch(ctx, n, paging.Request{Fetch: first.Fetch(n.Bucket)}, wire.ChunkScope(n.Bucket, m.Upload, 0), nil)

@@ -18,10 +18,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// Upload is a multipart upload. It accepts up to foci.MaxParts parts of any size, in any order and
-// in parallel. The object is unchanged until Complete makes the parts its content, which copies no
-// data. An Upload is safe for concurrent use and need not be closed. Call Abort on an upload that
-// you do not complete, because its parts take up space.
+// Upload is a multipart upload. It accepts up to foci.MaxParts parts of any size, in any order and in parallel. The
+// object is unchanged until Complete makes the parts its content. Complete copies no data. An Upload is safe for
+// concurrent use and need not be closed. Call Abort on an upload that you do not complete, because its parts take up
+// space.
 //
 // Another process may complete the upload from the text form of its parts. In that case, the
 // process that stored the parts must not call Abort unless it is certain that the other process has
@@ -29,7 +29,7 @@ import (
 type Upload struct {
 	s         *Session
 	name      foci.Name
-	id        string          // id names the upload in its holds on shared chunks.
+	id        string          // id identifies the upload when it places a hold on shared chunks.
 	inherits  atomic.Bool     // inherits reports that a copied part has kept the encryption of its source.
 	ctx       context.Context // ctx is canceled by Abort.
 	end       context.CancelCauseFunc
@@ -38,20 +38,20 @@ type Upload struct {
 	mu        sync.Mutex
 	parts     map[int]Part        // parts holds the latest part for each number. mu guards this field and the next five.
 	discarded []record.Manifest   // chunks of parts that failed or were replaced
-	held      record.ManifestList // held lists the shared chunks on which u has made a hold.
+	held      record.ManifestList // held lists the shared chunks on which u has placed a hold.
 	storing   int                 // parts that are being stored
 	idle      chan struct{}       // idle is closed when storing drops to 0. It is nil if no call is waiting.
 	completed bool                // the upload is complete and takes no more parts
 
 	// The finishing semaphore guards the fields below.
 	announcer announcer
-	manifest  *record.Record      // manifest is the record that lists the parts, once it was or may have been stored. It is nil until then.
+	manifest  *record.Record      // manifest is the record that lists the parts, and is nil until that record has been stored or might have been.
 	condition paxos.Condition     // condition is the condition of the last Complete.
 	lock      ObjectLock          // lock is the object lock of the manifest record.
 	sent      *attempts           // sent holds the records that Complete has sent to a versioned bucket.
 	shared    bool                // shared reports that the manifest record lists chunks of another object.
 	result    *Result             // result is the result of a successful Complete, or nil.
-	named     record.ManifestList // named lists the chunks in manifest records that lost a compare-and-set. A replica may hold such a manifest record, so only the nodes may free them.
+	named     record.ManifestList // named lists the chunks in manifest records that lost a compare-and-set. A replica may hold such a manifest record, so only the nodes may free those chunks.
 	unfreed   []record.Manifest   // unfreed lists the unused chunks that remain to be freed after Complete.
 }
 
@@ -192,8 +192,8 @@ func (u *Upload) partFinished(p Part, err error) (late bool) {
 // Complete fails as Put does, and also with:
 //   - Invalid if a part belongs to another object or its fields were modified, or if the object's
 //     encryption differs from the encryption with which a part was stored.
-//   - Gone if a part that u did not store itself was aborted or is not in the cluster, for example
-//     after a restore from a backup. Complete looks up each such part.
+//   - Gone if a part came from another Upload value and was aborted or is missing from the cluster. A part can be
+//     missing after a restore from a backup, for example. Complete looks up each such part.
 //
 // Complete may be called again. After OutcomeUnknown, it resends the same transaction and ignores
 // its arguments. After PreconditionFailed, it accepts a new condition. After success, it returns
@@ -293,7 +293,7 @@ func (u *Upload) record(ctx context.Context, parts []Part, o *PutOptions) (*reco
 	}
 	manifests := manifestsOf(parts)
 	if len(manifests) > foci.MaxParts {
-		return nil, foci.Errorf(foci.TooLarge, "the shared parts consist of %d parts of their sources, the limit is %d", len(manifests), foci.MaxParts)
+		return nil, foci.Errorf(foci.TooLarge, "the upload has %d parts if each copied part counts as the parts of its source, and the limit is %d", len(manifests), foci.MaxParts)
 	}
 	if manifests.Chunks() > foci.MaxChunks {
 		return nil, foci.Errorf(foci.TooLarge, "the parts have %d chunks in total, the limit is %d", manifests.Chunks(), foci.MaxChunks)
@@ -326,9 +326,9 @@ func (u *Upload) check(parts []Part) error {
 	return nil
 }
 
-// unused marks the upload complete and returns the stored chunks that the given manifest list does
-// not reference. That record may reference any stored part, including a replaced one: the caller
-// may pass an old part, and a resent record may predate the replacement.
+// unused marks the upload complete and returns the stored chunks that the given manifest list does not reference. The
+// manifest record may reference any stored part, including a replaced one: the caller may pass an old part, and a
+// resent record may predate the replacement.
 func (u *Upload) unused(manifests record.ManifestList) []record.Manifest {
 	used := make(map[foci.UploadID]bool, len(manifests))
 	for i := range manifests {
@@ -367,9 +367,9 @@ func (u *Upload) freeUnused(ctx context.Context) {
 	u.endOwnHolds(ctx)
 }
 
-// Abort cancels the upload and leaves the object unchanged. Running Part calls fail. Abort frees
-// the parts that u stored and the given parts. It fails with Invalid if Complete has succeeded or
-// may have. After any other error, some space is not freed yet, and Abort may be called again.
+// Abort cancels the upload and leaves the object unchanged. Running Part calls fail. Abort frees the parts that u
+// stored and the given parts. It fails with Invalid if Complete has succeeded or might have succeeded. After any other
+// error, some space is not freed yet, and Abort may be called again.
 //
 // Abort knows only about calls of Complete on u. Do not call it if another process may have
 // completed the parts or may still do so, because the object would lose its content.

@@ -43,10 +43,10 @@ type ShareLink struct {
 // the URL, and the client needs a direct connection to that node. The link stops working when it expires or
 // when the client's credential is revoked.
 //
-// Share fails with Denied unless the client may read the bucket, and with NotFound if the object or version
-// does not exist. It fails with Invalid if no node serves S3, if the object is encrypted with a customer's key, or
-// if the link would outlive the client's credential. It fails with Unreachable if only nodes that are down or behind a
-// relay could sign the link.
+// Share fails with Denied unless the client may read the bucket, and with NotFound if the object or version does not
+// exist. It fails with Invalid if no node serves S3, if the object is encrypted with a customer's key, or if the link
+// would outlive the client's credential. It fails with Unreachable if every node that could sign the link is down or
+// behind a relay.
 func (s *Session) Share(ctx context.Context, n foci.Name, o ShareOptions) (ShareLink, error) {
 	q, err := o.request(n)
 	if err != nil {
@@ -172,7 +172,7 @@ func noSigner(nodes []*signer) error {
 		return &foci.Error{
 			Kind: foci.Unreachable, Err: nodes[i].err,
 			Msg: "cannot sign a link: no directly reachable node serves S3, and the request to " + signerNames(nodes, (*signer).failed) + " failed",
-			Fix: "start a node that serves S3, which is n1 if foci up started the cluster; if that node is up, " +
+			Fix: "start a node that serves S3, such as n1 in a cluster from foci up; if that node is already up, " +
 				"run the command where the node is directly reachable, because a relay cannot pass on this request",
 		}
 	}

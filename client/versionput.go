@@ -20,8 +20,8 @@ type PutVersionOptions struct {
 	ID foci.Version
 	// Written is when the content last changed. Zero means ID.
 	Written foci.Version
-	// Null makes the version the [NullVersion]. If the object has another null version, that version
-	// keeps the name, and the new version is listed under its ID.
+	// Null makes the version the [NullVersion]. If the object has another null version, that version remains the null
+	// version, and the new version is listed under its ID.
 	Null bool
 	// DeleteMarker stores a delete marker, which has no content, metadata or lock.
 	DeleteMarker bool
@@ -31,33 +31,35 @@ type PutVersionOptions struct {
 	// Lock is set after the version is stored, even if the object already had the version. It never
 	// shortens a retention or lifts a hold. The bucket's default retention does not apply.
 	Lock ObjectLock
-	// Undelete reports that this bucket may have held the object before. If the object has no records, PutVersion then
-	// refuses every ID that a destroyed tombstone may cover, so that it does not reuse the IDs of a deleted object.
-	// Store the versions of such an object with increasing IDs.
+	// Undelete indicates that this bucket might have held the object before. If Undelete is set and the object has no
+	// records, PutVersion refuses every ID that could be covered by a tombstone that the cluster has since destroyed.
+	// This keeps PutVersion from reusing the IDs of a deleted object. Store the versions of such an object with
+	// increasing IDs.
 	Undelete bool
 	// NoWait makes PutVersion fail at once if the version needs every group, and the client knows that a group is down.
 	// Otherwise PutVersion waits for that group until its timeout.
 	NoWait bool
 }
 
-// PutVersion stores a version with a given ID in a versioned bucket, for an import or a mirror. It reads size
-// bytes from r. The version becomes current if no version has a higher ID, and otherwise takes its place among the
-// noncurrent versions. Versions may arrive in any order, but the oldest first needs the fewest requests.
+// PutVersion stores a version with a given ID in a versioned bucket, for an import or a mirror. It reads size bytes
+// from r. The version becomes current if no version has a higher ID, and otherwise takes its place among the noncurrent
+// versions. Versions may arrive in any order, but storing the oldest first needs the fewest requests.
 //
 // PutVersion needs administrator rights.
 //
-// PutVersion deletes nothing and is idempotent. If the object has the version, PutVersion reports false and may leave r unread.
-// The exception is a version with an older Written, which gets the new content.
+// PutVersion deletes nothing and is idempotent. If the object has the version, PutVersion reports false and may leave r
+// unread. However, if the stored version has an older Written, PutVersion replaces its content.
 //
 // PutVersion fails with:
 //   - Gone if the ID was deleted permanently. When [Session.DeleteVersion] deletes an object's oldest version, all
-//     lower IDs count as deleted. An ID also counts as deleted if it precedes both the object's first ordinary write and a
-//     removal whose tombstone the cluster has destroyed.
+//     lower IDs count as deleted. An ID also counts as deleted if both of these hold: it precedes the object's first
+//     ordinary write, and it precedes a removal whose tombstone the cluster has destroyed.
 //   - ClockAhead if the version is more than [foci.MaxClockAhead] in the future.
 //   - Invalid if the bucket is not versioned, or if o has a lock and the bucket has no object lock.
-//   - the errors of [Session.Put] and [Session.SetRetention]. The first lock of the version needs every group.
-//     PutVersion also needs every group if the ID is older than 12 hours, the object's tombstone, or a destroyed tombstone of any key.
-//     It can need every group if the object has a higher ID or a deleted version.
+//   - the errors of [Session.Put] and [Session.SetRetention]. Setting the version's first lock needs every group to
+//     respond. PutVersion also needs every group in three cases: the ID is more than 12 hours old, it is older than the
+//     object's tombstone, or it is older than a destroyed tombstone of any key. PutVersion might also need every group
+//     if the object has a higher ID or a deleted version.
 //
 // After any error, the version may be stored without its lock. Call PutVersion again.
 func (s *Session) PutVersion(ctx context.Context, n foci.Name, r io.Reader, size int64, o PutVersionOptions) (stored bool, err error) {
@@ -79,7 +81,7 @@ func (s *Session) PutVersion(ctx context.Context, n foci.Name, r io.Reader, size
 func (o *PutVersionOptions) check(size, now int64) error {
 	switch {
 	case o.ID.Time <= 0 || o.ID.Nonce == 0 || o.Written.Time < o.ID.Time:
-		return foci.Errorf(foci.Invalid, "a version needs an ID with a time after 1970 and a nonce, and its content cannot be older than its ID")
+		return foci.Errorf(foci.Invalid, "a version needs an ID with a nonce and a time after 1970, and the time in Written must not be earlier than the ID's time")
 	case o.Written.Time > now+int64(foci.MaxClockAhead):
 		return &foci.Error{
 			Kind: foci.ClockAhead, Msg: "the version's time " + time.Unix(0, o.Written.Time).UTC().Format(time.RFC3339) + " is in the future",
@@ -113,7 +115,7 @@ func (s *Session) putVersion(ctx context.Context, c *change, o *PutVersionOption
 		_, sent, err = s.insert(ctx, n, &v, o.NoWait)
 	}
 	if !sent && len(manifests) > 0 {
-		_ = s.free(ctx, n, manifests) // If this fails, garbage collection frees the chunks later.
+		_ = s.free(ctx, n, manifests) // If this call fails, garbage collection frees the chunks later.
 	}
 	return sent && err == nil, err
 }
@@ -159,7 +161,7 @@ func (s *Session) versionRecord(ctx context.Context, c *change, o *PutVersionOpt
 	return rec, manifests, s.labelContent(ctx, &rec)
 }
 
-// extendLock gives a version at least the protection of want.
+// extendLock gives a version at least the protection of the want argument.
 func (s *Session) extendLock(ctx context.Context, n foci.Name, id VersionID, want *ObjectLock) error {
 	has, err := s.ObjectLock(ctx, n, id)
 	if err == nil && (want.LegalHold && !has.LegalHold || want.HoldReleased && !has.LegalHold && !has.HoldReleased) {

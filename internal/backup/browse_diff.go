@@ -24,11 +24,12 @@ type Difference struct {
 }
 
 // Diff calls visit for the selected items that differ between two backups, in the order of their names. It compares the
-// records and not their content, so an object that was written again can count as modified although it has the same content.
-// Diff notes the damage of both backups in the report of newer.
+// records and not their content, so an object that was written again can count as modified although it has the same
+// content. Diff notes the damage of both backups in the report of the newer backup's browser.
 func Diff(ctx context.Context, older, newer *Browser, l Listing, visit func(Difference) error) error {
 	l.Recursive, older.failures = true, newer.failures
-	// An item of the older backup counts as removed until the same item of the newer backup follows it.
+	// Each item of the older backup is entered as Removed. If the newer backup has the same item, the newer entry sorts
+	// right after the older one.
 	items := &sorter[Difference]{compare: func(a, b Difference) int {
 		return cmp.Or(compareItems(a.Item, b.Item), cmp.Compare(b.Change, a.Change))
 	}}
@@ -76,7 +77,7 @@ func Diff(ctx context.Context, older, newer *Browser, l Listing, visit func(Diff
 	return newer.requireMatch(ctx, l)
 }
 
-// listForDiff calls add for the selected items, but may skip the objects that the other backup has too.
+// listForDiff calls add for the selected items, but may skip the objects that are the same in both backups.
 func (b *Browser) listForDiff(ctx context.Context, l Listing, other *Browser, add func(Item) error) error {
 	covered := b.from.report().Buckets
 	if l.Bucket == "" && !slices.Equal(covered, other.from.report().Buckets) || l.Bucket != "" && len(covered) > 0 && !slices.Contains(covered, l.Bucket) {
@@ -101,7 +102,8 @@ func (b *Browser) listForDiff(ctx context.Context, l Listing, other *Browser, ad
 	return b.listObjects(ctx, l, other.from, add)
 }
 
-// requireMatch fails if the backup has nothing that the listing selects, so that a mistyped name does not look unchanged.
+// requireMatch fails if the backup has nothing that the listing selects, so that a mistyped name does not produce an
+// empty diff.
 func (b *Browser) requireMatch(ctx context.Context, l Listing) error {
 	stop := func(Item) error { return errFound }
 	list := func() error { return b.listObjects(ctx, l, nil, stop) }

@@ -23,7 +23,7 @@ const (
 	bulkHedge      = time.Second      // delay before a chunk is also requested from the next group
 )
 
-// retryBackoff spaces the attempts of a request.
+// retryBackoff sets the delays between the attempts of a request.
 var retryBackoff = backoff.Policy{First: 20 * time.Millisecond, Max: 2 * time.Second}
 
 // cluster sends the requests of a backup or restore, with retries.
@@ -140,5 +140,6 @@ func (c *cluster) fetch(ctx context.Context, bucket string, scope wire.Scope, f 
 	return reply, body, err
 }
 
-// errDropped reports that some replicas still list a record of a coded bucket, but that the others have reclaimed their shards.
+// errDropped reports that some replicas still list a record of an erasure-coded bucket, but the other replicas have
+// reclaimed their shards.
 var errDropped error = &foci.Error{Kind: foci.NotFound, Msg: "too few shards of the record are left"}

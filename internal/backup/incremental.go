@@ -40,17 +40,18 @@ const numRanges = 16
 const batchSize = 256
 
 const (
-	// A catalog is held in memory. A full backup gives each part at most partEntries entries, and a backup is
-	// full again once the parts have grown by the factor maxGrowth.
+	// A catalog is held in memory. A full backup gives each part at most partEntries entries, and another full backup
+	// is made once the parts have grown by the factor maxGrowth.
 	partEntries = 1 << 17
 	maxGrowth   = 4
 
 	maxListedNodes = 16
-	// lastCheckpoint limits the attempt to store the progress of a backup that has failed.
+	// lastCheckpoint is the timeout for storing the progress of a backup that has failed.
 	lastCheckpoint = 5 * time.Second
 )
 
-// partsFor returns the number of parts for a new catalog, which is the given power of two or a higher one.
+// partsFor returns the number of parts for a new catalog. The least argument is the minimum, and must be a power of
+// two. The result is then a power of two as well.
 func partsFor(entries uint64, least int) int {
 	for uint64(least)*partEntries < entries {
 		least *= 2
@@ -83,7 +84,7 @@ func SaveTo(ctx context.Context, c *client.Client, store repo.Store, p Plan, o O
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastCheckpoint)
 		defer cancel()
 		b.draft.Update(func(m *repo.Manifest) { m.Abandoned = m.Schedule != "" })
-		_ = b.draft.Checkpoint(last) // Without it, the next run only reads more.
+		_ = b.draft.Checkpoint(last) // Without the checkpoint, the next run merely reads more.
 		return Report{}, orCanceled(ctx, err)
 	}
 	m, err := b.draft.Commit(ctx)
@@ -176,7 +177,7 @@ func CheckSelection(ctx context.Context, s *client.Session, buckets []string) er
 	return nil
 }
 
-// keepCheckpointing stores the draft periodically, until running ends or the backup is removed.
+// keepCheckpointing stores the draft periodically, until the running context ends or the backup is removed.
 func (b *updating) keepCheckpointing(ctx, running context.Context) error {
 	tick := time.NewTicker(repo.CheckpointInterval)
 	defer tick.Stop()
@@ -186,8 +187,8 @@ func (b *updating) keepCheckpointing(ctx, running context.Context) error {
 			return nil
 		case <-tick.C:
 		}
-		// The commit waits for this write. The write uses ctx instead of running, because a canceled write could reach the
-		// store after the commit. If ctx ends, there is no commit.
+		// The commit waits for this write. The write uses ctx instead of the running context, because a canceled write
+		// could reach the store after the commit. If ctx ends, there is no commit.
 		if err := b.draft.Checkpoint(ctx); err != nil && foci.KindOf(err) == foci.Conflict {
 			return err
 		}
@@ -199,7 +200,7 @@ func (b *updating) covers(bucket string) bool {
 	return found || len(b.buckets) == 0
 }
 
-// omitter returns the function that says which objects the parts of the ring leave out.
+// omitter returns a function that reports whether the scan of the ring leaves out an object.
 func (b *updating) omitter() func(foci.Name) bool {
 	locks := map[string]bool{}
 	for _, name := range b.buckets {
@@ -247,7 +248,7 @@ func (b *updating) saveAll(ctx context.Context, store repo.Store, sealsKeys bool
 	if err := b.describe(ctx, &m.Description, b.buckets); err != nil {
 		return err
 	}
-	for _, k := range inherited { // The shared packs need their keys, even if the cluster does not.
+	for _, k := range inherited { // The packs that are shared with earlier backups need their data keys, even if the cluster has dropped those keys.
 		if !slices.ContainsFunc(m.DataKeys, func(d keyring.DataKey) bool { return d.ID == k.ID }) {
 			m.DataKeys = append(slices.Clip(m.DataKeys), k)
 		}
@@ -298,8 +299,8 @@ type partEditor struct {
 	find   func(*repo.Manifest) *repo.Part
 }
 
-// edit opens the part that find returns. If retire is set, the caller must save the pieces that are not usable again. A
-// damaged catalog is then replaced by an empty one.
+// edit opens the part that the find function returns. If the retire argument is true, the caller must store new copies
+// of the unusable pieces. A damaged catalog is then replaced by an empty one.
 func (b *updating) edit(ctx context.Context, retire bool, find func(*repo.Manifest) *repo.Part) (*partEditor, error) {
 	var p repo.Part
 	b.draft.Update(func(m *repo.Manifest) { p = *find(m) })

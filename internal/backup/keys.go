@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
-// sealWith returns the name of the master key that encrypts an object in the backup, given the name of the
-// object's master key in the cluster. The result is empty if the object is saved in plain text.
+// sealWith takes the name of an object's master key in the cluster. It returns the name of the master key under which
+// the backup encrypts that object. The result is empty if the object is saved in plain text.
 func (c *cluster) sealWith(bucket, name string) string {
 	return cmp.Or(name, c.peer.Layout().EncryptionOf(bucket))
 }
@@ -66,7 +66,7 @@ func (r *restoring) unwrap(ctx context.Context) archive.UnwrapFunc {
 			return nil, &foci.Error{
 				Kind: foci.Invalid, Where: r.dir, Err: foci.Cause(missing),
 				Msg: "the backup is encrypted under master key " + d.Name + " with fingerprint " + d.Master.String() + ", which the nodes lack",
-				Fix: "append the master key file that was in use when the backup ended to the master key file of every node, and run the command again; " +
+				Fix: "find the master key file that was in use when the backup ended, append it to the master key file of every node, and run the command again; " +
 					"foci cluster-key recover --out gets that file from an encrypted repository",
 			}
 		}

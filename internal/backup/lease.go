@@ -9,8 +9,9 @@ import (
 	"github.com/foci-store/foci/internal/backup/repo"
 )
 
-// WithLease calls read, and keeps the backup from expiring meanwhile. If read is interrupted, the backup stays for another day,
-// so that the reader can resume. If the repository cannot be written, WithLease calls warn and then read.
+// WithLease calls read, and keeps the backup from expiring meanwhile. If the read function is interrupted, the backup
+// is kept for another day, so that the reader can resume. If the repository cannot be written, WithLease calls the warn
+// function and then calls read without a lease.
 func WithLease(ctx context.Context, from Source, warn func(error), read func() error) error {
 	s, ok := from.(*stored)
 	if !ok {
@@ -21,12 +22,12 @@ func WithLease(ctx context.Context, from Source, warn func(error), read func() e
 		return err
 	}
 	if err != nil {
-		warn(fmt.Errorf("a schedule could remove the backup while it is being read, because the repository cannot be written: %w", err))
+		warn(fmt.Errorf("the repository cannot be written to record that the backup is in use, so a schedule could remove the backup while it is being read: %w", err))
 		return read()
 	}
 	err = read()
 	isRefused := errors.Is(err, foci.Invalid) || errors.Is(err, foci.NotFound) || errors.Is(err, foci.Denied)
-	isDeclined := errors.Is(err, foci.Canceled) && ctx.Err() == nil // The user has answered a question with no.
+	isDeclined := errors.Is(err, foci.Canceled) && ctx.Err() == nil // The user has declined a prompt.
 	end(err == nil || isRefused || isDeclined || errors.Is(err, ErrIncomplete))
 	return err
 }

@@ -19,8 +19,8 @@ import (
 // A record is lost if no replica can serve it although all replicas respond. A backup continues without a lost record, and
 // keeps these invariants:
 //
-//  1. An outage is not a loss. While one replica does not respond, the backup retries and finally fails, unless the record
-//     has been replaced (replaced.go).
+//  1. An outage is not a loss. While any replica does not respond, the backup retries and finally fails. A record that
+//     has been replaced is an exception; see replaced.go.
 //  2. Older content never takes the place of lost content. The backup stores a deletion in place of the lost record.
 //  3. The backup lists the object and the version as an omission, so that an earlier backup with the record is kept.
 //  4. The next backup, and a resumed backup, read the object again.
@@ -66,8 +66,8 @@ func (c *cluster) retryUnlessLost(ctx context.Context, describe func() string, r
 	})
 }
 
-// isLost asks each group for its stored form of a record. It reports whether all groups have responded, and together
-// have neither a full copy nor enough shards.
+// isLost asks each group for its stored form of a record. It reports true if all groups have responded and, between
+// them, have neither a full copy nor enough shards.
 func (c *cluster) isLost(ctx context.Context, r storedRecord) bool {
 	groups := c.peer.Layout().GroupsOf(r.bucket)
 	f := wire.Fetch{ID: r.id, From: r.version, To: r.version, Limit: 1, MaxBytes: foci.MaxPayload, Mode: wire.FetchStored}
@@ -93,11 +93,12 @@ func (c *cluster) isLost(ctx context.Context, r storedRecord) bool {
 	return exists && slices.Equal(groups, c.peer.Layout().GroupsOf(r.bucket))
 }
 
-// skipLost makes the backup continue without a lost record. now is the object's present state.
+// skipLost makes the backup continue without a lost record. The now argument is the object's present state.
 func (s *saver) skipLost(ctx context.Context, id foci.ID, n foci.Name, e *outlineEntry, now *record.ReplicaState) error {
 	isCurrent := !e.Version.Less(now.Base)
 	if !isCurrent && !now.BaseOp.IsVersioned() {
-		// Only warn, so that overwriting or deleting a lost object makes backups complete before its history expires.
+		// Only warn, so that backups are complete again as soon as a lost object is overwritten or deleted, and not
+		// just after its history expires.
 		s.warn("the history of %v lacks the replaced version %v, because no replica has an intact copy", n, e.Version)
 		return nil
 	}
@@ -115,7 +116,7 @@ func deletionOf(id foci.ID, n foci.Name, lost *outlineEntry) *record.Record {
 	if lost.Op.IsVersioned() {
 		// The marker gets an ID of its own, so that the lost version can still be restored from an earlier backup.
 		r.Op, r.Version.Nonce = record.OpMarker, r.Version.Nonce-1
-		was, _ := record.VersionHeaderOf(lost.meta) // A damaged header leaves the null version unknown.
+		was, _ := record.VersionHeaderOf(lost.meta) // If the header is damaged, NullID is unknown.
 		h := record.VersionHeader{ID: r.Version, Written: r.Version, NullID: was.NullID, Older: true}
 		r.Meta = h.Append(new(record.Lineage).Append(nil))
 	}
@@ -157,12 +158,13 @@ func (c *cluster) omitLosses() {
 	}
 	for _, bucket := range slices.Sorted(maps.Keys(unlisted)) {
 		rest := unlisted[bucket]
-		sum := sha256.Sum256([]byte(strings.Join(rest, "\n"))) // The hash lets retention distinguish two sets of the same size.
+		sum := sha256.Sum256([]byte(strings.Join(rest, "\n"))) // With the hash, retention can tell apart two equally long lists of losses.
 		c.omit("", unlistedFormat+"%d unlisted versions, because no replica has an intact copy (list %x)", bucket, len(rest), sum[:8])
 	}
 }
 
-// describesLoss reports whether the text of an omission names a selected object, or counts objects that may be selected.
+// describesLoss reports whether the text of an omission concerns the selection. The text either names a selected
+// object, or gives a count of lost objects that may include selected ones.
 func (s Selection) describesLoss(text string) bool {
 	key := s.Prefix
 	if s.Key != "" {

@@ -20,10 +20,11 @@ import (
 // A restriction that is lost to damage must not widen access, not even after the confirmation:
 //
 //   - A lost bucket policy is replaced by a policy that denies everything.
-//   - A lost public access block is replaced by a complete block.
-//   - The name of a lost user counts as removed, because the record overrides the derived key pairs of that name.
-//   - A provider is left out if it grants a lost role, whose policies could have limited a person's other roles. The same
-//     applies if a person's record of withdrawn roles is lost.
+//   - A lost public access block is replaced by one that blocks all public access.
+//   - A lost user counts as removed, because the lost record overrode the key pairs that are derived from the user's
+//     name.
+//   - An OpenID provider is left out if it grants a lost role, because that role's policies could have limited a
+//     person's other roles. The same applies if a person's record of withdrawn roles is lost.
 //
 // A lost identity policy denies everything by itself, and a lost ownership setting disables all ACLs.
 
@@ -34,7 +35,7 @@ const fullBlock = "<PublicAccessBlockConfiguration><BlockPublicAcls>true</BlockP
 type lostSettings struct {
 	mu    sync.Mutex
 	keys  []string
-	units []unit // units have lost objects whose names are unknown.
+	units []unit // units holds the units that have lost objects with unknown names.
 }
 
 // add notes that an object of a unit has lost its content. The name is zero if it is unknown.
@@ -93,7 +94,7 @@ func (r *restoring) replaceLostRestrictions(ctx context.Context) error {
 		}
 		buckets = append(buckets, b.Name)
 	}
-	for _, key := range r.lost.keys { // A bucket whose marker and objects are lost too can come back from another backup.
+	for _, key := range r.lost.keys { // Include buckets that are lost entirely, because they may later be restored from another backup.
 		if prefix, bucket, _ := strings.Cut(key, "/"); prefix+"/" == reserved.Policy || prefix+"/" == reserved.PublicAccessBlock {
 			buckets = append(buckets, bucket)
 		}
@@ -152,7 +153,7 @@ func (r *restoring) dropWidenedProviders(ctx context.Context) error {
 		n := held.Name(it.Kind, it.Name)
 		isWidened, err := r.isWidened(ctx, n)
 		if err == nil && isWidened {
-			r.warn("OpenID provider %s is not restored, because a lost role or person could allow more access: add the provider again", it.Name)
+			r.warn("OpenID provider %s is not restored, because the record of a role or person may be lost, and the provider could allow more access without that record: add the provider again", it.Name)
 			_, err = r.done.s.Remove(ctx, n)
 		}
 		if err != nil {

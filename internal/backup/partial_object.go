@@ -21,13 +21,14 @@ import (
 
 // An object is restored into a running cluster in two steps, each of which can be repeated:
 //
-//  1. If both sides are versioned, each missing version is stored under its ID. A permanently deleted ID cannot be used
-//     again, so such a version gets a substitute ID nearby, whose nonce is derived from the original ID.
-//  2. If the backup's current content is not current yet, it is written again. That needs the target to have no
-//     current content, or Request.Overwrite.
+//  1. If both the saved object and the target are versioned, each missing version is stored under its ID. A permanently
+//     deleted ID cannot be used again, so such a version gets a substitute ID nearby, whose nonce is derived from the
+//     original ID.
+//  2. If the backup's current content is not current yet, it is written again. This step runs only if the target has no
+//     current content, or if Request.Overwrite is set.
 //
-// Without Request.Overwrite, step 1 never lets a version hide content that the backup does not know. A restored delete marker
-// never hides such content, and never hides an object that a client has undeleted.
+// Without Request.Overwrite, step 1 never lets a restored version hide content that is not in the backup. A restored
+// delete marker never hides such content, and never hides an object that a client has undeleted.
 
 // objectRestore restores one object.
 type objectRestore struct {
@@ -41,7 +42,7 @@ type objectRestore struct {
 	conflict bool
 	unread   error // unread is an error of reading the backup, which no retry of the write can cure.
 
-	// currentLost reports that the backup has lost the current version, so that all of versions are noncurrent.
+	// currentLost reports that the backup has lost the current version, so every entry in versions is noncurrent.
 	currentLost bool
 	inserted    foci.Version // inserted is the highest ID under which a version was stored.
 }
@@ -196,13 +197,13 @@ func (p *presentVersions) find(id foci.Version) foci.Version {
 	return p.byNonce[substituteNonce(id)]
 }
 
-// insertVersions stores the missing versions. It reports whether it has stored all versions of a target that had none.
+// insertVersions stores the missing versions. It reports true if the target had no versions, and now has all of them.
 func (r *objectRestore) insertVersions(ctx context.Context) (done bool, err error) {
 	present, err := r.listPresent(ctx, r.name)
 	if err != nil {
 		return false, err
 	}
-	var content, foreign foci.Version // These are the current version if it has content, and if the backup lacks it too.
+	var content, foreign foci.Version // content is the current version, unless that is a delete marker. foreign equals content if the backup lacks that version.
 	if len(present.ids) > 0 && !present.current.DeleteMarker {
 		content, foreign = present.current.Cursor, present.current.Cursor
 	}
@@ -239,8 +240,8 @@ func (r *objectRestore) insertVersions(ctx context.Context) (done bool, err erro
 	return len(present.ids) == 0 || r.DryRun && present.current.Cursor.Less(r.inserted), nil
 }
 
-// candidates returns the IDs to try for a version, which all lie above the ID that the preceding version got. remaining
-// counts the version and its successors.
+// candidates returns the IDs to try for a version. All of them lie above the ID that the preceding version got. The
+// remaining argument counts the version and its successors.
 func (p *presentVersions) candidates(id, previous foci.Version, remaining int) []foci.Version {
 	// Deleting the oldest version also deletes all lower IDs. The next usable IDs lie just below the oldest remaining version.
 	limit := time.Now().UnixNano()
@@ -294,9 +295,11 @@ func (r *objectRestore) putVersion(ctx context.Context, v *savedVersion, id foci
 	})
 }
 
-// makeCurrent writes a version's content again, unless the target has the same content or must keep its own.
+// makeCurrent writes a version's content again. It writes nothing if the target has the same content, or if the
+// target's content must not be overwritten.
 func (r *objectRestore) makeCurrent(ctx context.Context, v *savedVersion) error {
-	// A bucket that this run has created is almost always empty, and the condition of the put protects an exception.
+	// A bucket that this run has created is almost always empty, so try a conditional put first. The condition protects
+	// any object that exists anyway.
 	if r.created && r.bucket.Versioning == client.VersioningOff {
 		if err := r.put(ctx, v, true); foci.KindOf(err) != foci.PreconditionFailed {
 			return err
@@ -351,7 +354,8 @@ func (r *objectRestore) compare(ctx context.Context, v *savedVersion) (exists, s
 	if err != nil || info.Size != v.size || !v.hasMeta(info.Meta) {
 		return err == nil, false, ignoreNotFound(err)
 	}
-	// The same version has the same content, unless that content is damaged. Only Overwrite could replace it.
+	// The same version has the same content, unless that content is damaged. Only Overwrite could replace damaged
+	// content, so skip the comparison without it.
 	if !r.Overwrite && info.VersionID == client.VersionID(v.ID.String()) && info.Written == v.Written {
 		return true, true, nil
 	}
@@ -370,7 +374,7 @@ func (r *objectRestore) compare(ctx context.Context, v *savedVersion) (exists, s
 	return true, same, ignoreDamage(err)
 }
 
-// ignoreDamage lets content that the cluster cannot read count as other content, which Request.Overwrite replaces.
+// ignoreDamage treats content that the cluster cannot read as different content, so that Request.Overwrite replaces it.
 func ignoreDamage(err error) error {
 	if volume.IsDamaged(err) {
 		return nil

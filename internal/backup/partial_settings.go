@@ -21,11 +21,14 @@ import (
 
 // A restore into a running cluster never widens access:
 //
-//  1. An existing bucket keeps all of its settings. The grants in the ACLs of its restored objects are held.
-//  2. A new bucket gets its restrictions before its first object. Its grants and lifecycle rules are held.
+//  1. An existing bucket keeps all of its settings. The grants in the ACLs of the restored objects wait for a
+//     confirmation.
+//  2. A new bucket gets its restrictions before its first object. Its grants and lifecycle rules wait for a
+//     confirmation.
 //  3. A copy under another name gets no grants or rules. It gets the Deny statements that apply to the original, both in the
 //     backup and in the cluster. An existing bucket that lacks those statements cannot receive the copy.
-//  4. An object that has its own ACL stays private, and keeps the tags that a policy may test; see partial_restrictions.go.
+//  4. An object that has its own ACL stays private. An object also keeps the tags that a policy may test; see
+//     partial_restrictions.go.
 
 // s3Settings lists the settings that a new bucket gets back under its old name.
 var s3Settings = []string{
@@ -52,9 +55,10 @@ func (p *partial) noteCreation(ctx context.Context) (string, error) {
 	return bucketMarker, p.put(ctx, p.creation(), []byte(bucketMarker), client.PutOptions{})
 }
 
-// isCreating reports whether an interrupted restore has created the existing target. If the record does not name the bucket,
-// somebody else may have created it. Neither guess is safe: the saved settings can lock that person's bucket for good, and
-// the restore's own bucket still lacks its restrictions. isCreating then fails once, and so leaves the choice to the operator.
+// isCreating reports whether an interrupted restore has created the existing target. If the creation record is still
+// empty, somebody else may have created the bucket. Neither guess is safe. Applying the saved settings to another
+// person's bucket can lock that bucket permanently, and skipping them leaves the restore's own bucket without its
+// restrictions. In this case isCreating fails once, and so leaves the choice to the operator.
 func (p *partial) isCreating(ctx context.Context) (bool, error) {
 	noted, version, err := held.Read(ctx, p.session, p.creation())
 	if err != nil || version.IsZero() {
@@ -66,8 +70,8 @@ func (p *partial) isCreating(ctx context.Context) (bool, error) {
 		}
 		return false, &foci.Error{
 			Kind: foci.PreconditionFailed, Where: "bucket " + p.ToBucket,
-			Msg: "an earlier restore failed while it created this bucket, and somebody else may have created the bucket since",
-			Fix: "to get the saved settings, remove the bucket first; if you only run the command again, the bucket keeps its present settings",
+			Msg: "an earlier restore failed while it was creating this bucket, and somebody else may have created the bucket since",
+			Fix: "to get the saved settings, remove the bucket first; if you run the command again without removing it, the bucket keeps its present settings",
 		}
 	}
 	present, err := catalog.New(p.session, time.Now).Marker(ctx, p.ToBucket)
@@ -132,13 +136,14 @@ func (p *partial) settingFor(ctx context.Context, prefix, bucketMarker string) (
 	case prefix != reserved.Website && prefix != reserved.Limits && prefix != reserved.Logging:
 		return content.Record, true, nil
 	}
-	// These settings name their bucket's marker; see [catalog.Bound]. An earlier bucket may have left the setting behind.
+	// These settings name their bucket's marker; see [catalog.Bound]. An earlier bucket of the same name may have left
+	// the setting behind.
 	old, found, err := p.readSetting(ctx, reserved.Marker)
 	return held.Record{Data: content.Data, Meta: []byte(bucketMarker)}, found && string(content.Meta) == old.written.String(), err
 }
 
 func (p *partial) warnOfCopy() {
-	p.warn("bucket %s gets only the restrictions among the S3 settings of bucket %s, and no grants or lifecycle rules", p.ToBucket, p.Bucket)
+	p.warn("bucket %s gets only those S3 settings of bucket %s that restrict access; it gets no grants or lifecycle rules", p.ToBucket, p.Bucket)
 }
 
 // deniesForCopy returns a policy with the Deny statements that the copies need, or nil if they need none.
@@ -147,7 +152,7 @@ func (p *partial) deniesForCopy(ctx context.Context, isNew bool) ([]byte, error)
 	if !isNew || p.ToKey != "" { // A later run may restore more keys into a new bucket.
 		c.Prefix, c.IsKey, c.NewPrefix = p.Key+p.Prefix, p.Key != "", p.ToKey
 	}
-	if isNew || p.ToBucket != p.Bucket { // Within one bucket, the present policy is the owner's decision.
+	if isNew || p.ToBucket != p.Bucket { // A copy within one bucket follows the owner's present policy.
 		saved, found, err := p.readSetting(ctx, reserved.Policy)
 		if err != nil {
 			return nil, err
@@ -211,14 +216,15 @@ func (p *partial) addIdentityDenies(ctx context.Context, c *iam.Copy) error {
 	return nil
 }
 
-// checkExisting fails if an existing bucket would let more clients read the copies than the originals. It changes nothing.
+// checkExisting fails if the copies in an existing bucket would be readable by more clients than the original objects
+// are. It changes nothing.
 func (p *partial) checkExisting(ctx context.Context) error {
 	present, err := catalog.New(p.session, time.Now).Policy(ctx, p.ToBucket)
 	if err != nil {
 		return err
 	}
 	if !p.isCopy() { // The owner may have removed the statements on purpose.
-		saved, found, _ := p.readSetting(ctx, reserved.Policy) // The objects do not need the saved policy.
+		saved, found, _ := p.readSetting(ctx, reserved.Policy) // Ignore the error, because the saved policy is needed only for a warning.
 		if found && present.DropsReadDenyOf(iam.LoadPolicy(p.Bucket, saved.Data, string(saved.Meta))) {
 			p.warn("bucket %s keeps its present policy, which lacks a Deny statement that the backup has", p.Bucket)
 		}
@@ -233,7 +239,7 @@ func (p *partial) checkExisting(ctx context.Context) error {
 	}
 	return &foci.Error{
 		Kind: foci.Invalid, Where: "bucket " + p.ToBucket,
-		Msg: "its policy would not deny access to the copies where a policy denies access to the originals in bucket " + p.Bucket,
+		Msg: "its policy would not protect the restored copies: it lacks a statement that denies access to the originals in bucket " + p.Bucket,
 		Fix: "name a new bucket with --as, which then gets the Deny statements",
 	}
 }

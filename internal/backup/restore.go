@@ -90,8 +90,8 @@ func RestoreFrom(ctx context.Context, c *client.Client, from Source, o Options) 
 	return sum, err
 }
 
-// warnIfRemoved explains the failures of a restore whose backup has left its repository meanwhile. The files of such a
-// backup look damaged.
+// warnIfRemoved explains the failures of a restore whose backup was removed from its repository while the restore ran.
+// The files of such a backup look damaged.
 func (r *restoring) warnIfRemoved(ctx context.Context) {
 	if _, ok := r.from.(*stored); ok && r.failures.total() > 0 && foci.KindOf(r.from.checkManifest(ctx)) == foci.NotFound {
 		r.warn("%s was removed during the restore, so its files are missing: pause the backup schedule, and restore another backup", r.dir)
@@ -100,10 +100,9 @@ func (r *restoring) warnIfRemoved(ctx context.Context) {
 
 // finish ends a restore whose files are all loaded.
 //
-// A backup has the records of the parts of open S3 uploads, but not their chunks, because no object
-// references those chunks yet. finish removes these records, because completing such an upload
-// would create an unreadable object. The removal lowers the number of objects, so a repeated run
-// must not check that number again.
+// For each open S3 multipart upload, a backup has the records of the parts. It lacks the parts' chunks, because no
+// object references those chunks yet. finish removes these records, because completing such an upload would create an
+// unreadable object. The removal lowers the number of objects, so a repeated run must not check that number again.
 func (r *restoring) finish(ctx context.Context) error {
 	if !r.done.Counted && r.failures.total() == 0 {
 		if err := r.checkCount(ctx); err != nil {
@@ -237,7 +236,7 @@ func (r *restoring) requireEmpty(ctx context.Context, own ...string) error {
 			what = got.Logs[0].Name.String()
 		}
 	}
-	return &foci.Error{Kind: foci.Invalid, Where: r.dir, Msg: "the cluster is not empty: it contains " + what, Fix: "restore into a newly created cluster, or restore one bucket with --bucket; a cluster with deleted objects is not empty"}
+	return &foci.Error{Kind: foci.Invalid, Where: r.dir, Msg: "the cluster is not empty: it contains " + what, Fix: "restore into a newly created cluster, or restore one bucket with --bucket; deleting the objects does not make a cluster empty"}
 }
 
 // loadAll loads the units that are not loaded yet.
@@ -332,7 +331,7 @@ func (r *restoring) checkCount(ctx context.Context) error {
 	for _, u := range r.units {
 		want += u.live
 	}
-	if err == nil && n+uint64(len(r.done.Own)) < want { // Each own record may replace one of the backup.
+	if err == nil && n+uint64(len(r.done.Own)) < want { // Each of the cluster's own records may replace a record of the backup.
 		err = &foci.Error{
 			Kind: foci.Internal, Where: r.dir, Msg: fmt.Sprintf("the cluster has %d objects and chunks after the restore, but the backup has %d", n, want),
 			Fix: "objects were deleted during the restore: create a new cluster and restore again",

@@ -54,7 +54,7 @@ func (d *directory) verify(ctx context.Context, o *Options, unwrap archive.Unwra
 	return verify(ctx, d.m, d.dir, o, unwrap, wanted)
 }
 
-// unreadable names the file in an error of reading it.
+// unreadable adds the file's name to a read error.
 func (d *directory) unreadable(name string, err error) error {
 	return fileError(d.fs.PathJoin(d.dir, name), true, err)
 }
@@ -211,7 +211,7 @@ func (x *fileIndex) takeChunk(id foci.ID) (span, bool) {
 	return x.before.spans[position], ok
 }
 
-// endObject visits the current object, and begins the next one. At the end of the file, next is nil.
+// endObject visits the current object, and begins the next one. At the end of the file, the argument named next is nil.
 func (x *fileIndex) endObject(next *fileObject) error {
 	if err := x.assignGaps(next); err != nil {
 		return err

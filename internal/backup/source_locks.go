@@ -16,8 +16,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// A repository holds lock records like other objects, so that a changed lock costs no more than a changed object. A lock
-// record names its object only by a hash, and lies in another part. A restore therefore joins the two in two passes:
+// A repository holds lock records like other objects, so that a changed lock costs no more than a changed object. A
+// lock record names its object only by a hash, and lies in another part. A restore therefore matches the lock records
+// to their objects in two passes:
 //
 //  1. It reads all lock records, and sorts them by the part of their object.
 //  2. For each part, it reads the names of the objects that have locks.
@@ -112,7 +113,7 @@ func (s *stored) sortLocks(ctx context.Context, buckets []string, sel Selection,
 	return nil
 }
 
-// lostLocks returns the error for damage that has cost up to n locks.
+// lostLocks returns the error for damage that has destroyed up to n locks.
 func lostLocks(n uint64, damage error) error {
 	return fmt.Errorf("object locks are lost (at most %d), so their versions are not protected until you set the locks again: %w", n, damage)
 }

@@ -56,7 +56,8 @@ func (h *jobSetupHandlers) route(rt *router) {
 // settings holds the settings of a resource, as the HTTP API takes them.
 type settings = map[string]any
 
-// jobForm describes a form that adds a job, and the job's destination unless the user selects an existing destination.
+// jobForm describes a form that adds a job. The form also adds the job's destination, unless the user selects an
+// existing destination.
 type jobForm struct {
 	path, title, template string
 	defaults              url.Values
@@ -69,8 +70,8 @@ type jobForm struct {
 	describe func(field func(string) string, to string) (newDestination settings, name string, job settings)
 }
 
-// destinationFields is the argument of [inSettingField] for a destination. An error from validating a destination
-// names no setting. The form shows such an error at the address, which is the most common cause.
+// destinationFields is the argument of [inSettingField] for a destination. An error from validating a destination names
+// no setting. The form shows such an error at the address field, because a wrong address is the most common cause.
 var destinationFields = map[string]string{"": "address"}
 
 var backupForm = jobForm{
@@ -152,7 +153,7 @@ func (h *jobSetupHandlers) show(w http.ResponseWriter, r *http.Request, f *jobFo
 }
 
 func (h *jobSetupHandlers) add(w http.ResponseWriter, r *http.Request, f *jobForm) error {
-	// A change that stopped between its two steps would leave a destination without a job.
+	// Continue if the browser disconnects. Stopping between the two steps would leave a destination without a job.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), actionTimeout)
 	defer cancel()
 	notice := f.notice
@@ -166,7 +167,7 @@ func (h *jobSetupHandlers) add(w http.ResponseWriter, r *http.Request, f *jobFor
 }
 
 // create adds the destination and the job, and returns the job's name. If the job is refused, create removes the new
-// destination, so that the user can send the corrected form again. It calls report for each limit of a new store.
+// destination, so that the user can send the corrected form again. It calls report for each limitation of a new store.
 func (h *jobSetupHandlers) create(ctx context.Context, f *jobForm, field func(string) string, report func(string)) (string, error) {
 	if ending := field("recovery"); ending != "" {
 		if err := recovery.Confirm(ctx, h.client, ending); err != nil {

@@ -72,8 +72,8 @@ func newKeyTable(keys []account.Key, action func(verb string) string) keyTable {
 // keyForm holds the fields of the form that creates a key.
 type keyForm struct {
 	Name, Expires string
-	Policy        string // Policy names an identity policy that narrows the key, or is empty.
-	Narrow        bool   // Narrow reports whether the key gets only Rights.
+	Policy        string // Policy names an identity policy that restricts the key's access, or is empty.
+	Narrow        bool   // Narrow reports whether the key is restricted to the Rights field.
 	Rights        rightsForm
 	Err           error // Err is the reason why the submitted form was refused, or nil.
 }
@@ -106,7 +106,7 @@ func (f *keyForm) spec(now time.Time) (account.KeySpec, error) {
 	return k, nil
 }
 
-// offeredPolicies returns the policies by which the viewer may narrow a key. Only administrators may learn which
+// offeredPolicies returns the policies that the viewer may use to restrict a key. Only administrators may learn which
 // policies are stored, so other people get the built-in policies.
 func (h *keyHandlers) offeredPolicies(ctx context.Context) (names []string, err error) {
 	if !h.viewer.isAdmin() {
@@ -119,7 +119,8 @@ func (h *keyHandlers) offeredPolicies(ctx context.Context) (names []string, err 
 	return names, err
 }
 
-// checkOffered fails unless the viewer may narrow a key by a policy. The error does not reveal whether the policy exists.
+// checkOffered fails unless the viewer may use a policy to restrict a key. The error does not reveal whether the policy
+// exists.
 func (h *keyHandlers) checkOffered(ctx context.Context, policy string) error {
 	offered, err := h.offeredPolicies(ctx)
 	if err == nil && !slices.Contains(offered, policy) {

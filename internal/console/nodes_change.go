@@ -163,8 +163,8 @@ type changeView struct {
 	Plan    *planView            // Plan is nil until the form is complete and the change is possible.
 }
 
-// withoutResponder removes the node that has checked a change from its refusal, if the change itself is at fault. Readers
-// would mistake that node for the one being changed.
+// withoutResponder removes the responding node's name from an error if the change itself is at fault. Readers would
+// mistake the responding node for the node being changed.
 func withoutResponder(l *layout.Snapshot, err error) error {
 	if kind := foci.KindOf(err); !peer.Answered(err) || kind != foci.Invalid && kind != foci.Busy {
 		return err
@@ -258,7 +258,7 @@ func (h *layoutHandlers) plan(ctx context.Context, v *changeView) error {
 		return err
 	}
 	if v.Form.Op == opAddNode {
-		v.Form.Target = q.AddNodes[0].ID.String() // An address could belong to another node when the form is sent.
+		v.Form.Target = q.AddNodes[0].ID.String() // Use the ID, because the address could belong to another node when the form is sent.
 	}
 	v.Plan = newPlanView(v.Layout, q, plan)
 	return nil
@@ -293,8 +293,8 @@ func (h *layoutHandlers) apply(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 	}
-	// The form has this field only if its preview has warned. If the change lowers the redundancy although the preview did
-	// not warn, the nodes refuse the change.
+	// The form has this field only if its preview warned of lower redundancy. If the change lowers the redundancy
+	// although the preview did not warn, the nodes refuse the change.
 	q.AcceptLower = l.Automatic && r.PostForm.Get("lower") == "yes"
 	_, err = manage.ChangeLayout(ctx, h.client, &q.LayoutChange)
 	switch {

@@ -209,7 +209,8 @@ func (h *objectHandlers) sessionWithWriters(b *client.Bucket) *client.Session {
 	return h.policy.own.With(client.SessionOptions{Writers: true})
 }
 
-// loadVersions loads one page of the versions that are older than after, or the newest versions if after is empty.
+// loadVersions loads one page of the versions that are older than the version in the after argument. If that argument
+// is empty, it loads the newest versions.
 func (p *objectPage) loadVersions(ctx context.Context, s *client.Session, after client.VersionID) error {
 	n := p.Ref.Name
 	versions := s.Versions(ctx, n)
@@ -244,7 +245,7 @@ func (h *objectHandlers) shareObject(w http.ResponseWriter, r *http.Request) err
 	}
 	o := client.ShareOptions{Expires: expires, Endpoint: r.PostForm.Get("endpoint")}
 	if page.Ref.Version != "" {
-		o.VersionID = page.Shown.ID // S3 knows a null version only by the ID null.
+		o.VersionID = page.Shown.ID // In S3, the only ID of a null version is "null".
 	}
 	share := h.policy.own.Share
 	if visit := visitOf(r.Context()); visit != nil {

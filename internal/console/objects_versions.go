@@ -19,7 +19,7 @@ import (
 // form that starts the next step. That form holds the whole state, so any node can continue.
 const (
 	previewTime = 10 * time.Second // previewTime limits the time spent counting changes for a confirmation.
-	stepTime    = 20 * time.Second // stepTime is the time after which a step starts no further object.
+	stepTime    = 20 * time.Second // stepTime is the time after which a step starts work on no further object.
 	stepObjects = 1000
 )
 
@@ -186,8 +186,8 @@ func (h *folderVersionHandlers) step(w http.ResponseWriter, r *http.Request, q f
 	return h.ui.render(w, r, view{Title: t.running, Nav: "buckets", Template: "folder-progress", Data: page})
 }
 
-// versionsBelow lists the versions in a folder and in all its subfolders, after the key q.After. If the viewer may list only
-// with a delimiter, it lists one folder after the other. It never omits a version without failing.
+// versionsBelow lists the versions in a folder and in all its subfolders, after the key q.After. If the viewer may list
+// only with a delimiter, it lists one folder after the other. It fails rather than omit a version.
 func (p *policy) versionsBelow(ctx context.Context, q folderQuery) iter.Seq2[client.ObjectVersion, error] {
 	return func(yield func(client.ObjectVersion, error) bool) {
 		o := client.ListVersionsOptions{Prefix: q.Prefix, AfterKey: q.After}

@@ -67,11 +67,11 @@ func (ui *renderer) render(w http.ResponseWriter, r *http.Request, v view) error
 func writeHTML(w http.ResponseWriter, status int, page string) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)
-	_, _ = io.WriteString(w, page) // A write fails only if the browser has left.
+	_, _ = io.WriteString(w, page) // A write fails only if the browser has disconnected.
 }
 
-// renderError sends the page for a failed request. If the credential may not see the page, the console
-// has not failed, so the status is 200 and the browser logs no error.
+// renderError sends the page for a failed request. A page that the credential may not see is not a failure of the
+// console, so it is sent with status 200 and the browser logs no error.
 func (ui *renderer) renderError(w http.ResponseWriter, r *http.Request, err error) {
 	p := ui.viewer.describe(err)
 	if IsSafe(r) && p.Status == http.StatusForbidden {
@@ -82,8 +82,8 @@ func (ui *renderer) renderError(w http.ResponseWriter, r *http.Request, err erro
 	}
 }
 
-// redirect ends an action by sending the browser to a path of the console. Unless notice is empty, the next page
-// shows notice, and the audit log records it as the action's result.
+// redirect ends an action by sending the browser to a path of the console. Unless the notice argument is empty, the
+// next page shows that text, and the audit log records it as the action's result.
 func (ui *renderer) redirect(w http.ResponseWriter, r *http.Request, to, notice string) error {
 	if notice != "" {
 		recordChange(r, notice)
@@ -176,7 +176,7 @@ func (ui *renderer) confirmed(w http.ResponseWriter, r *http.Request, c confirma
 	}{c, r.URL.RequestURI(), ownFields(r.PostForm), asked}})
 }
 
-// confirmedFor is like [renderer.confirmed], but asks again if state has changed since the user was asked.
+// confirmedFor is like [renderer.confirmed], but asks again if the state argument has changed since the user was asked.
 // The state must cover the facts that the confirmation relies on.
 func (ui *renderer) confirmedFor(w http.ResponseWriter, r *http.Request, state string, c confirmation) (bool, error) {
 	if form := r.PostForm; form.Has("state") && form.Get("state") != state {

@@ -108,8 +108,8 @@ type userForm struct {
 	WasRemoved bool
 }
 
-// takesOver reports whether a form consents to taking over a removed name. The checkbox holds the refused name, so the
-// consent does not pass to another name that is typed later.
+// takesOver reports whether a form consents to reusing the name of a removed user. The checkbox holds the refused name,
+// so the consent does not pass to another name that is typed later.
 func takesOver(r *http.Request, name string) bool { return r.PostForm.Get("take-over") == name }
 
 func (h *userHandlers) renderForm(w http.ResponseWriter, r *http.Request, title, template string, f userForm) (err error) {
@@ -190,9 +190,8 @@ func (h *userHandlers) find(r *http.Request, users account.Users) (userRow, erro
 	return newUserRow(u)
 }
 
-// findUnchanged reads the user that a form names. It fails if the user has changed since the form was
-// shown. Changes through the returned Users have the same condition. A form that is sent twice therefore
-// takes effect once.
+// findUnchanged reads the user that a form names. It fails if the user has changed since the form was shown. A change
+// through the returned Users fails in the same case. A form that is sent twice therefore takes effect once.
 func (h *userHandlers) findUnchanged(r *http.Request) (account.Users, userRow, error) {
 	users := h.users
 	version, err := foci.ParseVersion(r.PostForm.Get("version"))

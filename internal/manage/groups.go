@@ -22,21 +22,23 @@ import (
 
 // GroupOptions are the options for starting or canceling a change of groups.
 type GroupOptions struct {
-	// DryRun returns the plan and changes nothing. Too little space and lower redundancy are then reported
-	// in the plan, and are not errors.
+	// DryRun returns the plan and changes nothing. A lack of space or a lower redundancy is then reported in the plan,
+	// and is not an error.
 	DryRun bool
 	// AcceptLowerRedundancy confirms a change whose result has fewer replicas or survives fewer failures.
 	AcceptLowerRedundancy bool
 	Why                   string // Why is a reason of up to 200 bytes, which is recorded in the layout history.
-	// ErasureMinSize, for [SetErasure], is the size in bytes above which objects are stored as shards. Smaller
-	// objects have a full copy in every group. It ranges from 16 KiB to 256 KiB.
-	// Zero keeps the bucket's size. A file system must use the default.
+	// ErasureMinSize, for [SetErasure], is the size in bytes above which objects are stored as shards. Smaller objects
+	// have a full copy in every group. It ranges from 16 KiB to 256 KiB. Zero keeps the bucket's current setting. A
+	// file system must use the default.
 	ErasureMinSize int64
-	// AcceptMoreReplicas, for [SetDefaultErasure], confirms that the default replicas of an automatic cluster rise.
+	// AcceptMoreReplicas, for [SetDefaultErasure], confirms an increase in the default number of replicas of an
+	// automatic cluster.
 	AcceptMoreReplicas bool
 	// BestTolerance, for [SetReplicas] without a bucket, spreads all data over the present hardware as safely as
-	// possible. The data then moves in the background, and healing changes the number of replicas. Without it,
-	// Foci raises no tolerance that would cost more than a tenth of the usable space.
+	// possible. The data then moves in the background, and healing changes the number of replicas. Without
+	// BestTolerance, Foci does not raise a failure tolerance if doing so would cost more than a tenth of the usable
+	// space.
 	BestTolerance bool
 }
 
@@ -68,8 +70,8 @@ type GroupChange struct {
 //
 // A removed bucket keeps its groups in use, so ChangeGroups can move such a bucket too.
 //
-// All backends of the given groups must work. Groups that leave may be down. The call is safe to repeat, and a
-// repeated call stops the running change from waiting for groups that have failed since its start.
+// All backends of the given groups must work. Groups that leave may be down. The call is safe to repeat. After a
+// repeated call, the running change does not wait for the groups that have failed since the change began.
 //
 // ChangeGroups fails with NotFound if the bucket does not exist, with TooLarge if the data does not fit, and with
 // PreconditionFailed if the change needs [GroupOptions.AcceptLowerRedundancy]. It fails with Denied if the change
@@ -84,8 +86,8 @@ func ChangeGroups(ctx context.Context, c *client.Client, bucket string, groups [
 // DefaultReplicas makes [SetReplicas] return a bucket to the cluster's default replicas.
 const DefaultReplicas = layout.DefaultReplicas
 
-// SetReplicas changes a bucket's number of replicas in a cluster with automatic placement. The bucket needs one disk
-// for each replica, loses its erasure code, and keeps the number when the default changes.
+// SetReplicas changes a bucket's number of replicas in a cluster with automatic placement. The cluster needs one disk
+// for each replica. The bucket loses its erasure code, and keeps its number of replicas when the default changes.
 //
 // An empty bucket name changes the default replicas, which also apply to the users and the settings. If the cluster has
 // too few disks, it adds the remaining replicas as it grows. In all other respects, SetReplicas is like [ChangeGroups].
@@ -99,7 +101,8 @@ func SetReplicas(ctx context.Context, c *client.Client, bucket string, replicas 
 	return requestGroups(ctx, c, &status.GroupsRequest{Bucket: bucket, Replicas: replicas}, o)
 }
 
-// requireMovable fails unless the name is empty or [DefaultBucket], or has an entry in the layout, or belongs to an existing bucket.
+// requireMovable fails for an unknown bucket. It accepts the empty name, [DefaultBucket], any name with an entry in the
+// layout, and the name of any existing bucket.
 func requireMovable(ctx context.Context, c *client.Client, bucket string) error {
 	if b := peer.Of(c).Layout().Buckets[bucket]; bucket == "" || bucket == DefaultBucket || b.Removed || b.Implicit {
 		return nil
@@ -110,8 +113,8 @@ func requireMovable(ctx context.Context, c *client.Client, bucket string) error 
 	return requireBucket(ctx, c, bucket)
 }
 
-// CancelGroupChange makes the running change return to its original groups. Groups that have already left and
-// are down do not return. It fails with NotFound if no change is running, and otherwise like [ChangeGroups].
+// CancelGroupChange makes the running change return to its original groups. A group that has already left does not
+// return if it is down. It fails with NotFound if no change is running, and otherwise like [ChangeGroups].
 func CancelGroupChange(ctx context.Context, c *client.Client, o GroupOptions) (*report.GroupPlan, error) {
 	return requestGroups(ctx, c, &status.GroupsRequest{Cancel: true}, o)
 }

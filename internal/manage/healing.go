@@ -39,8 +39,8 @@ type HealingStatus struct {
 	Waits       []HealingWait    `json:"waits"`
 	// Actions lists healing's changes among the layout's last 50 changes, oldest first.
 	Actions []HealingAction `json:"actions"`
-	// Gaps has an entry for each group with a working disk that healing could not rebuild after a failure. It is empty while
-	// healing is off.
+	// Gaps has an entry for each group in which healing would be unable to rebuild some working disk if that disk
+	// failed. It is empty while healing is off.
 	Gaps []HealingGap `json:"gaps"`
 	// GapsPending reports that Gaps is unknown, because the keeper has only just started.
 	GapsPending bool `json:"gaps_pending,omitempty"`
@@ -50,7 +50,7 @@ type HealingStatus struct {
 
 // PlacementProgress says how much work automatic placement has left.
 type PlacementProgress struct {
-	Epoch foci.Epoch `json:"epoch"` // Epoch belongs to the layout that the keeper has examined.
+	Epoch foci.Epoch `json:"epoch"` // Epoch is the epoch of the layout that the keeper has examined.
 	// Final reports that no data has to move. Otherwise data is moving, or a [HealingWait] gives the reason.
 	Final bool `json:"final"`
 	// BytesLeft estimates the size of the running and the future moves.
@@ -59,7 +59,7 @@ type PlacementProgress struct {
 
 // HealingGap describes a working disk that healing could not rebuild if the disk failed.
 type HealingGap struct {
-	Reason  string         `json:"reason"` // Reason is the code with which healing would wait; see [HealingWait].
+	Reason  string         `json:"reason"` // Reason is the code that healing would report while it waited; see [HealingWait].
 	Group   foci.Group     `json:"group"`  // Group is zero for the automatically placed disks, which share one entry.
 	Backend foci.BackendID `json:"backend"`
 	Node    string         `json:"node"` // Node is the name of the backend's node.
@@ -97,7 +97,7 @@ type HealingBackend struct {
 type HealingWait struct {
 	// Reason is a short code, such as "delay" or "no-room". The page docs/manual/failures.md lists the codes.
 	Reason string `json:"reason"`
-	Node   string `json:"node"` // Node is the name of the affected node. It is empty for a wait of automatic placement.
+	Node   string `json:"node"` // Node is the name of the affected node. It is empty if automatic placement is waiting.
 	// Backend and Group are zero if the wait concerns the whole node. Group is also zero for an automatically placed disk.
 	Backend foci.BackendID `json:"backend,omitzero"`
 	Group   foci.Group     `json:"group,omitempty"`
@@ -121,7 +121,7 @@ type RemedyStep struct {
 type HealingAction struct {
 	Epoch foci.Epoch `json:"epoch"` // Epoch identifies the action. Later actions have higher epochs.
 	Time  time.Time  `json:"time"`
-	What  string     `json:"what"` // What states the problem and the change.
+	What  string     `json:"what"` // What describes the problem and the change that healing has made.
 }
 
 // Healing returns the state of automatic healing. It needs the right to read all buckets. If no keeper responds, the
@@ -158,7 +158,7 @@ func describeHealing(l *layout.Snapshot, r *status.Healing) *HealingStatus {
 	if p := r.Placement; p != nil {
 		s.Placement = &PlacementProgress{Epoch: r.Epoch, Final: p.Final, BytesLeft: p.BytesLeft}
 	}
-	if s.Enabled { // The forecast may be older than the policy.
+	if s.Enabled { // The keeper may have computed the gaps before healing was turned off.
 		s.GapsPending = r.GapsPending
 		for _, g := range r.Gaps {
 			s.Gaps = append(s.Gaps, HealingGap{Reason: g.Reason, Group: g.Group, Backend: g.Backend, Node: inspect.NodeName(l, g.Node), Why: g.Text, Excess: g.Excess})
@@ -212,9 +212,9 @@ type HealingChange struct {
 	Why       string // Why is recorded in the layout history.
 }
 
-// SetHealing changes the settings of automatic healing, and returns the new settings. Healing also repeats any of its
-// moves that an administrator has canceled. The call needs administrator rights, and may be repeated
-// after any error.
+// SetHealing changes the settings of automatic healing, and returns the new settings. After the call, healing also
+// restarts any of its moves that an administrator has canceled. The call needs administrator rights, and may be
+// repeated after any error.
 func SetHealing(ctx context.Context, c *client.Client, ch HealingChange) (HealingPolicy, error) {
 	q := &status.PolicyRequest{Enabled: ch.Enabled, DiskDelay: ch.DiskDelay, NodeDelay: ch.NodeDelay, Margin: ch.Margin}
 	if err := peer.Of(c).ChangeSetting(ctx, &status.ChangeRequest{Healing: q, Why: cmp.Or(ch.Why, peer.DefaultWhy)}); err != nil {

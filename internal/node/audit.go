@@ -46,7 +46,7 @@ func (e *env) auditChange(in *mesh.Incoming, q status.ChangeRequest, done *statu
 	switch {
 	case q.Revocations != nil && len(q.Revocations.Lift) > 0:
 		entry.Action = "revocation.lift"
-		lifted := map[string][]byte{} // The log must not show a proof, which stays valid if the request has failed.
+		lifted := map[string][]byte{} // Keep the proofs out of the log, because they stay valid if the request fails.
 		for entry := range q.Revocations.Lift {
 			lifted[entry] = nil
 		}
@@ -110,8 +110,8 @@ func (e *env) auditChange(in *mesh.Incoming, q status.ChangeRequest, done *statu
 // buckets are changed by such writes.
 func (e *env) auditRecord(in *mesh.Incoming, m *wire.Store, err error) {
 	r := &m.Record
-	// Members also keep routine records in reserved buckets, such as the parts of uploads. Any client can mark a
-	// write as a repair, so only the repairs of members are left out.
+	// Members also keep routine records in reserved buckets, such as the parts of uploads. Any client can mark a write
+	// as a repair, so a repair is left out of the log only if a member has sent it.
 	if rights.IsReferences(r.Name.Bucket) || rights.IsLocks(r.Name.Bucket) || in.From.Who().Member && (m.Repair || !isAdministrative(r.Name)) {
 		return
 	}

@@ -19,11 +19,12 @@ import (
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// Each backend is opened on its own goroutine. The node waits for an ordinary open, so that its backends serve as soon as
-// the node does. The node goes on without a backend whose disk hangs, or whose index takes long to rebuild or copy. These
-// rules apply to such a late backend:
+// Each backend is opened on its own goroutine. The node waits for an ordinary open, so that its backends serve as soon
+// as the node does. The node does not wait for a backend whose disk hangs, or whose index takes long to rebuild or
+// copy. These rules apply to such a late backend:
 //
-//  1. Until it joins, the backend is listed as refused with a NotReady error, so nothing takes it for empty or lost.
+//  1. Until it joins, the backend is listed as refused with a NotReady error, so nothing mistakes it for an empty or
+//     lost backend.
 //  2. The other nodes get a chance to report a rollback before the backend serves.
 //  3. The backend joins between two adoptions of layouts, and adopts the newest layout first.
 //
@@ -50,7 +51,8 @@ type opening struct {
 	state  *diskState
 	whole  *diskState   // whole is the state of the disk's main backend, which counts the faults of all its backends.
 	main   *mainBackend // main is nil unless the backend is an extra backend.
-	// former is the refusal that the inspection replaces. It has no reason for the first open, and for the move of an index.
+	// former is the refusal that the inspection replaces. Its reason is unset during the first open, and during the
+	// move of an index.
 	former refusedBackend
 
 	view      diskwatch.View
@@ -109,7 +111,7 @@ func (bs *backendSet) newOpening(id foci.BackendID, r refusedBackend) *opening {
 	return o
 }
 
-// step passes the facts to the machine, and sets o.refusal to describe the new state.
+// step passes the facts to the disk's state machine, and sets o.refusal to describe the new state.
 func (o *opening) step() {
 	o.state.use(func(h *diskhealth.History, now time.Duration) {
 		o.facts.Now = now
@@ -129,8 +131,8 @@ func (o *opening) fail(err error, slowFor time.Duration) {
 	o.refusal.life.Fail(o.decision.Action, foci.KindOf(err), time.Since(o.state.began), slowFor)
 }
 
-// run inspects the directory, and opens the backend if the machine decides so. It leaves any other action to the next
-// periodic check. It may block forever, so it takes no lock of the node.
+// run inspects the directory, and opens the backend if the state machine decides to. It leaves any other action to the
+// next periodic check. It may block forever, so it takes no lock of the node.
 func (bs *backendSet) run(o *opening) {
 	o.disk.Watch()
 	o.inspect()
@@ -166,8 +168,9 @@ func (o *opening) abandon() {
 	close(o.done)
 }
 
-// birth returns the generation with which the backend is being created, or zero. It may be called during the open: an
-// opening that replaces a refusal has its decision before it becomes visible, and no other opening creates a generation.
+// birth returns the generation with which the backend is being created, or zero. It is safe to call during the open.
+// Only an opening that replaces a refusal creates a generation, and such an opening has made that decision before other
+// goroutines can see the opening.
 func (o *opening) birth() foci.Birth {
 	if o == nil || o.former.why == nil {
 		return foci.Birth{}
@@ -315,7 +318,8 @@ func (bs *backendSet) compareLate(o *opening) bool {
 	return !o.birth().IsZero() || bs.awaitObservers() // A directory that was just created cannot be an older copy.
 }
 
-// awaitObservers gives the other nodes time to contradict the node's backends. It returns false if the node is closing.
+// awaitObservers gives the other nodes time to report a rollback of this node's backends. It returns false if the node
+// is closing.
 func (bs *backendSet) awaitObservers() bool {
 	for began := time.Now(); time.Since(began) < rollbackWait; {
 		if bs.layout.Load() != nil && bs.detector.AllResponded() {

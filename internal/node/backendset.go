@@ -82,8 +82,9 @@ func (b servedBackend) close() error {
 	return b.Close()
 }
 
-// retire closes a backend that has left the layout. Its directory remains for the administrator to
-// delete, unless the backend is vacant, is an extra backend, or is named by a reservation; see [backendSet.releaseDrained].
+// retire closes a backend that has left the layout. Its directory normally remains for the administrator to delete. The
+// exceptions are a vacant backend, an extra backend, and a backend that a reservation names; see
+// [backendSet.releaseDrained].
 func (bs *backendSet) retire(id foci.BackendID) {
 	bs.mu.Lock()
 	defer bs.mu.Unlock()
@@ -128,7 +129,8 @@ func (bs *backendSet) eachServed(f func(*layout.Backend, *store.Backend)) {
 	}
 }
 
-// eachRefused calls f for each backend of the layout that this node should serve but cannot, such as that of a dead disk.
+// eachRefused calls f for each backend of the layout that this node should serve but cannot, such as a backend on a
+// dead disk.
 func (bs *backendSet) eachRefused(f func(*layout.Backend, refusedBackend)) {
 	l := bs.layout.Load()
 	if l == nil {

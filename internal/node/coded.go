@@ -47,8 +47,8 @@ func checkForm(in *mesh.Incoming, l *layout.Snapshot, m *wire.Store) error {
 	return l.SchemeOf(r.Name.Bucket).Admit(m.Group, r.Shard)
 }
 
-// checkHeadroom refuses a full copy with which a conversion between two codes would take the clients' last space. The
-// conversion's other writes are exempt, because they lead to the removal of such copies.
+// checkHeadroom refuses a full copy from a conversion between two codes if the copy would use up the space that is left
+// for clients. The conversion's other writes are exempt, because they lead to the removal of such copies.
 func checkHeadroom(b *store.Backend, m *wire.Store) error {
 	if !m.Recode || !m.Record.Shard.IsFull() {
 		return nil
@@ -59,8 +59,9 @@ func checkHeadroom(b *store.Backend, m *wire.Store) error {
 	return nil
 }
 
-// spread serves a request to store a chunk in all groups. The replicas enforce the quota when they store the shards. The replicas
-// cannot compare a shard with the content of a locked version, so this node admits the chunk first.
+// spread serves a request to store a chunk in all groups. The replicas enforce the quota when they store the shards.
+// The replicas cannot compare a shard with the content of a locked version, so this node first checks that object lock
+// allows the complete chunk.
 func (rs *replicaService) spread(in *mesh.Incoming, m *wire.Store) {
 	id := &m.Record.ID
 	if !m.Backend.IsZero() { // The node's own gateway names a local backend, which need not own the chunk.

@@ -57,7 +57,7 @@ func newBirth() foci.Birth {
 // siteOf returns what the node knows about a backend's directory. The caller holds mu.
 func (bs *backendSet) siteOf(id foci.BackendID, dir string) diskwatch.Site {
 	disk, holder := bs.id.Disks[id], bs.id.Backends[bs.cfg.storedPath(dir)]
-	if holder != id { // A new backend must not fill the mount point of its predecessor's disk either.
+	if holder != id { // A new backend also must not write into the empty mount point of its predecessor's disk.
 		disk.Mount = bs.id.Disks[holder].Mount
 	}
 	if datadir.IsExtra(dir) { // The main backend knows the mount.

@@ -52,8 +52,8 @@ func (e *env) newSharedDisk() *store.Disk {
 	return d
 }
 
-// diskOf returns a backend's disk. For a backend that has just been retired, and so fails every
-// call, it returns the disk of the node's directory.
+// diskOf returns a backend's disk. If the backend has just been retired, diskOf returns the disk of the node's
+// directory. Such a backend fails every call anyway.
 func (bs *backendSet) diskOf(b *store.Backend) *diskwatch.Disk {
 	return cmp.Or(bs.find(b.ID()).disk, bs.nodeDir)
 }

@@ -51,8 +51,8 @@ func (rs *replicaService) query(in *mesh.Incoming, m *wire.Query) {
 // queryReplySize is the usual size of an encoded query response, without its metadata.
 const queryReplySize = 192
 
-// lookUp reads the data that a query needs from the store. The record is valid until the request's
-// response is sent. inherited is the encryption label for an append.
+// lookUp reads the data that a query needs from the store. The record is valid until the request's response is sent.
+// The inherited result is the encryption label for an append.
 func lookUp(in *mesh.Incoming, b *store.Backend, id foci.ID, m *wire.Query) (state record.ReplicaState, rec *record.Record, inherited record.Encryption, err error) {
 	switch {
 	case m.For == wire.ForStat:
@@ -84,7 +84,7 @@ func (rs *replicaService) fetch(in *mesh.Incoming, m *wire.Fetch) {
 	}
 	isLeftover := leftovers(rs.layout.Load(), b, m.Group)
 	reply, content, err := b.Open(m)
-	if err == nil && isLeftover(reply) { // Respond as after the sweep. The reader then resolves the object again.
+	if err == nil && isLeftover(reply) { // Respond as if the sweep had dropped the log. The reader then resolves the object again.
 		_ = content.Close() // never fails
 		in.Reply((&wire.FetchReply{Epoch: m.Epoch}).Append(nil), nil)
 		return

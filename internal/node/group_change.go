@@ -41,7 +41,8 @@ func (ls *layoutService) changeGroups(ctx context.Context, q *status.ChangeReque
 		case next == nil:
 			return nil, errGroupsUnchanged
 		}
-		// Other changes of groups may use the reserved room, because they can be needed to remove hardware.
+		// Other changes of groups may use the reserved room in the layout, because they can be needed to remove
+		// hardware.
 		if name := q.Groups.Bucket; l.SchemeOf(name) == nil && next.SchemeOf(name) != nil || plan.Unchanged {
 			if err := l.CheckRoom(next, name); err != nil {
 				return nil, err
@@ -83,7 +84,7 @@ func (ls *layoutService) withGroups(ctx context.Context, l *layout.Snapshot, p l
 	}
 	seen := healer.Observe(ctx, ls.observer, l, nil)
 	for _, b := range l.Backends {
-		if !seen.Up[b.Node] { // A new backend stays out of quorum until every node has confirmed that it replaces no other.
+		if !seen.Up[b.Node] { // A new backend stays out of quorum until every node has confirmed that its directory does not replace an earlier one.
 			return nil, &foci.Error{
 				Kind: foci.NoQuorum, Where: "node " + l.NodeName(b.Node), Fix: "start or remove the node, or wait until healing has rebuilt its data",
 				Msg: "the node is down, and the first use of " + layout.DescribeRedundancy(p.Erasure(), len(p.Groups)) + " needs all nodes",
@@ -93,8 +94,8 @@ func (ls *layoutService) withGroups(ctx context.Context, l *layout.Snapshot, p l
 	return healplan.WithGroups(l, seen, p)
 }
 
-// awaitOpenBackends gives the nodes of the given groups a moment to open the backends that have just been added.
-// It does not wait for nodes that are down or for backends that have failed. The plan reports those.
+// awaitOpenBackends gives the nodes of the given groups a moment to open the backends that have just been added. It
+// does not wait for nodes that are down or for backends that have failed. The plan reports those nodes and backends.
 func (ls *layoutService) awaitOpenBackends(ctx context.Context, l *layout.Snapshot, groups []foci.Group) {
 	const limit, pollEvery = 8 * time.Second, 50 * time.Millisecond
 	ctx, cancel := context.WithTimeout(ctx, limit)

@@ -86,12 +86,13 @@ func (ad *adminService) describeDisks() *status.Disks {
 			if device := b.IndexDevice(); device != d.Device {
 				d.IndexDevice = device
 			}
-			// A failing disk that can still be read is a source for its own retirement.
+			// If a failing disk can still be read, the moves that retire it can copy from it.
 			isBroken = !r.Hung && (b.IsBroken() && !d.IsFailing || ad.backends.lost(r.ID) != nil)
 		}
 		d.State = diskStateOf(r, isBroken, trouble != "")
 		if o := ad.backends.refusal(r.ID).opening; o != nil && d.State == status.DiskRecovering && trouble == "" {
-			// The part advances only once per segment, and not at all before and after the replay.
+			// OpenPart advances only once per segment, and only during the replay, so the disk's reads count as
+			// progress too.
 			d.Progress = fmt.Sprint(r.Opening, " ", r.OpenPart, " ", o.disk.Reads())
 		}
 		all.Backends[r.ID] = d

@@ -68,8 +68,8 @@ func (c *keyCheck) firstKey(name string) ([]keyring.DataKey, error) {
 	return []keyring.DataKey{d}, err
 }
 
-// rotated rewraps the data keys of a name with the newest generation of the master key. It also adds a new
-// current data key, so that the former master key, together with an old layout, cannot open later records.
+// rotated rewraps the data keys of a name with the newest generation of the master key. It also adds a new current data
+// key, so that the former master key, together with an old layout, cannot decrypt later records.
 func (c *keyCheck) rotated(name string) (keys []keyring.DataKey, err error) {
 	master, err := c.agreed(name)
 	if err != nil || !slices.ContainsFunc(c.layout.DataKeys, func(d keyring.DataKey) bool { return d.Name == name && d.Master != master.Fingerprint }) {
@@ -107,7 +107,7 @@ func (ls *layoutService) rotateKey(ctx context.Context, q *status.ChangeRequest,
 		if l.CurrentKey(q.RotateKey) == nil {
 			return nil, &foci.Error{
 				Kind: foci.NotFound, Where: "master key " + q.RotateKey, Msg: "nothing has been encrypted under this key, so there is nothing to rotate",
-				Fix: "delete the older generations from the master key file; the first use takes the newest generation",
+				Fix: "delete the older generations from the master key file; the first encryption uses the newest generation",
 			}
 		}
 		return l.EditKeys().PutKeys(keys)

@@ -101,8 +101,8 @@ func (ls *layoutService) lift(l *layout.Layout, r *status.RevocationRequest) (*l
 	return l.Lift(slices.Collect(maps.Keys(r.Lift))...)
 }
 
-// storeDenyFile adds the clients in the node's deny file to the cluster's revocations, until ctx ends. The file is lost
-// with the system disk, and other nodes may lack its lines.
+// storeDenyFile adds the clients in the node's deny file to the cluster's revocations, until ctx ends. The file alone
+// is not enough: it is lost if the system disk fails, and the deny files of other nodes may lack its lines.
 func (e *env) storeDenyFile(ctx context.Context) {
 	if e.cfg.Auth == nil {
 		return
@@ -126,7 +126,7 @@ func (e *env) storeDenyFile(ctx context.Context) {
 		switch {
 		case err == nil:
 			failures = 0
-			log.Info("the cluster has stored the clients in this node's deny file", "entries", len(q.Add))
+			log.Info("the cluster has stored revocations for the clients that this node's deny file lists", "entries", len(q.Add))
 		case ctx.Err() == nil:
 			failures++
 			log.Warn("the clients in this node's deny file cannot be stored in the cluster yet; the node denies them and keeps trying", "err", err)

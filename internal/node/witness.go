@@ -20,8 +20,8 @@ const maxWitnessWrites = 1024
 // records without a witness may have missed that write.
 var errUnwitnessed = foci.Errorf(foci.OutcomeUnknown, "the layout changed while the record was being stored")
 
-// lacksWitness reports whether a record's witness must be raised before this replica stores the record. A repair sent by a
-// node only copies a stored record, but a repair sent by a client may be part of a restore.
+// lacksWitness reports whether a record's witness must be raised to the record's version before this replica stores the
+// record. A repair sent by a node only copies a stored record, but a repair sent by a client may be part of a restore.
 func (rs *replicaService) lacksWitness(in *mesh.Incoming, m *wire.Store) bool {
 	if _, ok := witness.Of(m.Record.Name); !ok || m.Witnessed {
 		return false
@@ -55,7 +55,7 @@ func (rs *replicaService) witnessAndStore(in *mesh.Incoming, m *wire.Store) {
 func (rs *replicaService) raiseWitness(p *peer.Peer, m *wire.Store) error {
 	access := wire.AccessObject
 	if effect := m.Effect(); effect == record.Deletes || effect == record.Restates || m.Access >= wire.AccessAccepted {
-		access = max(wire.AccessCopy, m.Access) // A full disk accepts the record, so it must accept the witness too.
+		access = max(wire.AccessCopy, m.Access) // A full disk would accept this record, so it must accept the witness too.
 	}
 	name, _ := witness.Of(m.Record.Name)
 	_, err, _ := rs.raising.Do(fmt.Sprintf("%v %d %s", m.Record.Version, access, name.Key), func() (any, error) {

@@ -8,7 +8,7 @@ import (
 )
 
 // throttle charges an authorized request to the rate limits, or fails with SlowDown. The handlers find the pass in the
-// request's body, and [Server.ServeHTTP] ends it. Only the first successful call for a request charges anything.
+// request's body, and [Server.ServeHTTP] ends the pass. Only the first successful call for a request charges anything.
 func (c *call) throttle() (err error) {
 	if c.req.Body.Pass != nil {
 		return nil
@@ -24,7 +24,7 @@ func (c *call) throttle() (err error) {
 }
 
 // sourceBucket returns the other bucket from which a copy reads, or "". It returns "" for a source that the client may
-// not read, so that a stranger cannot use up that bucket's allowance. The handler refuses such a copy.
+// not read, so that an unauthorized client cannot use up that bucket's allowance. The handler refuses such a copy.
 func (c *call) sourceBucket() string {
 	if c.req.Op.Name != "CopyObject" && c.req.Op.Name != "UploadPartCopy" {
 		return ""
@@ -36,7 +36,8 @@ func (c *call) sourceBucket() string {
 	return n.Bucket
 }
 
-// endPass ends the request's use of the rate limits. A website's error document is content, whatever its status.
+// endPass ends the request's use of the rate limits. A response with a website's error document counts as a success,
+// regardless of its status, so the request's charge is not refunded.
 func (c *call) endPass() {
 	status := c.req.W.Status
 	if c.site != nil && c.site.SentErrorDocument {

@@ -15,7 +15,7 @@ import (
 // inheritedFile holds an [inherited] value in the directory of a node that has served other machines before release 0.9.0.
 const inheritedFile = "listeners.json"
 
-// inherited describes how a node has listened before its upgrade. The node keeps listening that way, so that the upgrade
+// inherited describes how a node listened before its upgrade. The node keeps listening that way, so that the upgrade
 // locks out no client.
 type inherited struct {
 	// AllInterfaces reports that :PORT, 0.0.0.0 and [::] stand for all addresses of both families.

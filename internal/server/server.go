@@ -48,7 +48,7 @@ type Server struct {
 // startedFunc runs when the node has started, and before the S3 gateway opens.
 type startedFunc func(context.Context, *node.Node, *slog.Logger) error
 
-// serve starts the node and its listeners, and returns s. The argument started may be nil.
+// serve starts the node and its listeners, and returns s. The started callback may be nil.
 func (s *Server) serve(ctx context.Context, started startedFunc) (*Server, error) {
 	if err := s.startNode(ctx); err != nil {
 		return nil, s.closeAfter(err)
@@ -131,7 +131,7 @@ func (s *Server) newNode(cfg node.Config) (*node.Node, error) {
 		s.cfg.ChangeNode(&cfg)
 	}
 	if cfg.Place.Machine == settings.HiddenMachine {
-		cfg.Logger.Info("the container hides its host, so all such nodes count as one machine; if they run on several hosts, set machine in foci.toml")
+		cfg.Logger.Info("the node cannot identify the host of its container, so all such nodes count as one machine; if they run on several hosts, set machine in foci.toml")
 	}
 	n, err := node.New(cfg)
 	if err != nil || s.prepared == nil {

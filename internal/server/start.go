@@ -39,8 +39,8 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 }
 
 // Survive removes the lost hardware from the cluster to which the disks in cfg belong, after cfg.Disks.Confirm has
-// agreed. It runs the node without listeners, and stops the node before it returns. For each disk that the node does not
-// use, Survive calls unused with the reason.
+// agreed. It runs the node without listeners, and stops the node before it returns. For each disk that the node does
+// not use, Survive calls the "unused" callback with the reason.
 func Survive(ctx context.Context, cfg Config, unused func(why error)) error {
 	s := &Server{cfg: cfg}
 	given, err := cfg.given()
@@ -68,7 +68,7 @@ func (s *Server) prepareDisks(ctx context.Context, given settings.Node) (err err
 	if given.Dir == "" {
 		given.Dir, err = container.DefaultDir(s.cfg.Host)
 	}
-	if err == nil && given.S3.Cert != "" { // A mistyped path must not leave a new cluster or a used secret behind.
+	if err == nil && given.S3.Cert != "" { // Check early, so that a mistyped path fails before the start creates a cluster or uses up a secret.
 		err = checkKeyPair(given.S3.Cert, given.S3.Key)
 	}
 	if err != nil {

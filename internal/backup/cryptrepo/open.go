@@ -38,7 +38,7 @@ type Repository struct {
 	Kind Kind
 
 	keyed *keyed           // keyed is nil in a plain repository.
-	key   *recoverykey.Key // key is nil unless a recovery key has opened the repository.
+	key   *recoverykey.Key // key is nil unless the repository was opened with a recovery key.
 }
 
 // IsEncrypted reports whether a raw store has any trace of an encrypted repository.
@@ -51,8 +51,8 @@ func IsEncrypted(ctx context.Context, raw repo.Store) (bool, error) {
 	return len(sets) > 0, err
 }
 
-// Open opens an existing repository. It refuses a plain repository if a.Key is set, because anybody who can write to the
-// store could have put that repository in the place of the encrypted one.
+// Open opens an existing repository. It refuses a plain repository if a.Key is set, because anybody who can write to
+// the store could have replaced the encrypted repository with a plain one.
 func Open(ctx context.Context, raw repo.Store, a Access) (*Repository, error) {
 	switch isEncrypted, err := IsEncrypted(ctx, raw); {
 	case err != nil:
@@ -84,7 +84,7 @@ func Open(ctx context.Context, raw repo.Store, a Access) (*Repository, error) {
 // ErrNotEncrypted returns the error for a recovery key that was given for a plain backup.
 func ErrNotEncrypted(location string) error {
 	return &foci.Error{
-		Kind: foci.Invalid, Where: location, Msg: "the backups are not encrypted, so the recovery key cannot show that they are yours",
+		Kind: foci.Invalid, Where: location, Msg: "the backups are not encrypted, so the recovery key cannot verify that your cluster made them",
 		Fix: "if you have made them without encryption, omit --recovery-key and unset FOCI_RECOVERY_KEY; otherwise somebody has replaced them",
 	}
 }
@@ -113,7 +113,7 @@ func (s *keyed) unlockWithKey(ctx context.Context, headers []*recoverykey.Header
 	}
 	return &foci.Error{
 		Kind: foci.Denied, Where: s.String(), Msg: "the recovery key does not open this repository",
-		Fix: "give the recovery key that the cluster had at its last backup into this repository; if this is that key, somebody has replaced the repository",
+		Fix: "give the recovery key that the cluster had at its last backup into this repository; if you have already given that key, somebody has replaced the repository",
 	}
 }
 
@@ -168,8 +168,8 @@ func Create(ctx context.Context, raw repo.Store, cl *client.Client, want Kind) (
 
 // OpenForBackup opens an existing repository for a new backup, and fails unless the repository has the wanted kind.
 //
-// If want is empty, a plain repository must have a backup of this cluster. The store's operator could otherwise obtain the
-// cluster's data by putting an empty plain repository at the location.
+// If the want argument is empty, a plain repository is accepted only if it already has a backup of this cluster. The
+// store's operator could otherwise obtain the cluster's data by putting an empty plain repository at the location.
 func OpenForBackup(ctx context.Context, raw repo.Store, cl *client.Client, want Kind) (*Repository, error) {
 	isEncrypted, err := IsEncrypted(ctx, raw)
 	switch {
@@ -194,7 +194,7 @@ func OpenForBackup(ctx context.Context, raw repo.Store, cl *client.Client, want 
 	if err != nil {
 		return nil, err
 	}
-	if r.Kind != Encrypted { // The store has answered differently the second time.
+	if r.Kind != Encrypted { // The store's response has changed since the first check.
 		return nil, errForeign(raw)
 	}
 	return r, recovery.Require(cl) // The backup would otherwise fail only at its end.

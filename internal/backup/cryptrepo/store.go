@@ -19,15 +19,17 @@ import (
 // An encrypted file is a stream in the format DARE 2.0, which consists of authenticated packages. A *block* is one package
 // followed by its CRC-32C. The CRC only locates a flipped bit, and the package's tag confirms the correction.
 //
-// DARE decrypts each package by itself, so a range needs one request, and damage stays within its block. In age's format, a
-// range also needs the file's size, its header and its last chunk, and damage to either loses the whole file.
+// DARE decrypts each package by itself, so reading a range needs one request, and damage stays within its block. In
+// age's format, a range also needs the file's size, its header and its last chunk, and damage to the header or the last
+// chunk loses the whole file.
 const (
 	payloadSize = 64 << 10
 	packageSize = 16 + payloadSize + 16 // header, payload and tag
 	blockSize   = packageSize + crc32.Size
 	overhead    = blockSize - payloadSize
 
-	// prefix precedes the content in the stream. DARE encrypts empty content as an empty file, which anybody could forge.
+	// prefix precedes the content in the stream, so that the stream is never empty. DARE encrypts empty content as an
+	// empty file, which anybody could forge.
 	prefix     = "\x01"
 	prefixSize = int64(len(prefix))
 	// maxLength keeps the arithmetic on a requested range from overflowing.
@@ -142,7 +144,7 @@ func openBlock(config sio.Config, block, payload []byte) (isFinal, isIntact bool
 	return errors.Is(err, io.EOF), isIntact, nil
 }
 
-// List reports the sizes of the contents.
+// List reports the size of each file's plaintext.
 func (s *encrypted) List(ctx context.Context, dir string, each func(name string, size int64) error) error {
 	return s.Store.List(ctx, dir, func(name string, size int64) error {
 		blocks := (size + blockSize - 1) / blockSize

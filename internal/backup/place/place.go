@@ -106,7 +106,8 @@ func Create(ctx context.Context, l Location, a Access) (*Place, error) {
 	})
 }
 
-// open connects to a location, and calls the function existing if the location has a repository, or the function absent if not.
+// open connects to a location. It calls the existing function if the location has a repository, and the absent function
+// otherwise.
 func (a *Access) open(ctx context.Context, l Location, existing func(raw repo.Store) (*cryptrepo.Repository, error), absent func(*Place) error) (*Place, error) {
 	p, err := a.connect(ctx, l)
 	if err != nil {
@@ -163,7 +164,8 @@ func (a *Access) destination(ctx context.Context, name string) (*destination.Ope
 	return destination.NewStore(a.Client.Session(client.SessionOptions{})).Open(ctx, name, destination.S3)
 }
 
-// isRepository also accepts backups without the marker, because a lifecycle rule deletes the oldest file first.
+// isRepository also accepts a store that has backups but no marker. The marker is the oldest file, so a lifecycle rule
+// deletes it first.
 func (p *Place) isRepository(ctx context.Context) (bool, error) {
 	if marked, err := hasFile(ctx, p.raw, repo.MarkerName); marked || err != nil {
 		return marked, err

@@ -37,8 +37,8 @@ func markRemoved(ctx context.Context, s Store, id string) error {
 	return s.Put(ctx, rootPath(id, goneSuffix), []byte("An operator has removed this backup.\n"))
 }
 
-// Discard removes backups at an operator's request, even if they have a [Lease], and frees their space. It leaves a marker for each
-// backup, which the cluster would otherwise report as lost.
+// Discard removes backups at an operator's request, even if they have a [Lease], and frees their space. It leaves a
+// marker for each backup. Without the marker, the cluster would report the backup as lost.
 func Discard(ctx context.Context, s Store, backups []Backup) (Freed, error) {
 	var unmarked []string // A full store refuses the markers until space has been freed.
 	for _, b := range backups {
@@ -57,7 +57,7 @@ func Discard(ctx context.Context, s Store, backups []Backup) (Freed, error) {
 		if failed := markRemoved(ctx, s, id); failed != nil {
 			return freed, cmp.Or[error](err, &foci.Error{
 				Kind: foci.KindOf(failed), Where: s.String(), Msg: "the backups are removed, but their removal cannot be recorded", Err: failed,
-				Fix: "when foci doctor reports them as vanished, accept the loss as it advises",
+				Fix: "when foci doctor reports them as vanished, follow its advice to accept the loss",
 			})
 		}
 	}
@@ -78,12 +78,12 @@ func deleteRoots(ctx context.Context, s Store, id string) error {
 	return nil
 }
 
-// Policy selects old backups. It applies to each series separately, and always keeps the newest complete backup
-// of a series. If several fields are set, a backup must meet all conditions. A backup that is [Backup.Marked] or
-// [Manifest.Incomplete] does not count against an older backup that may hold the last copy of the missing data.
+// Policy selects old backups. It applies to each series separately, and always keeps the newest complete backup of a
+// series. If several fields are set, a backup must meet all conditions. A backup that is [Backup.Marked] or
+// [Manifest.Incomplete] does not replace an older backup that may hold the last copy of the missing data.
 type Policy struct {
-	Keep      int           // Keep, if positive, selects all but this many complete backups.
-	OlderThan time.Duration // OlderThan, if positive, selects the backups that began longer ago.
+	Keep      int           // Keep, if positive, is the number of complete backups to keep. The older backups are selected.
+	OlderThan time.Duration // OlderThan, if positive, selects the backups that began more than this duration ago.
 	// Retention, unless it is zero, selects the backups that none of its rules keeps.
 	Retention schedule.Retention
 }
@@ -127,9 +127,9 @@ type Freed struct {
 // deletesAtOnce is how many files are deleted concurrently.
 const deletesAtOnce = 16
 
-// Collect deletes the data files that no backup needs, and their markers. It may run at the same time as any other operation, and may be
-// interrupted at any point. It stops if a manifest or a catalog is damaged, because any file could belong to it.
-// It deletes nothing while a removed backup has a [Lease].
+// Collect deletes the data files that no backup needs, and their markers. It may run at the same time as any other
+// operation, and may be interrupted at any point. It stops if a manifest or a catalog is damaged, because any file
+// could belong to the damaged backup. It deletes nothing while a removed backup has a [Lease].
 func Collect(ctx context.Context, s Store) (Freed, error) {
 	if isRead, err := hasOrphanedLease(ctx, s); isRead || err != nil {
 		return Freed{}, err
@@ -138,11 +138,12 @@ func Collect(ctx context.Context, s Store) (Freed, error) {
 	if err := c.collect(ctx, dataDir); err != nil {
 		return c.freed, err
 	}
-	freed := c.freed // The markers take no space that is worth reporting.
+	freed := c.freed // The markers are too small to be worth reporting.
 	return freed, c.collect(ctx, damageMarkersDir)
 }
 
-// collect sweeps the directories of the parts below top, which holds either the data files or their markers.
+// collect sweeps the directory of each part. The top argument is their parent directory: either that of the data files,
+// or that of their damage markers.
 func (c *collector) collect(ctx context.Context, top string) error {
 	err := c.store.List(ctx, top, func(name string, size int64) error {
 		if dir := path.Dir(name); dir != c.dir {
@@ -183,7 +184,7 @@ func (c *collector) readRoots(ctx context.Context) ([]root, error) {
 		}
 		previous, complete = roots, true
 		for _, r := range roots {
-			if c.roots[r] != nil { // An earlier version of a draft protects at least as much.
+			if c.roots[r] != nil { // Do not read a root again. An earlier version of a draft protects at least the same files.
 				continue
 			}
 			if c.roots[r], _, err = r.read(ctx, c.store); isMissing(err) {
@@ -231,7 +232,7 @@ func (c *collector) sweep(ctx context.Context) error {
 	return eg.Wait()
 }
 
-// mark removes a root's files from c.files. The set read holds the layers whose packs are already marked.
+// mark removes a root's files from c.files. The read argument holds the layers whose packs are already marked.
 func (c *collector) mark(ctx context.Context, r root, read map[string]bool) error {
 	if r.draft {
 		for name := range c.files {

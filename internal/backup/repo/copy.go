@@ -16,7 +16,7 @@ const copySuffix = ".copy"
 // and can be repaired or has a usable copy, read returns the manifest without an encoding.
 func (r root) read(ctx context.Context, s Store) (*Manifest, []byte, error) {
 	m, b, err := r.readFile(ctx, s, r.path())
-	// A flipped bit in the format number looks like a later release.
+	// Invalid can mean damage too, because a flipped bit in the format number looks like the format of a later release.
 	if err == nil || r.draft || !IsDamage(err) && foci.KindOf(err) != foci.Invalid {
 		return m, b, err
 	}
@@ -29,8 +29,9 @@ func (r root) read(ctx context.Context, s Store) (*Manifest, []byte, error) {
 	return m, nil, nil
 }
 
-// CopyOf returns the ID of the backup whose manifest has its second copy in the given file, or "". That file is written just
-// before the backup is complete, is read by every verification, and is deleted with the backup.
+// CopyOf checks whether a file is the second copy of a manifest. It returns the ID of that manifest's backup, or "" for
+// any other file. That file is written just before the backup is complete, is read by every verification, and is
+// deleted with the backup.
 func CopyOf(name string) string {
 	id := strings.TrimSuffix(path.Base(name), copySuffix)
 	if name != rootPath(id, copySuffix) {

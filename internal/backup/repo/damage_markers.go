@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/backup/archive"
 )
 
-// A backup does not read the packs that it shares, so only a verification notices their damage. The verification leaves
-// a marker for each damaged file. The marker of data/PART/NAME is the file damaged/PART/NAME.
+// A backup does not read the packs that it shares with earlier backups, so only a verification notices their damage.
+// The verification leaves a marker for each damaged file. The marker of data/PART/NAME is the file damaged/PART/NAME.
 
 const (
 	dataDir          = "data"
@@ -44,7 +44,8 @@ func (m damageMarkers) concern(p *Part) bool {
 	return false
 }
 
-// affect reports whether a backup needs a marked file. The map known holds earlier results by the path of a top layer.
+// affect reports whether a backup needs a marked file. The argument known caches earlier results, keyed by the path of
+// a top layer.
 func (m damageMarkers) affect(ctx context.Context, s Store, backup *Manifest, known map[string]bool) (bool, error) {
 	for p := range backup.AllParts() {
 		if len(p.Layers) == 0 || !m.concern(&p) {
@@ -83,8 +84,8 @@ func DamagedFile(err error) string {
 	return ""
 }
 
-// UpdateMarkers records the result of verifying a backup. It marks the damaged files, which are results of [DamagedFile].
-// It removes the markers of the backup's other files if those files have been replaced by intact copies.
+// UpdateMarkers records the result of verifying a backup. It marks the given damaged files, whose paths must come from
+// [DamagedFile]. It removes the markers of the backup's other files if those files have been replaced by intact copies.
 func UpdateMarkers(ctx context.Context, s Store, backup *Manifest, damaged map[string]bool) error {
 	others, err := readMarkers(ctx, s)
 	if err != nil {
@@ -140,7 +141,8 @@ func (m damageMarkers) removeOutdated(ctx context.Context, s Store, p Part) erro
 	return nil
 }
 
-// scanPack calls visit for the frames and the gaps of a pack. After [Flaws], it visits the remaining frames, and then fails.
+// scanPack calls visit for the frames and the gaps of a pack. If the store returns [Flaws], scanPack still visits the
+// remaining frames, and then fails.
 func scanPack(ctx context.Context, s Store, file string, size int64, visit func(*archive.Frame) error) error {
 	b, err := s.Get(ctx, file, 0, size)
 	if _, isPartial := errors.AsType[*Flaws](err); err != nil && !isPartial {

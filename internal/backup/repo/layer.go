@@ -34,7 +34,7 @@ type Kind uint8
 // The kinds of entries.
 const (
 	deleted Kind = iota // The entry hides the key's entries in the layers below.
-	Skipped             // The object is not part of the backup, or is a chunk. Its entry completes the sums.
+	Skipped             // The object is not part of the backup, or is a chunk. Its entry is needed only for the digest sums.
 	Removed             // The object has no current content.
 	Live                // The object has content.
 	Lock                // The object is the lock record of a version.
@@ -43,7 +43,7 @@ const (
 // Entry describes one object.
 type Entry struct {
 	Key Key
-	// Sum identifies a state of the object that the saved records include.
+	// Sum is the digest sum of a state of the object. The saved records are at least as new as that state.
 	Sum    record.Sum
 	Kind   Kind
 	layer  uint8
@@ -85,8 +85,8 @@ type pack struct {
 	keys   []archive.WrappedKey
 }
 
-// layer is the content of a catalog's file. Its packs are all the packs that the catalog needs, and its entries
-// are ascending.
+// layer is the content of a catalog's file. It lists all packs that the whole catalog needs. Its entries are sorted by
+// key.
 type layer struct {
 	packs   []pack
 	entries []Entry
@@ -173,7 +173,7 @@ func parseLayer(b []byte) (l layer, err error) {
 	return l, nil
 }
 
-// decode reads an entry, and appends its pieces to memory.
+// decode reads an entry, and appends the entry's pieces to the memory argument.
 func (e *Entry) decode(r *codec.Reader, memory []Piece) []Piece {
 	r.Fixed(e.Key[:])
 	if e.Kind = Kind(r.U8()); e.Kind == deleted {

@@ -21,15 +21,17 @@ import (
 var leaseName = regexp.MustCompile(`^backups/(` + idPattern + `)\.reading-(\d{1,12})-[A-Z0-9]+$`)
 
 const (
-	// leaseTTL is long enough to resume an interrupted restore on the next day, and for clocks in the wrong time zone.
+	// leaseTTL is long enough to resume an interrupted restore on the next day, and to tolerate clocks that are set to
+	// the wrong time zone.
 	leaseTTL = 36 * time.Hour
 	// leaseRenewal is the time between two renewals of a lease.
 	leaseRenewal = time.Hour
 )
 
-// Lease keeps a complete backup from expiring. It fails with NotFound if the backup has just been removed, and with another kind
-// if the store cannot be written. The caller must call end, which stops the renewals. Unless isFinished is set, the lease then
-// lasts for another day, in which the reader may resume.
+// Lease keeps a complete backup from expiring. It fails with NotFound if the backup has just been removed, and with
+// another error kind if the store cannot be written. The caller must call the returned end function, which stops the
+// renewals. Unless its isFinished argument is true, the lease then lasts for another day, in which the reader may
+// resume.
 func Lease(ctx context.Context, s Store, id string) (end func(isFinished bool), err error) {
 	put := func() (string, error) {
 		name := rootPath(id, fmt.Sprintf(".reading-%d-%s", time.Now().Unix(), rand.Text()[:8]))
@@ -95,7 +97,7 @@ func eachLease(ctx context.Context, s Store, visit func(name, id string, renewed
 func endLeases(ctx context.Context, s Store, removed []Backup) error {
 	return eachLease(ctx, s, func(name, id string, _ time.Time) {
 		if slices.ContainsFunc(removed, func(b Backup) bool { return b.ID == id }) {
-			_ = s.Delete(ctx, name) // The lease only delays the collection of garbage.
+			_ = s.Delete(ctx, name) // A leftover lease only delays garbage collection.
 		}
 	})
 }

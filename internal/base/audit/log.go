@@ -1,10 +1,10 @@
 // Package audit writes a node's audit log: one line of JSON for each administrative change, denied
 // request, share link and session. docs/internals/audit-log.md describes the lines.
 //
-// The four kinds go to separate files, so a flood of other lines cannot displace a change. Each
-// file has a bounded queue and one goroutine, which does all of its I/O. Callers only append to the
-// queue, and never wait for the disk. A line that does not fit in the queue is dropped and counted.
-// A queue's mutex is never held during I/O or while another lock is taken.
+// These four kinds of line go to separate files, so a flood of other lines cannot displace a change. Each file has a
+// bounded queue and one goroutine, which does all of its I/O. Callers only append to the queue, and never wait for the
+// disk. A line that does not fit in the queue is dropped and counted. A queue's mutex is never held during I/O or while
+// another lock is taken.
 package audit
 
 import (
@@ -52,8 +52,8 @@ func New(cfg Config) *Log {
 	return &Log{changes: start(changesName), denied: start(deniedName), shares: start(sharesName), sessions: start(sessionsName)}
 }
 
-// Change records an administrative change. If err is not nil, the change has failed, and the
-// error's text becomes the reason unless the entry has one.
+// Change records an administrative change. If err is not nil, the change has failed. The error's text then becomes the
+// entry's reason, unless the entry already has a reason.
 func (l *Log) Change(e Entry, err error) {
 	if l == nil {
 		return
@@ -155,9 +155,10 @@ func startQueue(write func([]byte) error, log *slog.Logger) *queue {
 	return q
 }
 
-// add queues an entry, or drops it if the queue is full. The last line may exceed maxQueued.
+// add queues an entry, or drops it if the queue is full. The last line that is queued may take the queue above
+// maxQueued.
 func (q *queue) add(e *Entry) {
-	if !q.dropIfFull(nil) { // A flood is dropped without the cost of encoding it.
+	if !q.dropIfFull(nil) { // Check first, so that dropped entries cost no encoding during a flood.
 		e.Time = time.Now().UTC()
 		q.dropIfFull(e.line())
 	}
@@ -185,7 +186,8 @@ func (q *queue) dropIfFull(line []byte) bool {
 	return false
 }
 
-// take empties the queue. If lines were dropped, the batch ends with a line that counts them.
+// take empties the queue and returns its lines as a batch. If lines were dropped, the batch ends with a line that gives
+// their number.
 func (q *queue) take() batch {
 	q.mu.Lock()
 	b := q.next

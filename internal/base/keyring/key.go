@@ -47,7 +47,8 @@ func validName(name string) bool {
 // that contains a Key, does not reveal them.
 type Key struct{ secret *secret }
 
-// secret adds a second pointer, because package fmt follows the first pointer for some verbs.
+// secret puts the key's bytes behind a second pointer. For some verbs, package fmt follows the first pointer and prints
+// its target.
 type secret struct{ bytes *[KeySize]byte }
 
 func keyOf(b []byte) Key { return Key{&secret{(*[KeySize]byte)(b)}} }
@@ -94,7 +95,7 @@ func (id *ID) UnmarshalText(text []byte) error {
 type DataKey struct {
 	ID   ID     `json:"id"`
 	Name string `json:"name"` // Name is the name of the master key.
-	// Master is the fingerprint of the generation of the master key that wraps the data key.
+	// Master is the fingerprint of the master key generation that wraps this data key.
 	Master  ID     `json:"master"`
 	Wrapped []byte `json:"wrapped"`
 	// Retired marks a key that only decrypts. Each name has exactly one key that is not retired.

@@ -16,7 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/account"
 )
 
-// secretsWait limits how long a start waits for the list of the secrets that need a lost key.
+// secretsWait limits how long a starting node waits for the list of the secrets that were encrypted with a lost key.
 const secretsWait = 10 * time.Second
 
 func askAdoption(ctx context.Context, a *command.App) error {
@@ -54,7 +54,8 @@ func explainAdoption(ctx context.Context, a *command.App, n *node.Node, keyFile 
 	}
 }
 
-// reissueAdvice names everything that is derived from a cluster key or signed with it, and that the cluster does not list.
+// reissueAdvice names the credentials that are derived from a cluster key or signed with it. The cluster has no list of
+// them.
 const reissueAdvice = "give each mount and client a new credential with foci client-credential; " +
 	"share links, temporary credentials and the key pairs of foci access-key derive must be created again too"
 

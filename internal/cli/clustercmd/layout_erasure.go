@@ -108,7 +108,7 @@ func setDefaultErasure(ctx context.Context, a *command.App, r *command.Remote, c
 	if !raises && !parsed.IsWide() {
 		defer bucketcmd.ExplainPlacement(ctx, a, cl, &client.Bucket{Groups: d.Groups, Erasure: &client.BucketErasure{Code: d.Code, State: "coding"}})
 	} else if raises && !dryRun {
-		a.Message("the default replicas rise in the background; follow them with foci layout placement --wait")
+		a.Message("the added default replicas are copied in the background; follow them with foci layout placement --wait")
 	}
 	return showDefaultErasure(a, d, l.IsAutomatic(), dryRun)
 }
@@ -125,7 +125,8 @@ func defaultCodeGroups(cl *client.Client, p layout.Placement) ([]foci.Group, err
 	}
 }
 
-// confirmMoreReplicas shows the effect of the default replicas that a default code needs, and asks for confirmation.
+// confirmMoreReplicas is for a default erasure code that needs a higher default number of replicas. It shows the effect
+// of that increase, and asks for confirmation.
 func confirmMoreReplicas(ctx context.Context, a *command.App, r *command.Remote, cl *client.Client, replicas int, isConfirmed bool) error {
 	planning, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
@@ -143,8 +144,9 @@ func confirmMoreReplicas(ctx context.Context, a *command.App, r *command.Remote,
 	return confirmGrowth(ctx, a, notice, len(plan.From), len(plan.Target), isConfirmed)
 }
 
-// prepareWideDefault shows the tolerance of a wide code, which may be below the present one, and asks for confirmation. If the
-// default replicas have to rise, it gives the existing buckets their present number as a fixed number.
+// prepareWideDefault shows the fault tolerance of a wide code, which may be lower than the present tolerance, and asks
+// for confirmation. If the default number of replicas has to rise, it pins the existing buckets to their present number
+// of replicas.
 func prepareWideDefault(ctx context.Context, a *command.App, r *command.Remote, cl *client.Client, p layout.Placement, isConfirmed, dryRun bool) (err error) {
 	if p.Groups, err = defaultCodeGroups(cl, p); err != nil {
 		return err

@@ -76,11 +76,13 @@ func (k *oldKeyStep) addFlags(c *cobra.Command) {
 	c.Flags().StringVar(&k.dir, "dir", "", nodeDirUsage)
 }
 
-// exposedKinds lists the items that stay off after a theft of the old key. The thief can open the secrets of users and providers.
-// A job would send new data and keys to a store and a repository whose keys the thief can open too.
+// exposedKinds lists the kinds of restored items that stay switched off after a theft of the old key. The thief can
+// decrypt the secrets of users and providers. A job would send new data and keys to a store or a repository, and the
+// thief can decrypt the keys that give access to both.
 var exposedKinds = []held.Kind{held.User, held.Provider, held.Logging, held.Job}
 
-// choose completes the choice of a confirmation. Without an answer, the old credentials stay held, so --yes never trusts a key.
+// choose adds the decision about the old key to c. Without an answer, the old credentials stay held, so --yes never
+// trusts a key.
 func (k *oldKeyStep) choose(ctx context.Context, s *client.Session, c *held.Choice, mayAsk bool) error {
 	names := []string{string(held.ClusterKey), held.Item{Kind: held.ClusterKey, Name: oldKeyItem}.String()}
 	isNamed := func(list []string) bool {
@@ -100,7 +102,7 @@ func (k *oldKeyStep) choose(ctx context.Context, s *client.Session, c *held.Choi
 	if k.isSafe || k.isStolen {
 		c.OldKey = func(ctx context.Context, content []byte, isTrusted bool) error {
 			if !isTrusted {
-				return k.replaceRecoveryKey(ctx, s.Client(), content) // finish does the rest, even if no item is held.
+				return k.replaceRecoveryKey(ctx, s.Client(), content) // The finish method does the rest, even if no item is held.
 			}
 			return k.trust(ctx, s.Client(), content)
 		}
@@ -154,7 +156,7 @@ func (k *oldKeyStep) trust(ctx context.Context, cl *client.Client, content []byt
 	if err := node.write(path, old.Succession); err != nil {
 		return err
 	}
-	wait.For(ctx, auth.ReloadInterval) // Success then means that the node has noticed the file.
+	wait.For(ctx, auth.ReloadInterval) // Wait, so that the node has loaded the file before the command reports success.
 	k.a.Message("the old credentials of mounts and clients work again; each renews itself under the new key when it connects")
 	if len(peer.Of(cl).Layout().Nodes) > 1 {
 		k.a.Message("copy %s to the same place on the other machines; until then, an old client must first connect to this machine", path)
@@ -169,7 +171,7 @@ func (k *oldKeyStep) trust(ctx context.Context, cl *client.Client, content []byt
 	return nil
 }
 
-// restoreS3Authority gives the node the old authority for S3, and waits until the node has taken the file.
+// restoreS3Authority gives the node the old authority for S3, and waits until the node has picked up the file.
 func (k *oldKeyStep) restoreS3Authority(ctx context.Context, node *nodeFiles, text []byte) error {
 	path := s3ca.RestoredFile(node.Path)
 	if err := node.write(path, text); err != nil {
@@ -178,7 +180,7 @@ func (k *oldKeyStep) restoreS3Authority(ctx context.Context, node *nodeFiles, te
 	for deadline := time.Now().Add(k.remote.Timeout); exists(path); {
 		if time.Now().After(deadline) || !wait.For(ctx, keyPoll) {
 			return &foci.Error{
-				Kind: foci.NotReady, Where: path, Msg: "the node has not taken the old authority for S3 yet",
+				Kind: foci.NotReady, Where: path, Msg: "the node has not loaded the old cluster's certificate authority for S3 yet",
 				Fix: "check that this machine's node runs, read its log, and repeat this command",
 			}
 		}
@@ -220,7 +222,7 @@ func (k *oldKeyStep) finish(ctx context.Context, cl *client.Client) error {
 	}
 	k.a.Message("the old cluster key may have been stolen, so replace everything that the key has signed or can open:")
 	k.a.Message("%s", reissueAdvice)
-	// Nodes without keys can decrypt nothing, so this lists every secret.
+	// Pass a dummy node without keys. It can decrypt nothing, so the call lists every secret.
 	remedies, err := secretsUnknownTo(ctx, cl, []inspect.NodeStatus{{Node: new(report.NodeReport)}})
 	items, listErr := held.List(ctx, cl.Session(client.SessionOptions{}))
 	for _, it := range items {

@@ -48,7 +48,7 @@ func (f *recoveryKeyFlag) load(a *command.App) (*recoverykey.Key, error) {
 }
 
 func loadRecoveryKey(path string) (*recoverykey.Key, error) {
-	if strings.Contains(strings.ToUpper(path), "AGE-SECRET-KEY-") { // Any other error would print the key.
+	if strings.Contains(strings.ToUpper(path), "AGE-SECRET-KEY-") { // The error from loading the file would print the key.
 		return nil, command.Usagef("give the path of a file with the recovery key, not the key itself")
 	}
 	return recoverykey.Load(path)
@@ -76,7 +76,8 @@ func recoveryKeyCommand(a *command.App) *cobra.Command {
 	return c
 }
 
-// describeRecoveryKey returns the rows in which a start asks the owner to save an unconfirmed recovery key from dir.
+// describeRecoveryKey returns the rows of the startup message that ask the owner to save an unconfirmed recovery key
+// from dir.
 func describeRecoveryKey(l *layout.Snapshot, dir string) [][2]string {
 	path := filepath.Join(dir, recoverykey.File)
 	if l == nil || l.Recovery == nil || l.Recovery.Confirmed || !exists(path) {

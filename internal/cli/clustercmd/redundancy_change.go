@@ -30,7 +30,7 @@ type redundancyChange struct {
 	to                    capacity.Redundancy
 	isConfirmed, isDryRun bool
 
-	spreads bool // spreads means that the data fits in the space that the best tolerance leaves.
+	spreads bool // spreads reports that the data still fits if it is spread for the best fault tolerance.
 	bar     *command.Bar
 }
 
@@ -52,7 +52,7 @@ func (c *redundancyChange) check(ctx context.Context, s *redundancyFacts) (effec
 	case choice.Lacks > 0:
 		return "", &foci.Error{
 			Kind: foci.TooLarge, Msg: fmt.Sprintf("too little space: a disk lacks %v for the conversion to %s, so this run has changed nothing", display.Size(choice.Lacks), c.to.Describe()),
-			Fix: "add disks or delete data; to convert single buckets and keep their tolerance, use foci bucket set",
+			Fix: "add disks or delete data; to convert one bucket at a time and keep its fault tolerance, use foci bucket set",
 		}
 	case s.Outage != "":
 		return "", &foci.Error{
@@ -101,10 +101,11 @@ func (c *redundancyChange) confirm(ctx context.Context, effect string) error {
 	return c.a.Confirm(ctx, effect)
 }
 
-// convert changes the defaults and the buckets. It raises the number of replicas after the conversions, which need the room.
+// convert changes the defaults and the buckets. It raises the number of replicas only after the conversions, because
+// the conversions need the free space.
 //
-// The buckets that follow the default convert together, and their conversion changes the default code as it begins. A change of
-// the code in place is started for all buckets first, so that the nodes finish even if this command ends.
+// The buckets that follow the default convert together, and their conversion changes the default code as it begins. An
+// in-place change of the code is started for all buckets first, so that the nodes finish even if this command ends.
 func (c *redundancyChange) convert(ctx context.Context) error {
 	c.bar = c.a.PercentBar("converting to " + c.to.Describe())
 	defer c.bar.Done()
@@ -144,7 +145,7 @@ func (c *redundancyChange) convert(ctx context.Context) error {
 		}
 	}
 	if have := len(c.layout().DefaultGroups); have < c.to.Replicas {
-		c.a.Message("the cluster has too few disks for %d replicas, and adds the others when it gets more disks", c.to.Replicas)
+		c.a.Message("the cluster has too few disks for %d replicas, and adds the missing replicas when it gets more disks", c.to.Replicas)
 	}
 	if !c.spreads {
 		return nil
@@ -152,8 +153,9 @@ func (c *redundancyChange) convert(ctx context.Context) error {
 	return c.setReplicas(ctx, c.to.Replicas, true)
 }
 
-// expandDefault converts the buckets that follow the default to replicas, if the command asks for replicas. They go directly to
-// the groups that will remain when the default replicas fall, which is allowed only after the default code is off.
+// expandDefault converts the buckets that follow the default to replicas, if the command asks for replicas. The default
+// number of replicas can be lowered only after the default code is off. The buckets go directly to the groups that will
+// remain once that number is lowered.
 func (c *redundancyChange) expandDefault(ctx context.Context) error {
 	l := c.layout()
 	if c.to.IsCoded() || l.SchemeOf(layout.DefaultBucket) == nil {
@@ -172,7 +174,8 @@ func (c *redundancyChange) expandDefault(ctx context.Context) error {
 	return err
 }
 
-// joinDefaultGroups moves the replicated buckets that follow the default to the default groups, if they have ended on other groups.
+// joinDefaultGroups moves the replicated buckets that follow the default to the default groups, if the conversion has
+// left them on other groups.
 func (c *redundancyChange) joinDefaultGroups(ctx context.Context) error {
 	if c.to.IsCoded() || !c.layout().HasDefaultBucket() {
 		return nil
@@ -197,7 +200,7 @@ func (c *redundancyChange) setDefaultCode(ctx context.Context, code string) erro
 
 func (c *redundancyChange) setReplicas(ctx context.Context, n int, bestTolerance bool) error {
 	advance := c.bar.Reach
-	if c.to.IsCoded() { // The buckets are the larger part of the work.
+	if c.to.IsCoded() { // Do not advance the bar, because converting the buckets is most of the work.
 		advance = func(float64) {}
 	}
 	plan, err := c.request(ctx, func(ctx context.Context, o manage.GroupOptions) (*report.GroupPlan, error) {
@@ -249,7 +252,7 @@ func (c *redundancyChange) stepsOf(b *client.Bucket) (codes []string) {
 // convertBuckets returns when all buckets have the wanted code.
 func (c *redundancyChange) convertBuckets(ctx context.Context) error {
 	running, err := c.startBuckets(ctx)
-	if len(running) > 0 { // The short stage in which groups join would fill the progress bar, which cannot go back.
+	if len(running) > 0 { // Showing the short stage in which groups join would fill the progress bar, and the bar cannot move back.
 		err = c.awaitRegroup(ctx)
 	}
 	for i := 0; i < len(running) && err == nil; i++ {
@@ -258,8 +261,9 @@ func (c *redundancyChange) convertBuckets(ctx context.Context) error {
 	return err
 }
 
-// startBuckets converts one bucket after the other, because each conversion frees the space for the next. Changes of the code in
-// place are only started, and are returned. They need little space, and compaction copies less if they run together.
+// startBuckets converts one bucket after the other, because each conversion frees the space for the next. If a bucket's
+// code changes in place, startBuckets starts the change without waiting for it, and returns its plan. Such changes need
+// little space, and compaction copies less if they run together.
 func (c *redundancyChange) startBuckets(ctx context.Context) (running []*report.GroupPlan, err error) {
 	buckets, err := c.unconverted(ctx)
 	if err != nil {
@@ -305,8 +309,8 @@ func (c *redundancyChange) start(ctx context.Context, b *client.Bucket, groups [
 	return nil, nil
 }
 
-// request starts one change. It first waits for a running change or rebuild, which would refuse the request. The earlier
-// steps leave garbage, so request compacts the disks before it gives up for lack of space.
+// request starts one change. It first waits for a running change or rebuild, during which the nodes would refuse the
+// request. The earlier steps leave garbage, so request compacts the disks before it gives up for lack of space.
 func (c *redundancyChange) request(ctx context.Context, send func(context.Context, manage.GroupOptions) (*report.GroupPlan, error)) (*report.GroupPlan, error) {
 	for hasCompacted, hasWaited := false, false; ; {
 		one, cancel := context.WithTimeout(ctx, c.remote.Timeout)

@@ -154,7 +154,7 @@ func (m *Mount) serve() (err error) {
 }
 
 // guardMount starts the guard. It must run before the FUSE server starts, because go-fuse then opens a file in the
-// mount, and a process that is killed during its own request cannot exit.
+// mount, and a process that is killed while it waits for its own mount cannot exit.
 func (m *Mount) guardMount() {
 	hideDeviceFromChildren()
 	table, err := readMountTable()
@@ -162,7 +162,7 @@ func (m *Mount) guardMount() {
 		m.guard, err = startGuard(e)
 	}
 	if err != nil {
-		m.cfg.Logger.Warn("if this process is killed, its programs may hang until root runs foci umount --force", "err", err)
+		m.cfg.Logger.Warn("if this process is killed, programs that use the mount may hang until root runs foci umount --force", "err", err)
 	}
 }
 

@@ -66,7 +66,7 @@ func (m *Mount) awaitGivingUp(ctx context.Context, signals <-chan os.Signal, rec
 		case <-ctx.Done():
 			return
 		case <-slow:
-			m.cfg.Logger.Warn("still storing changes; if the cluster has no quorum, a second signal gives up and loses them; on full disks, a third signal does", "pid", os.Getpid())
+			m.cfg.Logger.Warn("still storing changes; if the cluster has no quorum, a second signal gives up and loses them; on full disks, giving up takes a third signal", "pid", os.Getpid())
 		case <-signals:
 			if received++; received == 2 {
 				probe = time.After(0)
@@ -103,7 +103,7 @@ func (m *Mount) remove(ctx context.Context) error {
 		table, inUse, err = m.listed()
 	}
 	if inUse && abortMount(table.at(m.cfg.Dir)) != nil {
-		err = removeMount(m.cfg.Dir, true) // The calls fail when the session has ended.
+		err = removeMount(m.cfg.Dir, true) // The remaining calls fail once the session has ended.
 	}
 	if m.guard != nil {
 		err = errors.Join(err, m.guard.stop())
@@ -152,7 +152,7 @@ func (m *Mount) flush(ctx context.Context) error {
 // errBusy means that programs still use a mount.
 var errBusy = errors.New("the mount is in use")
 
-// removeMount unmounts dir. With lazy, it succeeds even if the mount is in use.
+// removeMount unmounts dir. If the lazy argument is true, it succeeds even if the mount is in use.
 func removeMount(dir string, lazy bool) error {
 	flags, option := unix.UMOUNT_NOFOLLOW, "-u"
 	if lazy {

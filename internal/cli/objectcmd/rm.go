@@ -82,7 +82,7 @@ func rmCommand(a *command.App) *cobra.Command {
 			case !filter.IsZero() && !o.recursive:
 				return command.Usagef("--include and --exclude apply to the objects below a prefix: add -r")
 			case only != client.Condition{} && (many || oneVersion):
-				return command.Usagef("--if-version and --fence apply to a single object: name one KEY, without -r and --version or --versions")
+				return command.Usagef("--if-version and --fence apply to a single object: name one KEY, and leave out -r, --version and --versions")
 			case oneVersion && many:
 				return command.Usagef("--version applies to a single object: name one KEY, without -r and --versions")
 			case bypass && !oneVersion && !o.purges():
@@ -114,8 +114,8 @@ func rmCommand(a *command.App) *cobra.Command {
 	return c
 }
 
-// parsePlaces validates all arguments of a command before it changes anything. The arguments are
-// keys or, if recursive is set, prefixes. verb names the command's action in an error.
+// parsePlaces validates all arguments of a command before it changes anything. The arguments are keys, or prefixes if
+// recursive is true. The verb argument names the command's action in an error.
 func parsePlaces(args []string, recursive bool, verb string) ([]transfer.Place, error) {
 	places := make([]transfer.Place, len(args))
 	for i, arg := range args {

@@ -58,7 +58,9 @@ func (w *prefixWatch) run(ctx context.Context, s *client.Session) error {
 			return err
 		}
 		lines := w.linesOf(&batch)
-		if w.limit > 0 && w.cursorFile == "" { // A saved cursor points past the batch, so the next run would skip omitted lines.
+		// If the cursor is saved, always print the whole batch. The cursor points past the batch, so the next run would
+		// skip any lines that were left out.
+		if w.limit > 0 && w.cursorFile == "" {
 			lines = lines[:min(len(lines), w.limit-shown)]
 		}
 		if err := w.print(lines); err != nil {

@@ -47,8 +47,8 @@ type ownerShare struct {
 	share   float64
 }
 
-// TakeInventory asks every backend for its counters, including those of shards. Unlike [Collect], it waits for all backends.
-// It calls hardware while the requests are in flight.
+// TakeInventory asks every backend for its counters, including those of shards. Unlike [Collect], it waits for all
+// backends. It calls the hardware function while the requests are in flight.
 func TakeInventory(ctx context.Context, q Request, hardware func() (layout.Places, map[foci.BackendID][]uint64)) *Inventory {
 	responses := make(chan response, len(q.Layout.Backends))
 	for i := range q.Layout.Backends {
@@ -173,7 +173,8 @@ func (inv *Inventory) sharesOf(g foci.Group) []ownerShare {
 	return inv.shares[g]
 }
 
-// toleranceOf calls [layout.Snapshot.BucketTolerance]. The health must depend only on the bucket's groups.
+// toleranceOf calls [layout.Snapshot.BucketTolerance]. The result is cached for all buckets on the same groups, so the
+// health argument must depend only on those groups.
 func (inv *Inventory) toleranceOf(bucket string, health layout.Health, incomplete []foci.BackendID) layout.Tolerance {
 	l := inv.layout
 	slices.SortFunc(incomplete, func(a, b foci.BackendID) int { return bytes.Compare(a[:], b[:]) })

@@ -14,9 +14,9 @@ import (
 // Choice is the result of giving all data one redundancy.
 type Choice struct {
 	Redundancy
-	Usable    int64 // Usable is the size of the large objects that fit in a cluster without data.
+	Usable    int64 // Usable is the total size of the large objects that would fit if the cluster were empty.
 	Tolerance layout.Tolerance
-	// Lacks is the space that the fullest disk lacks for the conversion. It is 0 if the conversion fits.
+	// Lacks is how much more space the fullest disk needs for the conversion. It is 0 if the conversion fits.
 	Lacks int64
 }
 
@@ -48,7 +48,7 @@ func (c *Cluster) Try(r Redundancy) (Choice, error) {
 // trial is a change of redundancy for which the planner has yet to run.
 type trial struct {
 	Redundancy
-	now, start       *layout.Model // start has only the placements that remain.
+	now, start       *layout.Model // start has only the placements that remain after the change.
 	defaults, target layout.Placement
 }
 
@@ -197,8 +197,9 @@ func fill(now, fallback *layout.Model) *layout.Model {
 	return &m
 }
 
-// lacksInPlace subtracts from free the space for changing one bucket's code, and returns the largest shortage on any disk.
-// Such changes run together, so no bucket can count on the space that another bucket frees.
+// lacksInPlace subtracts the space that one bucket's change of code needs from the free argument, and returns the
+// largest shortage on any disk. Such changes run together, so no bucket can count on the space that another bucket
+// frees.
 func lacksInPlace(m *layout.Model, free []float64, content Content, from, to layout.Placement) (most float64) {
 	before, after := loads(m, from.Groups), loads(m, to.Groups)
 	for d := range free {

@@ -21,11 +21,13 @@ type Gap struct {
 	Excess float64
 }
 
-// turnBudget, divided by the number of backends, is how many disks of each group a forecast checks in rotation.
+// turnBudget limits the work of a forecast. In each group, a forecast checks the next turnBudget/n disks in rotation,
+// where n is the number of backends. It checks at least one disk.
 const turnBudget = 200
 
-// Forecaster finds the disks that healing could not rebuild. It lets one disk at a time fail in a copy of the observation,
-// and asks the planner for the rebuild. The zero value is ready for use. It is not safe for concurrent use.
+// Forecaster finds the disks that healing could not rebuild. It simulates the failure of one disk at a time in a copy
+// of the observation, and asks the planner for the rebuild. The zero value is ready for use. It is not safe for
+// concurrent use.
 //
 // A plan takes time in proportion to the cluster's size, so a forecast plans only for these disks of each group:
 //
@@ -117,7 +119,7 @@ func (p *planner) hardest(members []*healing.Backend) *healing.Backend {
 
 // findGap returns the gap of the first candidate that has a lasting obstacle, or nil. The former gap may be nil.
 func (p *planner) findGap(candidates []*healing.Backend, former *Gap) *Gap {
-	// Sources are also missing during a reboot in another group, which is no fault of this group.
+	// A reboot in another group also causes a lack of sources, so that obstacle says nothing about this group.
 	lacksSourcesForNow := (former == nil || former.Reason != healing.NoSources) &&
 		slices.ContainsFunc(p.cluster.Backends, func(b *healing.Backend) bool { return isUnsteady(b) || b.Disk.LacksShards })
 	lasts := func(gap *Gap) bool { return gap != nil && (gap.Reason != healing.NoSources || !lacksSourcesForNow) }
@@ -140,7 +142,8 @@ func (p *planner) findGap(candidates []*healing.Backend, former *Gap) *Gap {
 // rehearse plans the rebuilds of all backends on the disk of b, as if that disk had failed and every other disk had
 // extra free bytes. It returns nil if the rebuilds in b's group can start.
 //
-// Other groups on the disk come first, because they compete for the room. They report their own obstacles.
+// The rebuilds of other groups on the disk are planned first, because they compete for the same room. Their obstacles
+// are left to the forecasts of those groups.
 func (p *planner) rehearse(b *healing.Backend, extra int64) *Gap {
 	seen, failed := *p.seen, []*healing.Backend{b}
 	seen.Disks = maps.Clone(seen.Disks)

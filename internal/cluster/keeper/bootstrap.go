@@ -41,8 +41,8 @@ func (k *Keeper) bootstrap(s *server, current *layout.Snapshot) (waitingFor stri
 	keepers := current.KeeperIDs()
 	queried := slices.Clone(keepers)
 	if !current.StartsLineage() {
-		// A Raft cluster has existed. Its servers may be on former keepers, but never on nodes outside the
-		// layout (see Keeper.check).
+		// A Raft cluster has existed before. Its servers might run on nodes that are no longer keepers, but never on
+		// nodes outside the layout (see Keeper.check).
 		for i := range current.Nodes {
 			if id := current.Nodes[i].ID; !slices.Contains(keepers, id) {
 				queried = append(queried, id)
@@ -61,7 +61,7 @@ func (k *Keeper) bootstrap(s *server, current *layout.Snapshot) (waitingFor stri
 			unreachable = append(unreachable, nodeName(current, v.node))
 		case v.epoch > current.Epoch:
 			return "node " + nodeName(current, v.node) + " has a newer layout, which this node has to adopt first", nil
-		case v.lostEpoch > current.Epoch: // New keepers would commit other layouts with the lost epochs.
+		case v.lostEpoch > current.Epoch: // A new Raft cluster would reuse the lost epochs for different layouts.
 			return "the disks of node " + nodeName(current, v.node) + " have used a newer layout; see foci doctor", nil
 		case keeper:
 			servers.Servers = append(servers.Servers, serverID{v.node, v.generation}.voter())

@@ -17,7 +17,7 @@ const (
 	outcomeCommitted = 1 + iota
 	outcomeRefused
 	outcomeNoLeader // the node is not the leader; nothing changed
-	outcomeWait     // other proposals have the turn; nothing changed
+	outcomeWait     // the leader is busy with other proposals; nothing changed
 	outcomeUnknown  // leadership was lost or the commit timed out
 )
 
@@ -27,7 +27,7 @@ type proposalResult struct {
 	kind          foci.Kind // kind, msg and fix describe the error if the outcome is outcomeRefused
 	msg, fix      string
 	currentLayout []byte // the current layout, if the proposal was based on an older one
-	hasLost       bool   // hasLost reports that another proposal has the proposed epoch, so that no attempt was committed.
+	hasLost       bool   // hasLost reports that another proposal has taken the proposed epoch, so no attempt of this proposal was committed.
 }
 
 const maxText = 512 // maximum length of an error text, in bytes
@@ -163,9 +163,9 @@ func (k *Keeper) check(ctx context.Context, s *server, r *raft.Raft, next *layou
 			return staleError(current.Epoch, have)
 		}
 	}
-	// A Raft server's node may hold the layout log, so it must stay in the layout.
-	// A keeper that has lost its directory queries only the nodes of the layout, and would bootstrap a
-	// second Raft cluster if it missed the log.
+	// A Raft server's node may hold the layout log, so it must stay in the layout. A keeper that has lost its directory
+	// looks for the log only on the nodes of the layout. If it missed the log, it would bootstrap a second Raft
+	// cluster.
 	known := make(map[foci.NodeID]bool, len(next.Nodes))
 	for i := range next.Nodes {
 		known[next.Nodes[i].ID] = true

@@ -64,7 +64,7 @@ func (k *Keeper) step() time.Duration {
 		k.server.Store(s)
 	}
 	if current.Ends(s.lineage) > 0 {
-		// A recovery of the keepers has ended the lineage of the layouts in this server's log, so the
+		// A recovery of the keepers has started a new lineage. This server's log belongs to the old lineage, so the
 		// server must not commit any more layouts.
 		return max(k.removeServer(s), time.Millisecond)
 	}
@@ -146,8 +146,8 @@ func (k *Keeper) leadsStrayCluster(s *server, r *raft.Raft, current *layout.Snap
 	})
 }
 
-// discardDamaged treats a damaged directory as a lost one, so that the keeper rejoins as a new server. The new server does
-// not vote until a majority of the others has given it the log.
+// discardDamaged treats a damaged directory as a lost one, so that the keeper rejoins as a new server. The new server
+// does not vote until a majority of the other keepers has given it the log.
 func (k *Keeper) discardDamaged(s *server, cause error) time.Duration {
 	k.c.Log.Error("the keeper's directory is damaged, so the keeper rejoins with a new one; check this disk", "dir", k.dir(), "err", cause)
 	return max(k.removeServer(s), time.Millisecond)

@@ -8,7 +8,7 @@ import (
 
 // turns lets the leader work on one proposal at a time, because only one proposal can succeed for each epoch.
 //
-// During a move or a conversion, the backends propose a small step as soon as the last one is committed. An
+// During a move or a conversion, the backends propose a small step as soon as the previous step is committed. An
 // administrator's change takes longer to compute, so it would be outdated at every attempt. Such a change can therefore
 // reserve the next turn. A reservation expires, because its node may have stopped.
 type turns struct {
@@ -35,5 +35,5 @@ func (t *turns) take(ctx context.Context, insists bool, timeout time.Duration) b
 
 func (t *turns) release() { <-t.taken }
 
-// reserve replaces the reservation with one of the given length, which may be zero.
+// reserve reserves the next turn for the given duration, which may be zero. It replaces any earlier reservation.
 func (t *turns) reserve(d time.Duration) { t.reservedUntil.Store(new(time.Now().Add(d))) }

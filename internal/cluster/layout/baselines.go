@@ -10,20 +10,21 @@ import (
 	"github.com/foci-store/foci/internal/core/placement"
 )
 
-// Baselines, which the stored layout calls "marks", keep new hardware from taking space away; see
+// Baselines, which the stored layout calls "marks", prevent added hardware from reducing the usable space; see
 // docs/internals/placement.md. Healing records them whenever the placement is final, and the planner obeys them.
 
 const (
 	defaultBaseline = "default" // defaultBaseline names the baseline of the default groups, whose number can change.
-	maxBaselines    = 256       // maxBaselines exceeds the number of codes and numbers of replicas.
-	baselineBand    = 0.01      // baselineBand is the least gain of space that is worth a new layout.
+	maxBaselines    = 256       // maxBaselines exceeds the number of possible redundancies (codes and replica counts).
+	baselineBand    = 0.01      // baselineBand is the smallest relative gain in usable space that is worth a new layout.
 )
 
 // Baseline holds the highest usable space and tolerances that a redundancy has reached.
 type Baseline struct {
 	// Redundancy is "default" for the default groups, and otherwise a code or a number of replicas.
 	Redundancy string `json:"redundancy"`
-	// Usable is the most space since an operator last removed hardware. It is 0 until the placement is final again.
+	// Usable is the highest usable space since an operator last removed hardware. After such a removal, it is 0 until
+	// the placement is final again.
 	Usable   int64 `json:"usable"`
 	Replicas int   `json:"replicas"` // Replicas is the highest number of groups.
 	// Quorum and Data hold the highest tolerances of zones, machines, nodes and devices.
@@ -67,7 +68,8 @@ func (l *Layout) setBaselines(baselines Baselines) {
 	}
 }
 
-// forgetSpace lets the space after an operator's change become the new baseline. The tolerances stay as they are.
+// forgetSpace clears the usable space in the baselines, so that the space that results from an operator's change
+// becomes the new baseline. The tolerances stay as they are.
 func (next draft) forgetSpace() {
 	baselines := slices.Clone(next.baselines())
 	for i := range baselines {
@@ -76,7 +78,8 @@ func (next draft) forgetSpace() {
 	next.setBaselines(baselines)
 }
 
-// chooseReplicas lets healing reach an operator's number of default replicas on the present disks, whatever space that costs.
+// chooseReplicas lets healing reach the number of default replicas that an operator has chosen, even if that reduces
+// the usable space of the present disks.
 func (next draft) chooseReplicas(n int) {
 	next.forgetSpace()
 	if m := next.baselines().find(defaultBaseline); m != nil {
@@ -84,9 +87,10 @@ func (next draft) chooseReplicas(n int) {
 	}
 }
 
-// AcceptBestTolerance raises the baselines to the best tolerances of the present disks, whatever space those cost. The baselines
-// stay in force, so a disk that joins during the moves cannot take more space away. If changed is not nil, it is modified
-// in place. Disks with the same nonzero value in devices share a file system.
+// AcceptBestTolerance raises the baselines to the best tolerances of the present disks, however much usable space that
+// costs. The baselines stay in force, so a disk that joins during the moves cannot take more space away. If the changed
+// argument is not nil, that layout is modified in place. Disks with the same nonzero value in the devices argument
+// share a file system.
 func (ed GroupEditor) AcceptBestTolerance(changed *Layout, devices map[foci.BackendID]uint64) (*Layout, error) {
 	if len(ed.base.baselines()) == 0 {
 		return changed, nil
@@ -128,7 +132,8 @@ func (ed GroupEditor) AcceptBestTolerance(changed *Layout, devices map[foci.Back
 	return next.validated()
 }
 
-// raised returns a list in which a baseline is at least as high as a placement of the model.
+// raised returns a copy of the list in which the named baseline is at least as high as the space, the replicas and the
+// tolerances that placement p has in the model.
 func (ms Baselines) raised(name string, m *Model, p Placement) Baselines {
 	if ms = slices.Clone(ms); name == "" {
 		return ms
@@ -186,8 +191,9 @@ func (l *Layout) baselineFor(name string, p Placement) *placement.Baseline {
 // ErrCostsSpace means that only an operator may choose more replicas.
 var ErrCostsSpace = errors.New("the usable space would shrink by more than a tenth")
 
-// AdmitDefaults applies the baseline of the default groups to a target, which must be in the model. It fails if the baseline
-// forbids so many replicas. With a default code, the default groups hold little data, so they may always grow.
+// AdmitDefaults checks a proposed list of default groups against the baseline of the default groups. The model must
+// include that list. It fails if the baseline forbids so many replicas. With a default code, the default groups hold
+// little data, so they may always grow.
 func (m *Model) AdmitDefaults(l *Layout, target Placement) error {
 	m.Sets[m.SetOf(target)].Baseline = l.baselineFor(defaultBaseline, target)
 	baseline, present := l.baselines().find(defaultBaseline), l.TargetOf("")

@@ -21,19 +21,20 @@ const SpareGroup foci.Group = reservedGroups
 type Automatic struct {
 	// Replicas is the number of default groups that the cluster has once there are enough disks.
 	Replicas int `json:"replicas"`
-	// Swept is the last value of [Catalog.Regrouped] for which all backends have confirmed their sweep, or 0.
+	// Swept is the last value of [Catalog.Regrouped] for which all backends have confirmed their sweep, or 0. A sweep
+	// drops the records that a backend does not retain after a change of groups.
 	Swept     foci.Epoch `json:"swept,omitempty"`
 	Baselines Baselines  `json:"marks,omitempty"`
 }
 
-// DiskFields are the fields of a backend that automatic placement adds. Only a main
-// backend has fields other than Disk.
+// DiskFields are the fields of a backend that automatic placement adds. An extra backend sets only the Disk field.
 type DiskFields struct {
 	// Disk is the ID of the disk's main backend. It is zero if an operator has placed the backend.
 	Disk  foci.BackendID `json:"disk,omitzero"`
 	Size  int64          `json:"size,omitempty"`  // Size is the disk's last known capacity in bytes, or 0.
 	Limit int64          `json:"limit,omitempty"` // Limit is how many bytes the disk's backends may use, or 0.
-	// Leaving means that an operator is removing the disk. MayLower means that the operator has accepted a lower tolerance.
+	// Leaving means that an operator is removing the disk. MayLower means that the operator has accepted a lower
+	// tolerance after the removal.
 	Leaving  bool `json:"leaving,omitempty"`
 	MayLower bool `json:"may_lower,omitempty"`
 }

@@ -81,10 +81,9 @@ func (ed BucketEditor) Create(n *NewBucket) (created *Layout, err error) {
 	return next.validated()
 }
 
-// CreateBucket returns a layout in which the creation of a bucket has begun. If
-// groups is empty, the bucket keeps its current groups. If neither groups nor
-// history limit change, and the bucket does not leave a running change of groups, the bucket is
-// created immediately.
+// CreateBucket returns a layout in which the creation of a bucket has begun. If groups is empty, the bucket keeps its
+// current groups. The bucket is created immediately if its groups and its history limit stay the same, and it need not
+// be taken out of a running change of groups.
 //
 // Otherwise the bucket enters the Creating state. Every request with an older
 // epoch becomes stale, for any bucket, so that no owner with this layout stores
@@ -127,7 +126,7 @@ func (ed BucketEditor) CreateBucket(name string, groups []foci.Group, r *History
 	groups = slices.Sorted(slices.Values(groups))
 	b := Bucket{Groups: slices.Clone(have), HistoryLimit: existing.HistoryLimit, PastHistoryLimit: existing.PastHistoryLimit, Since: existing.Since, Erasure: existing.Erasure}
 	b.FixedReplicas = isFixed
-	// A follower may have objects, so it remains one until the creation has found it empty.
+	// A follower may have objects, so it remains a follower until the creation has found it empty.
 	needsCheck := !sameGroups(groups, have) || !sameHistoryLimit(r, existing.HistoryLimit) || leavesChange || ed.export != nil
 	if isFollower {
 		b.FollowsDefault, b.Groups, needsCheck = true, nil, !ed.follows
@@ -231,7 +230,7 @@ func (ed BucketEditor) RemoveBucket(name string) (*Layout, error) {
 	return next.validated()
 }
 
-// NoSuchBucket returns the error of a client that has looked for a bucket, and has not found it.
+// NoSuchBucket returns the error that a client reports when it does not find a bucket.
 func NoSuchBucket(name string) error {
 	return &foci.Error{Kind: foci.NotFound, Where: "bucket " + name, Msg: "there is no such bucket", Fix: "run foci bucket ls to list the buckets"}
 }

@@ -86,10 +86,11 @@ func (ed ErasureEditor) StartCoding(bucket string, c record.Code, target, absent
 	return next.startRegroup(ed.base, bucket, target, outage{absent, ed.failed})
 }
 
-// StopCoding begins to turn a bucket's erasure coding off. The groups in keep expand their shards to full copies, and
-// the other groups leave afterwards; see [ErasureEditor.BeginLeaving].
+// StopCoding begins to turn a bucket's erasure coding off. The groups in the keep argument expand their shards to full
+// copies, and the other groups leave afterwards; see [ErasureEditor.BeginLeaving].
 //
-// If the bucket is still moving to the groups of its code, keep must list the original groups, and StopCoding cancels that move.
+// If the bucket is still moving to the groups of its code, keep must list the groups from before that move, and
+// StopCoding cancels that move.
 func (ed ErasureEditor) StopCoding(bucket string, keep, absent []foci.Group) (*Layout, error) {
 	if err := ed.checkCodable(bucket); err != nil {
 		return nil, err
@@ -107,7 +108,7 @@ func (ed ErasureEditor) StopCoding(bucket string, keep, absent []foci.Group) (*L
 	case r != nil:
 		return nil, r.refusal(where)
 	case len(keep) == 0 || !isSubset(keep, ed.base.GroupsOf(bucket)) || len(slices.Compact(sortedGroups(keep))) != len(keep):
-		return nil, refuse(foci.Invalid, where, "full copies can be restored only on different groups among "+GroupList(ed.base.GroupsOf(bucket))+", which hold the shards",
+		return nil, refuse(foci.Invalid, where, "each restored full copy needs its own location: name different groups among "+GroupList(ed.base.GroupsOf(bucket))+", which hold the shards",
 			"turn erasure coding off on some of these groups, and change the groups afterwards")
 	}
 	next := newDraft(ed.base)
@@ -134,7 +135,8 @@ func (ed ErasureEditor) FinishConversion(bucket string, id foci.BackendID) (*Lay
 }
 
 // BeginLeaving begins to move a bucket to the groups that stay after its conversion. Unlike the other changes of state,
-// this change is not automatic, because only a node knows the absent groups and can apply the rules of compliance retention.
+// this change is not automatic, because only a node knows which groups are down and can apply the rules of compliance
+// retention.
 func (ed ErasureEditor) BeginLeaving(bucket string, absent []foci.Group) (*Layout, error) {
 	if !ed.base.MayLeave(bucket) {
 		return nil, refuse(foci.Invalid, RegroupSubject(bucket), "the bucket is not ready to leave any group", "run foci layout groups to see the progress")
@@ -192,7 +194,8 @@ func (ed ErasureEditor) checkCodable(bucket string) error {
 	return ed.base.checkSubject(bucket)
 }
 
-// advanceErasure ends the states that are complete. It runs for every new layout, after [draft.advanceRegroup].
+// advanceErasure moves each bucket out of an erasure-coding state whose work is complete. It runs for every new layout,
+// after [draft.advanceRegroup].
 func (next draft) advanceErasure() {
 	for name, b := range next.Buckets {
 		if b.Erasure == nil {

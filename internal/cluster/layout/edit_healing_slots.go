@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/core/placement"
 )
 
-// WithoutCopies returns a layout with the same epoch whose copying moves lack the ranges for which drop returns true.
-// The result is only a base for a [Model], and for an edit of healing.
+// WithoutCopies returns a layout with the same epoch. It removes from the copying moves each range for which drop
+// returns true. The result is only a base for a [Model], and for an edit of healing.
 func (l *Layout) WithoutCopies(drop func(*Move, TokenRange) bool) *Layout {
 	rest := *l
 	rest.Moves = l.Moves.clone()
@@ -55,8 +55,9 @@ func (ed HealingEditor) AbandonSlots(target foci.BackendID, f Failure, m *Model,
 	})
 }
 
-// startMoves turns moves of the planner into moves of the layout, which get the fields Switched and Healing from the kind
-// argument. A target's copying move grows. The ranges of switched moves count as lost; see [draft.prepareRefills].
+// startMoves turns moves of the planner into moves of the layout, which get the fields Switched and Healing from the
+// kind argument. If a target already has a copying move, the new ranges are added to that move. The ranges of switched
+// moves count as lost; see [draft.prepareRefills].
 func (next draft) startMoves(m *Model, moves []placement.Move, kind Move) error {
 	byGroup := make(map[foci.Group][]placement.Move)
 	for _, move := range moves {
@@ -114,8 +115,8 @@ func (next draft) gainsOf(m *Model, g foci.Group, moves []placement.Move) map[fo
 	return gains
 }
 
-// prepareRefills marks the gains of a group as lost. A backend has only one move, so a target's copying move ends, and
-// its switched move starts again. The copying from the old owners ends too.
+// prepareRefills marks the old copies of the gained ranges in group g as lost. A backend has only one move, so a
+// target's copying move ends, and its switched move starts again. The copying from the old owners ends too.
 func (next draft) prepareRefills(g foci.Group, gains map[foci.BackendID][]TokenRange) {
 	isLost := make(map[foci.BackendID]bool)
 	for to, tokenRanges := range gains {
@@ -172,8 +173,8 @@ func (ed HealingEditor) RecordFacts(facts []Fact) (*Layout, error) {
 	})
 }
 
-// spareDisk ends the vacancy of a backend whose data must not be erased. A disk that healing is emptying leaves the
-// cluster instead, because it would otherwise become vacant later.
+// spareDisk ends the vacancy of a backend whose data must not be erased. If healing is emptying the backend's disk, the
+// disk leaves the cluster. Otherwise it would later become vacant, and be erased.
 func (next draft) spareDisk(id foci.BackendID) {
 	b, _ := next.backend(id)
 	if main, err := next.backend(b.Disk); err == nil && next.isIn(main.ID, Draining) {

@@ -28,8 +28,9 @@ func (ed MemberEditor) RemoveLostNodes(nodes []foci.NodeID, down ...foci.Backend
 	return newMemberChange(ed.base).removeLostNodes(nodes, down)
 }
 
-// RemoveLostPartner is like [MemberEditor.RemoveLostNodes] for one of two nodes. If too few disks remain, they share the
-// slots of a range. Healing then lowers the number of replicas, or separates the slots once there are more disks.
+// RemoveLostPartner is like [MemberEditor.RemoveLostNodes] for one of two nodes. If too few disks remain, one disk may
+// hold several slots of a range. Healing then lowers the number of replicas, or separates the slots once there are more
+// disks.
 func (ed MemberEditor) RemoveLostPartner(node foci.NodeID, down ...foci.BackendID) (*Layout, error) {
 	next := newMemberChange(ed.base)
 	next.mayShare = true
@@ -154,7 +155,7 @@ func (mc *memberChange) fillLostSlots(down []foci.BackendID) error {
 	return mc.takeFilledSlots(m, filled)
 }
 
-// takeFilledSlots gives the slots that have no disk in a model to their disks in the planner's result.
+// takeFilledSlots assigns each slot that has no disk in a model to the disk that the planner has chosen for it.
 func (mc *memberChange) takeFilledSlots(m *Model, filled *placement.Cluster) error {
 	// The planner both splits and joins ranges, so cut at every boundary. Each part then has one old and one new owner.
 	var cuts []uint64
@@ -197,9 +198,9 @@ func (mc *memberChange) acceptBlockedMoves() error {
 	return nil
 }
 
-// reassignLost gives the token ranges of a group's lost backends to its other backends. A range that
-// was moving goes to the surviving end of that move, which may already hold the only copy. In a planned group,
-// the other lost ranges are left to [memberChange.fillLostSlots].
+// reassignLost gives the token ranges of a group's lost backends to its other backends. A range that was moving goes to
+// the surviving backend of that move (its source or its target), which may already hold the only copy. In a planned
+// group, the other lost ranges are left to [memberChange.fillLostSlots].
 func (mc *memberChange) reassignLost(g foci.Group) error {
 	lost := mc.leaving
 	if !mc.IsPlannedGroup(g) && !slices.ContainsFunc(mc.Backends, func(b Backend) bool { return b.Group == g && !lost[b.ID] }) {

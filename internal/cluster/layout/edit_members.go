@@ -45,8 +45,9 @@ func (l *Layout) EditMembers() MemberEditor { return MemberEditor{l} }
 // already has moves or would be left without a backend. The random argument supplies new IDs
 // and the positions of redrawn points.
 //
-// Backends of [Layout.UnusedGroups] are an exception: they can always be removed, and leave at once. Copying moves of
-// healing yield to the change, and a vacant backend can be removed or reweighted. A change of planned disks starts no moves.
+// Backends of [Layout.UnusedGroups] are an exception: they can always be removed, and leave at once. The change takes
+// precedence over healing's copying moves, and a vacant backend can be removed or reweighted. A change of planned disks
+// starts no moves.
 func (ed MemberEditor) Change(request *Change, random io.Reader) (*Layout, error) {
 	next := newMemberChange(ed.base)
 	c, err := next.changeDisks(request)

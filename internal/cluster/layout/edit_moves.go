@@ -136,8 +136,9 @@ func (ed MoveEditor) Claim(id foci.BackendID, generation foci.Birth, acceptLoss 
 	return next.validated()
 }
 
-// ClaimWithoutReturn is like [MoveEditor.Claim] for a wrong copy of a disk that has acknowledged writes. The copy's predecessor
-// lacks those writes, so it cannot return without a refill.
+// ClaimWithoutReturn is like [MoveEditor.Claim] for the case in which a wrong copy of the backend's disk has served and
+// has acknowledged writes. The directory that served before the copy took over lacks those writes, so it cannot return
+// without a refill.
 func (ed MoveEditor) ClaimWithoutReturn(id foci.BackendID, generation foci.Birth, acceptLoss bool) (*Layout, error) {
 	next, err := ed.Claim(id, generation, acceptLoss)
 	if err != nil {
@@ -149,9 +150,10 @@ func (ed MoveEditor) ClaimWithoutReturn(id foci.BackendID, generation foci.Birth
 	return next, nil
 }
 
-// Reinstate gives a backend back to the directory that served before the running refill. The caller must have verified that the
-// directory contains every write that it has acknowledged. The backend has been out of quorum since the refill began, and no
-// tombstone is destroyed in a moving range, so that directory is as good as a disk that was offline.
+// Reinstate gives a backend back to the directory that served before the running refill. The caller must have verified
+// that the directory contains every write that it has acknowledged. The backend has been out of quorum since the refill
+// began, and no tombstone is destroyed in a moving range. That directory is therefore as safe to use as a disk that was
+// offline for a while.
 //
 // The move continues for the ranges that the directory had not taken over yet.
 func (ed MoveEditor) Reinstate(id foci.BackendID, generation foci.Birth) (*Layout, error) {
@@ -166,7 +168,7 @@ func (ed MoveEditor) Reinstate(id foci.BackendID, generation foci.Birth) (*Layou
 	}
 	p := m.Predecessor
 	if p == nil || generation.IsZero() || !p.Birth.IsZero() && p.Birth != generation {
-		return nil, refuse(foci.Invalid, next.name(id), "the directory did not serve directly before the refill", "refill the directory")
+		return nil, refuse(foci.Invalid, next.name(id), "the directory is not the one that was in service just before the refill", "refill the directory")
 	}
 	complete := make(map[TokenRange]bool, len(p.TokenRanges))
 	for _, a := range p.TokenRanges {
@@ -215,11 +217,10 @@ func (next draft) spareExtra(id foci.BackendID) {
 	}
 }
 
-// GiveUp stops waiting for an old owner that will never return. The backends that take over the old
-// owner's ranges become their owners immediately and refill from the other groups. Data that these
-// backends had not yet copied and that no other group holds is lost. GiveUp fails if nothing is
-// moving from the backend, and fails with Busy while another group has a switched move in the same
-// ranges.
+// GiveUp stops waiting for an old owner that will never return. The backends that take over the old owner's ranges
+// become their owners immediately and refill from the other groups. Data is lost if these backends have not copied it
+// yet and no other group holds it. GiveUp fails if nothing is moving from the backend, and fails with Busy while
+// another group has a switched move in the same ranges.
 func (ed MoveEditor) GiveUp(id foci.BackendID) (*Layout, error) {
 	next := newDraft(ed.base)
 	if _, err := next.backend(id); err != nil {
@@ -318,7 +319,7 @@ func (next draft) refill(b *Backend, former foci.Birth, owned []ring.Range) erro
 	}
 	byStart := func(a, b TokenRange) int { return cmp.Compare(a.From, b.From) }
 	slices.SortFunc(complete, byStart)
-	if m.Birth.IsZero() && len(complete) > 0 { // A refill that restarts keeps its first predecessor.
+	if m.Birth.IsZero() && len(complete) > 0 { // A refill that restarts keeps the predecessor from its first start.
 		m.Predecessor = &Predecessor{Birth: former, TokenRanges: complete}
 	}
 	m.Birth, m.Began, m.Switched = b.Birth, next.Epoch, next.Epoch

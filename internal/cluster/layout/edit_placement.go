@@ -30,7 +30,7 @@ func (ed MemberEditor) MakeAutomatic() (*Layout, error) {
 		if len(kept) > 0 {
 			fix = "move such a bucket to the default groups, for example with " + GroupsCommand(kept[0], GroupList(next.DefaultGroups))
 		}
-		return nil, refuse(foci.PreconditionFailed, "layout", "every group stores a bucket that has groups of its own, so Foci could place nothing", fix)
+		return nil, refuse(foci.PreconditionFailed, "layout", "every group stores a bucket that has groups of its own, so nothing is left for automatic placement", fix)
 	}
 	for i := range next.Vacancies {
 		if v := &next.Vacancies[i]; v.State == Vacant && !pinned[v.Group] {
@@ -87,8 +87,9 @@ func (l *Layout) pinnedGroups() map[foci.Group]bool {
 	return pinned
 }
 
-// PinnedBuckets returns the names of the buckets that have groups of their own. [MemberEditor.MakeAutomatic] leaves a
-// group of each kept bucket manual, and hands a group of each released bucket back to the planner. A bucket can be both.
+// PinnedBuckets returns the names of the buckets that have groups of their own. A bucket is in the kept list if
+// [MemberEditor.MakeAutomatic] leaves one of its groups manual. It is in the released list if MakeAutomatic hands one
+// of its groups to the planner. A bucket can be in both lists.
 func (l *Layout) PinnedBuckets() (kept, released []string) {
 	pinned := l.pinnedGroups()
 	for _, name := range slices.Sorted(maps.Keys(l.Buckets)) {
@@ -107,8 +108,8 @@ func (l *Layout) PinnedBuckets() (kept, released []string) {
 }
 
 // MakeManual ends automatic placement, and leaves the data where it is. Rebuilds continue, the planner's other copying
-// moves end, and disks without token ranges leave the layout. The weights follow the shares, so that the next change of a
-// group moves little data.
+// moves end, and disks without token ranges leave the layout. Each backend's weight is set to match its share of the
+// ring, so that the next change of a group moves little data.
 func (ed MemberEditor) MakeManual() (*Layout, error) {
 	if i := slices.IndexFunc(ed.base.Backends, func(b Backend) bool { return b.Leaving }); i >= 0 {
 		return nil, refuse(foci.PreconditionFailed, ed.base.name(ed.base.Backends[i].ID), "the disk is still being removed",

@@ -12,7 +12,7 @@ import (
 // DefaultReplicas stands for the cluster's default where a bucket's number of replicas is expected.
 const DefaultReplicas = -1
 
-// CheckReplicas validates a requested number of replicas beside the request's groups and code. Zero is always valid.
+// CheckReplicas validates a requested number of replicas against the request's groups and code. Zero is always valid.
 func (l *Layout) CheckReplicas(n int, groups []foci.Group, code *record.Code) error {
 	switch {
 	case n == 0:
@@ -96,7 +96,7 @@ func (l *Layout) targetForReplicas(bucket string, n int) ([]foci.Group, error) {
 	case len(s.Keep) == n:
 		return s.Keep, nil
 	case n < 2 || n > len(s.Groups):
-		return nil, refuse(foci.Invalid, where, fmt.Sprintf("erasure code %v converts directly only to between 2 and %d replicas", s.Code, len(s.Groups)),
+		return nil, refuse(foci.Invalid, where, fmt.Sprintf("erasure code %v can be converted directly only if the number of replicas is from 2 to %d", s.Code, len(s.Groups)),
 			"first run foci bucket set "+bucket+" --erasure off --wait")
 	}
 	return l.groupsToKeep(bucket, n), nil
@@ -110,8 +110,8 @@ func (cat *Catalog) groupsToKeep(bucket string, n int) []foci.Group {
 }
 
 // RecordReplicas records a requested number of replicas, which for a bucket may be [DefaultReplicas]. If the request
-// starts a change of groups, pass that layout as changed, and RecordReplicas modifies it in place. The result is nil if
-// changed is nil and the number is already recorded.
+// starts a change of groups, pass the resulting layout as the changed argument, and RecordReplicas modifies it in
+// place. The result is nil if changed is nil and the number is already recorded.
 func (ed GroupEditor) RecordReplicas(changed *Layout, bucket string, n int) (*Layout, error) {
 	l := cmp.Or(changed, ed.base)
 	if bucket == "" && l.Automatic.Replicas == n && changed == nil || bucket != "" && l.Buckets[bucket].FixedReplicas == (n > 0) {

@@ -96,7 +96,8 @@ func (s *Snapshot) InSync(b foci.BackendID, tokenRanges []ring.TokenRange) bool 
 	return m == nil || m.Switched == 0 || !overlap(ringRanges(m.TokenRanges), tokenRanges)
 }
 
-// Quorum returns the rule for a read of whole backends that needs the given number of groups in every token range.
+// Quorum returns the quorum rule for a read that scans whole backends, such as a listing. The read needs responses from
+// the given number of groups in every token range.
 func (s *Snapshot) Quorum(groups []foci.Group, need int) *ring.Quorum {
 	q := &ring.Quorum{Ring: s.Ring, Groups: groups, Need: need, Merging: map[foci.BackendID][]ring.TokenRange{}}
 	for id, m := range s.moves {
@@ -171,8 +172,8 @@ func (s *Snapshot) SetsWith(g foci.Group) (sets [][]foci.Group) {
 	return sets
 }
 
-// Fenced reports whether no write can reach a majority of the groups under an older layout. That is the
-// case if, in every token range, at most half of the owners have not adopted the new layout. The adopted
+// Fenced reports whether writes under older layouts are fenced off, so that none can reach a majority of the groups.
+// That is the case if, in every token range, at most half of the owners have not adopted the new layout. The adopted
 // function reports whether a node has adopted the new layout.
 func (s *Snapshot) Fenced(groups []foci.Group, adopted func(foci.NodeID) bool) bool {
 	fencedAt := func(prefix uint64) bool {
@@ -247,8 +248,8 @@ func (s *Snapshot) HasEnoughSources(m *Move, usable func(foci.BackendID, []ring.
 // each fragment has one fixed set of sources to copy from. The sources are the old owner in
 // the move's group, unless its copy is lost, and the current owners in the other groups.
 //
-// If an administrator has accepted data loss for the move (Move.Accepted), a backend is not a source
-// for the ranges that it is itself refilling with accepted loss.
+// One exception applies if an administrator has accepted data loss for the move (Move.Accepted). A backend that is
+// itself refilling ranges with an accepted loss is then not a source for those ranges.
 func (s *Snapshot) Fragments(m *Move) []ring.Fragment {
 	held := make([]ring.Held, len(m.TokenRanges))
 	for i, a := range m.TokenRanges {

@@ -6,8 +6,9 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// locationsOf returns the locations to send with some routes, and with the IDs of further nodes. Because
-// locations travel with routes, a process that learns of a restart also learns where to find the node.
+// locationsOf returns the locations (IP addresses) to send for the nodes of some routes, and for the further nodes
+// whose IDs are given. Because locations travel with routes, a process that learns of a restart also learns where to
+// find the node.
 func (e *env) locationsOf(routes []wire.Route, more ...foci.NodeID) []wire.Location {
 	var all []wire.Location
 	seen := map[foci.NodeID]bool{}
@@ -26,7 +27,7 @@ func (e *env) locationsOf(routes []wire.Route, more ...foci.NodeID) []wire.Locat
 	return all[:min(len(all), wire.MaxLocations)]
 }
 
-// learnLocations passes the locations that a member has sent to the mesh. Call it after merging the
+// learnLocations takes the locations that a member has sent, and passes them to the mesh. Call it after merging the
 // routes of the same message.
 func (e *env) learnLocations(from *mesh.Identity, locations []wire.Location) {
 	for _, l := range locations {

@@ -16,7 +16,7 @@ func AsDistribute(q *mesh.Request, ticket uint64, copies int) {
 	q.Method, q.Header, q.NoReplay = wire.MethodDistribute, m.Append(make([]byte, 0, len(q.Header)+16)), true
 }
 
-// AsCopy turns a store request for a target into a copy request for the forwarder, which has no body.
+// AsCopy turns a store request for a target into a copy request for the forwarder. The copy request has no body.
 func AsCopy(q *mesh.Request, ticket uint64, target foci.NodeID) {
 	m := wire.Copy{Ticket: ticket, Node: target, Header: q.Header}
 	q.Method, q.Header, q.NoReplay = wire.MethodCopy, m.Append(make([]byte, 0, len(q.Header)+32)), true
@@ -40,8 +40,8 @@ func UnwrapDistribute(in *mesh.Incoming) bool {
 	return true
 }
 
-// Copy serves a copy request. The caller has checked the requester's right to write. The copy takes this
-// node's own link to the target, and so this node's preferred route table. It never goes through a relay.
+// Copy serves a copy request. The caller has checked the requester's right to write. The copy is sent over this node's
+// own link to the target, so it uses this node's preferred route table. It never goes through a relay.
 func (p *Paths) Copy(in *mesh.Incoming, m *wire.Copy) {
 	switch {
 	case !wire.Relayable(wire.MethodStore, in.Class):
@@ -74,8 +74,8 @@ func (p *Paths) Copy(in *mesh.Incoming, m *wire.Copy) {
 // copyHeader returns the message that a forwarder sends to a target. The message carries the requester's
 // identity, so that the target applies the requester's rights, limits and deny list entries.
 //
-// A storage node's request is sent unwrapped instead. Object lock trusts the repairs of storage nodes,
-// and a wrapped request cannot show that its requester is one.
+// A storage node's request is sent unwrapped instead. Object lock trusts the repairs of storage nodes, and a wrapped
+// request cannot prove that its requester is a storage node.
 func (p *Paths) copyHeader(requester *mesh.Identity, header []byte) (wire.Method, []byte) {
 	if requester.Role == foci.RoleData && requester.Who().Member && p.cfg.Unlisted != nil && !p.cfg.Unlisted(requester.Node) {
 		return wire.MethodStore, append([]byte(nil), header...)

@@ -16,15 +16,15 @@ import (
 const (
 	// File is the name of a new recovery key's file, beside the file with the cluster key.
 	File = "recovery.key"
-	// EndingLength is the number of the key's last characters that prove that the key is at hand.
+	// EndingLength is how many of the key's last characters the owner must enter to prove possession of the key.
 	EndingLength = 8
 
 	keyPrefix   = "AGE-SECRET-KEY-1"
 	maxFileSize = 64 << 10
 )
 
-// Key is the content of a recovery key file. Its first identity is the recovery key. Further identities are replaced keys,
-// which only open backups.
+// Key is the content of a recovery key file. Its first identity is the recovery key. Any further identities are earlier
+// recovery keys, which are used only to decrypt backups.
 type Key struct{ identities []*age.X25519Identity }
 
 // Generate returns a new random key.

@@ -22,7 +22,8 @@ const (
 	maxDelayed        = 10_000 // maxDelayed limits the logouts that wait in memory.
 	retryInterval     = 2 * time.Second
 	tidyInterval      = time.Hour
-	// logoutMargin is how long a record outlasts its session. It covers the difference between the nodes' clocks.
+	// logoutMargin is how long a logout record is kept after its session has expired. It covers the difference between
+	// the nodes' clocks.
 	logoutMargin = 24 * time.Hour
 )
 
@@ -33,14 +34,15 @@ type logouts struct {
 	cache *ttlcache.Map[bool]
 
 	mu      sync.Mutex
-	delayed map[string]bool // delayed has the keys of the records that are not stored yet; guarded by mu.
+	delayed map[string]bool // delayed holds the keys of the records that are not stored yet; guarded by mu.
 }
 
 func newLogouts(p *peer.Peer, store *client.Session) *logouts {
 	return &logouts{peer: p, store: store, cache: ttlcache.New[bool](maxCachedSessions, reserved.CacheTime), delayed: map[string]bool{}}
 }
 
-// logoutPrefix returns the start of the keys of sessions that expire at the given time. Keys sort by that time.
+// logoutPrefix returns the key prefix of the logout records whose sessions expire at the given time. Keys sort by that
+// time.
 func logoutPrefix(expires time.Time) string {
 	return reserved.Logouts + expires.UTC().Format("20060102T150405Z")
 }
@@ -141,7 +143,7 @@ func (l *logouts) close(log *slog.Logger) {
 	defer cancel()
 	if lost := l.retry(ctx); lost > 0 {
 		log.Warn("the console stops with logouts that it could not store, so their sessions stay valid until they expire; "+
-			"the audit lines console.logout that have a reason name the people", "logouts", lost)
+			"to find the people, search the audit log for console.logout lines that have a reason", "logouts", lost)
 	}
 }
 

@@ -79,8 +79,8 @@ func (v *visit) Changed(bucket, description string) {
 	v.cfg.Audit.Change(v.result("console.change", foci.Name{Bucket: bucket}, description), nil)
 }
 
-// ChangedObject implements [console.Visit]. The line goes to the file of sessions. In the file of changes, anyone
-// who may write to a bucket could displace the administrative changes.
+// ChangedObject implements [console.Visit]. The line goes to the audit file for sessions. If it went to the audit file
+// for changes, anyone who may write to a bucket could push the administrative changes out of that file.
 func (v *visit) ChangedObject(n foci.Name, description string) {
 	v.cfg.Audit.Session(v.result("console.object", n, description))
 }
@@ -121,7 +121,7 @@ func (v *visit) SetNotice(w http.ResponseWriter, text string) {
 	_ = v.setCookie(w, noticeCookie, notice{v.session.ID, text}, noticeLifetime) // A text of this length fits.
 }
 
-// TakeNotice implements [console.Visit]. It discards the notice of another session.
+// TakeNotice implements [console.Visit]. It discards a notice that belongs to another session.
 func (v *visit) TakeNotice(w http.ResponseWriter) string {
 	var n notice
 	found := v.readCookie(noticeCookie, &n)

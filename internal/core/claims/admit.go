@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// The errors by which a replica refuses a manifest record. After TooLarge, the client copies the content instead.
+// A replica refuses a manifest record with one of these errors. After TooLarge, the client copies the content instead.
 var (
 	ErrDead error = &foci.Error{
 		Kind: foci.Gone, Msg: "the content's chunks were freed, because its upload was aborted or its source was deleted", Fix: "upload the object again",
@@ -29,17 +29,20 @@ type Admission struct {
 	HeldSince int64
 	// Chunks is the version of the upload's chunks, which is the time at which the upload began.
 	Chunks foci.Version
-	// Age is the time within which an upload must be completed. The upload is behind the fence if the replicas of its record have seen a version that is at least
-	// Age newer than Chunks. Use zero if some object must already reference the upload. A negative Age means no fence.
+	// Age is the time within which an upload must be completed. The upload is behind the fence (see the package
+	// comment) if the replicas of its reference record have seen a version that is at least Age newer than Chunks. Use
+	// zero if some object must already reference the upload. A negative Age means no fence.
 	Age time.Duration
 	// Unproven reports that the upload is so old that its chunks may have been freed without a reference record. The
 	// upload then counts as being behind the fence.
 	Unproven bool
-	// Used reports that the object's content or one of its versions references the upload, so that no further proof is needed.
+	// Used reports that the object's content or one of its versions already references the upload. No further proof
+	// that the chunks exist is then needed.
 	Used bool
 }
 
-// isBehindFence reports whether a missing record may have been removed, or may never have noted that the chunks were freed.
+// isBehindFence reports whether the chunks may have been freed even though no reference record says so. Either a dead
+// record may have been removed, or the chunks may have been freed without a record.
 func (a *Admission) isBehindFence(s *casrecord.Stored) bool {
 	return a.Unproven || a.Age >= 0 && s.Seen.Time-a.Chunks.Time >= int64(a.Age) && !mutant.On(mutant.FenceIgnored)
 }
@@ -48,17 +51,20 @@ func (a *Admission) isBehindFence(s *casrecord.Stored) bool {
 type admission struct {
 	*Machine[bool]
 	Admission
-	asked, referenced bool  // referenced is the origin's response, once asked is set.
+	asked, referenced bool  // referenced is the origin's response. It is valid once the asked field is set.
 	askErr            error // askErr is the reason why the origin has not responded.
 }
 
 // NewAdmit returns a machine that makes sure that an object has an active claim on an upload. It writes nothing if the
-// claim exists, or if the reference record is missing and the manifest record is not shared. It takes these steps:
+// claim exists. It also writes nothing for an unshared manifest record whose upload has no reference record. It takes
+// these steps:
 //
-//  1. Read the reference record. If it is missing, cannot have been removed, and the manifest record is not shared, succeed.
-//  2. Behind the fence, ask whether the origin references the upload, unless a manifest record has already made a claim.
+//  1. Read the reference record. Succeed if that record has never existed and the manifest record is not shared.
+//  2. If the upload is behind the fence, ask whether the origin references the upload. Skip this step if a manifest
+//     record has already made a claim.
 //  3. Make the claim.
-//  4. Check that the first chunk has content. The record may have been removed since step 2, and written anew in step 3.
+//  4. Check that the first chunk has content. A dead reference record may have been removed since step 2, in which case
+//     step 3 has created a new record for freed chunks.
 //
 // The result is false if step 2 or 4 finds no proof that the chunks exist. The machine fails with [ErrDead],
 // [ErrTooManyClaims] or the errors of a read and a compare-and-set.
@@ -78,7 +84,7 @@ func (m *admission) decide(now time.Duration, s *snapshot) quorum.Out {
 		return m.Fail(m.askErr)
 	case needsProof:
 		return m.finish(false)
-	case isImplied && s.stored.Seen.Less(m.Chunks): // A removal leaves a tombstone or a watermark above the chunks.
+	case isImplied && s.stored.Seen.Less(m.Chunks): // Removing a reference record leaves a tombstone or a watermark that is newer than the chunks.
 		return m.finish(true)
 	case isImplied:
 		return m.checkFirstChunk(now)
@@ -92,14 +98,15 @@ func (m *admission) decide(now time.Duration, s *snapshot) quorum.Out {
 	return m.write(now, s, m.checkFirstChunk, m.start)
 }
 
-// askOrigin asks whether the origin references the upload, and starts again. A copy may have made a claim meanwhile.
+// askOrigin asks whether the origin references the upload. It then restarts the admission, because a copy of the object
+// may have claimed the upload meanwhile.
 func (m *admission) askOrigin(now time.Duration) quorum.Out {
 	m.asked = true
 	ask := func(now time.Duration, origin foci.ID) quorum.Out {
 		p := m.newPoll(origin)
 		return m.Begin(now, p, func(now time.Duration) quorum.Out {
 			m.referenced = p.referenced
-			if origin != m.Object { // The replicas of the manifest record fail this request while that record is in flight.
+			if origin != m.Object { // Ignore an error if the object is the origin, because its replicas refuse this request while the manifest record is in flight.
 				m.askErr = p.err
 			}
 			return m.start(now)

@@ -31,8 +31,8 @@ const (
 	Dead
 )
 
-// NewRelease returns a machine that removes an object's claim on an upload, unless a replica keeps
-// a record of the object that references the upload. It takes these steps:
+// NewRelease returns a machine that removes an object's claim on an upload. The claim stays if any replica still has a
+// record of the object that references the upload. It takes these steps:
 //
 //  1. Mark the claim as closing, with a random number.
 //  2. Ask the object's replicas in all groups.
@@ -80,7 +80,8 @@ func remove(m *Machine[Outcome], now time.Duration, r *Release, closed []Claim) 
 	})
 }
 
-// claimsOf returns the positions of an object's claims. The origin may have two.
+// claimsOf returns the positions of an object's claims. The origin may have two claims: one under its own ID and one
+// under the zero ID.
 func (r *Record) claimsOf(of *Release) (at []int) {
 	for i := range r.Claims {
 		if id := r.Claims[i].Object; id == of.Object || of.Origin && id == (foci.ID{}) {

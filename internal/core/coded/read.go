@@ -19,11 +19,11 @@ import (
 type Want struct {
 	Subject
 	Offset, Length uint32 // Offset and Length select a nonempty range of the full copy's payload.
-	// OfContent reports that Size and the range describe the content, because the caller does not know whether the record is
-	// compressed. For a compressed record, the read fails with a [Compressed] error, and the caller repeats the read with
-	// a range of the payload.
+	// OfContent reports that Size and the range describe the uncompressed content, because the caller does not know
+	// whether the record is compressed. For a compressed record, the read fails with a [Compressed] error, and the
+	// caller repeats the read with a range of the payload.
 	OfContent bool
-	// Shard, unless it is zero, asks for this shard instead of a range.
+	// Shard, unless it is zero, names a shard to read instead of a range.
 	Shard record.Shard
 	// First lists the groups to ask first, such as those with a full copy. If it is not empty, the read begins with one request.
 	First []foci.Group
@@ -74,7 +74,7 @@ type fragment struct {
 	group    foci.Group
 	position int
 	from, to uint32
-	complete bool // complete reports whether the fragment is all the content of its shard.
+	complete bool // complete reports whether the fragment covers its entire shard.
 	failed   bool
 	source   // source is zero until the fragment has arrived.
 }
@@ -150,9 +150,9 @@ func (r *Read) askFragments(s *erasure.Scheme) {
 	}
 }
 
-// skipSlowFragments skips the fragments on slow disks, so that parity shards replace them. This costs no additional bytes
-// in a read of the complete record. A read of a range must decode the complete record, so it avoids only a very slow
-// disk.
+// skipSlowFragments skips the fragments on slow disks, so that parity shards replace them. This costs no additional
+// bytes in a read of the complete record. For a partial read, using parity means reading and decoding the complete
+// record. Such a read therefore skips only a very slow disk.
 func (r *Read) skipSlowFragments() {
 	isFree := r.decodingCost() == 0 || slices.ContainsFunc(r.fragments, func(f fragment) bool { return f.failed })
 	for i := range r.fragments {
@@ -191,8 +191,8 @@ func (r *Read) hedgeCost() int {
 	return r.decodingCost()
 }
 
-// rank orders the groups whose stored forms may be requested. A group that has been asked for a fragment is either
-// slow, or has nothing more to offer.
+// rank orders the groups from which the read may request a stored form. Lower ranks come first. A group that has been
+// asked for a fragment is either slow or has already sent what it holds.
 func (r *Read) rank(g foci.Group) int {
 	switch at := slices.Index(r.copies, g); {
 	case at >= 0:
@@ -308,11 +308,11 @@ func (r *Read) advance(now time.Duration) {
 	}
 }
 
-// maxRepeats covers the two steps of a conversion that take sources away.
+// maxRepeats allows one extra round for each of the two conversion steps that can replace a form that the read needs.
 const maxRepeats = 2
 
-// askAgain begins another round if the working groups have sent too few shards during a conversion between two codes. The
-// responses may be from different steps of the record's conversion.
+// askAgain begins another round if the working groups have sent too few shards during a conversion between two codes.
+// The record may have been converted between the responses, so that they do not fit together.
 func (r *Read) askAgain() bool {
 	isWaiting := r.open-r.openDown+r.pendingFragments(false) > 0
 	if isWaiting || !r.Config().Plan.Erasure.IsRecoding() || r.repeats == maxRepeats || mutant.On(mutant.TornReadFails) {
@@ -323,8 +323,9 @@ func (r *Read) askAgain() bool {
 	return true
 }
 
-// nextSource returns the index in unasked of the next group to ask, or -1. If a group's fragment was its complete shard, another request
-// helps only if the group holds a full copy. Such a group is asked only after all other groups have responded, are down or are late.
+// nextSource returns the index in unasked of the next group to ask, or -1. A group may already have sent its complete
+// shard as a fragment. A second request to that group helps only if it holds a full copy. Such a group is asked only
+// after all other groups have responded, are down or are late.
 func (r *Read) nextSource() int {
 	at := slices.IndexFunc(r.unasked, func(g foci.Group) bool {
 		f := r.fragmentOf(g)
@@ -380,8 +381,9 @@ func (r *Read) Woken(now time.Duration, expired bool) {
 	r.advance(now)
 }
 
-// end finishes a read for which no further response is expected. A fragment may come from a full copy, so the record is
-// reported as not found only if every group that holds the record has sent its stored form.
+// end finishes a read for which no further response is expected. A fragment does not reveal whether its group holds a
+// shard or a full copy. The record is therefore reported as not found only after every group that holds it has sent its
+// stored form.
 func (r *Read) end() {
 	switch _, have, need := r.shards(); {
 	case have >= need:

@@ -11,8 +11,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Recode converts one record to the bucket's new code on all replicas; see [erasure.Census.RecodeSteps]. It ends at the first
-// failure. The record is safe after any part of the steps, so the caller simply starts again with a new census.
+// Recode converts one record to the bucket's new code on all replicas; see [erasure.Census.RecodeSteps]. It ends at the
+// first failure. The record stays safe wherever the conversion stops, so the caller simply starts again with a new
+// census.
 type Recode struct {
 	*quorum.Driver
 	epoch  foci.Epoch
@@ -22,7 +23,7 @@ type Recode struct {
 	open   int                     // open counts the writes without a response.
 }
 
-var errCensusOutdated = foci.Errorf(foci.Busy, "the layout has changed since the census of the record")
+var errCensusOutdated = foci.Errorf(foci.Busy, "the layout has changed since the record's copies and shards were counted")
 
 // NewRecode returns the machine for the action [erasure.Recode]. The full copy must be verified, and must not change until the
 // machine is idle. NewRecode encodes the record, so do not call it under a shared lock.

@@ -5,13 +5,14 @@ import (
 	"slices"
 )
 
-// Until its segment is compacted, a deleted record keeps its index row, and no replica can destroy its tombstone or erasure.
-// A segment with little garbage may never reach the threshold. A tidy therefore compacts segments because of their rows.
+// Until its segment is compacted, a deleted record keeps its index row, and no replica can destroy its tombstone or
+// erasure. A segment with little garbage may never reach the threshold. A "tidy" is therefore a pass that compacts
+// segments to free index rows rather than bytes.
 
 const (
 	// TidyBytesPerRow is the most that a tidy copies for each row that it frees.
 	TidyBytesPerRow = 1 << 20
-	// One tidy examines segments of at most tidyBytes, or one part in tidyShare of a larger log.
+	// One tidy examines segments that total at most tidyBytes, or 1/tidyShare of the log if that is more.
 	tidyBytes = 4 << 30
 	tidyShare = 128
 )
@@ -19,7 +20,7 @@ const (
 // Waiting counts the index rows that wait for the compaction of a segment.
 type Waiting struct {
 	Dead uint64 // Dead counts the segment's own records that compaction would drop.
-	Held uint64 // Held counts the tombstones and erasures that must outlast a record without a row in the segment.
+	Held uint64 // Held counts the tombstones and erasures that must stay as long as the segment holds an unindexed record.
 }
 
 // IsWorthTidying reports whether the rows justify copying the given bytes.
@@ -28,8 +29,9 @@ func (w Waiting) IsWorthTidying(bytes uint64) bool {
 	return rows > 0 && bytes <= rows*TidyBytesPerRow
 }
 
-// Tidy makes the segments that free the most rows for each copied byte eligible for one examination. Segments that an
-// examination has skipped come last and take turns, so that retained history cannot use up every tidy.
+// Tidy chooses the segments that free the most rows for each copied byte, and makes each of them eligible for one
+// examination. Segments that an earlier examination has skipped come last, in rotation. Otherwise every tidy could
+// spend its budget on the same segments, whose history must be kept.
 func (c *Chooser) Tidy(all []Segment, waiting map[uint64]Waiting) {
 	logBytes := uint64(0)
 	for i := range all {
@@ -51,8 +53,9 @@ func (c *Chooser) Tidy(all []Segment, waiting map[uint64]Waiting) {
 	}
 }
 
-// endTidy reports whether an examined segment is compacted because of its rows. It uses the number of records that would really be
-// dropped, because the history limit or an older record may keep some of the counted ones.
+// endTidy reports whether an examined segment frees enough index rows to be worth compacting. It uses the number of
+// records that would really be dropped, because the history limit or an older record may keep some of the records that
+// were counted as droppable.
 func (c *Chooser) endTidy(s *Segment, keepBytes uint64) bool {
 	w, chosen := c.untidy[s.Number]
 	delete(c.untidy, s.Number)

@@ -14,12 +14,12 @@ type Verdict uint8
 const (
 	InQuorum   Verdict = iota
 	Undecided          // The directory is new, and too few nodes have responded.
-	Returning          // The directory served before the running refill, and the layout has not taken it back yet.
+	Returning          // The directory served before the running refill, and the layout does not name its generation again yet.
 	Replaced           // The backend has had another directory.
-	RolledBack         // The copy of the disk lacks a sync point.
+	RolledBack         // This copy of the disk lacks a sync point, so it has been rolled back.
 	Outdated           // Another directory has finished a refill in place of this directory.
 	Obsolete           // The backend has lost all its ranges since the directory was created.
-	Diverged           // The copy of the disk lacks a sync point, and has writes of its own.
+	Diverged           // This copy of the disk lacks a sync point, and has writes of its own.
 )
 
 // Lost reports whether the directory cannot serve under the present layout, whatever further responses say.
@@ -33,13 +33,13 @@ const (
 	Wait      Action = iota
 	Settle           // Record in the directory that it is no longer new, and call [Validator.Settled].
 	Renew            // Store a new generation, Accused and HasAcknowledged in one write, and call [Validator.Renewed].
-	Claim            // Make the layout name Birth and refill the directory. If HasAcknowledged is set, forbid a return.
-	Reinstate        // Let the other nodes respond. Then make the layout name Birth and drop the refill.
-	Forfeit          // Make the layout name an unused generation, and forbid a return.
+	Claim            // Make the layout name the generation in Birth, and refill the directory. If HasAcknowledged is set, forbid the previous directory to return.
+	Reinstate        // Wait for the other nodes to respond. Then make the layout name the generation in Birth, and drop the refill.
+	Forfeit          // Make the layout name an unused generation, and forbid the previous directory to return.
 	Close            // Close the directory, and leave its data untouched. First store the verdict if it is [Diverged].
 )
 
-// NeedsNode reports whether the action changes more than the directory.
+// NeedsNode reports whether the node must perform the action, because it affects more than the directory's own files.
 func (a Action) NeedsNode() bool { return a >= Claim }
 
 // Decision is the verdict on a copy, with the next step.
@@ -71,8 +71,8 @@ func (v *Validator) Decide(id foci.BackendID, p *Place) Decision {
 	return d
 }
 
-// spreadDivergence applies the divergence of any open backend of the disk to all of them. It does so at once, because a
-// backend accuses no sibling after it has been closed.
+// spreadDivergence marks all open backends of a disk as diverged if any of them has diverged. It marks them all at
+// once, because a diverged backend is closed and can then no longer accuse its siblings.
 func (v *Validator) spreadDivergence(c *openCopy, p *Place) {
 	if c.isClosed {
 		return
@@ -93,7 +93,8 @@ func (v *Validator) spreadDivergence(c *openCopy, p *Place) {
 
 // wasRefilledElsewhere reports whether the directory has served under a generation that this cluster has never had.
 func (c *openCopy) wasRefilledElsewhere(p *Place) bool {
-	// During a refill, the rival may be the wrong copy. A newer layout may show such a refill, or name this directory.
+	// The rival generation may itself be the wrong copy if a refill is running. An observer's newer layout may show
+	// such a refill, or may name this directory.
 	isRivalRight := !p.IsRefilling && c.rivalEpoch <= p.Epoch && !p.names(c.birth)
 	return c.divergesFromRival && isRivalRight && !c.isNew && !c.isConfirmed && !p.Screen(c.labelAtOpen()).Lost()
 }
@@ -114,7 +115,8 @@ func (v *Validator) verdict(c *openCopy, p *Place) Verdict {
 	case c.isRenewed:
 		return Replaced
 	case c.isNew && !c.Label.Former.IsZero():
-		// An earlier opening has renewed the directory. A single machine has no observer that would object to it.
+		// The directory was renewed during an earlier opening. On a single machine, no observer would report the lost
+		// data.
 		return Replaced
 	case p.MayReturn(c.Label) && (c.isConfirmed || !v.AllResponded(p.Others)):
 		// A renewal cannot be undone, so an unconfirmed copy waits for every node that could confirm it.
@@ -144,11 +146,12 @@ func (c *openCopy) action(v Verdict, p *Place) Action {
 		switch {
 		case c.isNew:
 			return Claim
-		case c.rivalEpoch <= p.Epoch: // Otherwise a newer layout may show that the rival is still being refilled.
+		case c.rivalEpoch <= p.Epoch: // If the observer's layout is newer, that layout may show that the rival generation is still being refilled.
 			return Renew
 		}
 	case RolledBack:
-		// Even a new directory needs another generation, because the observers keep the later sync point of its present generation.
+		// Even a new directory needs another generation, because the observers remember a sync point of its present
+		// generation, and its log lacks that sync point.
 		if c.isRenewed {
 			return Claim
 		}
@@ -194,17 +197,17 @@ func (c *openCopy) needsRenewal() bool {
 	return !c.isRenewed && (c.lacksSyncPoint || !isCreated)
 }
 
-// labelAtOpen ignores a renewal, which would make a replaced directory look as if it were newer than its successor.
+// labelAtOpen returns the label that the directory had when it was opened. The label after a renewal would make a
+// replaced directory look as if it were newer than its successor.
 func (c *openCopy) labelAtOpen() Label {
 	l := c.Label
-	l.IsNew = l.IsNew && !c.WasNamed // No claim is pending for a directory that the layout has accepted.
+	l.IsNew = l.IsNew && !c.WasNamed // A directory that the layout has named does not wait for the action Claim.
 	return l
 }
 
-// hasEnoughResponses reports whether enough nodes have responded to let a new directory join quorums,
-// given that no response has contradicted the directory. That requires either that all other nodes
-// have responded, or that a majority of nodes started with only new backends, so that no quorum can
-// remember an earlier directory.
+// hasEnoughResponses reports whether enough nodes have responded to let a new directory join quorums, given that no
+// response has contradicted the directory. Responses from all other nodes are enough. It is also enough if a majority
+// of the nodes started with only new backends, because no quorum can then remember an earlier directory.
 func (v *Validator) hasEnoughResponses(others []foci.NodeID) bool {
 	founding := 0
 	if v.isFounding {

@@ -10,7 +10,8 @@ import (
 const (
 	// statusPollLife is how long the result of a status poll stays valid.
 	statusPollLife = 10 * time.Second
-	// maxLateness limits how much of a pause between two inspections counts towards the delay. The node may have been suspended.
+	// maxLateness limits how much of a pause between two inspections counts towards healing's disk delay. A long pause
+	// may mean that the node was suspended.
 	maxLateness = time.Minute
 )
 
@@ -21,10 +22,10 @@ type Hold uint8
 const (
 	NoHold      Hold = iota
 	Failing          // The disk keeps causing errors.
-	Retired          // Healing would not take the disk back.
+	Retired          // Healing would not put the disk back into service.
 	HealingOff       // An operator has turned healing off.
 	Maintenance      // The node or the cluster is in maintenance.
-	Settling         // The disk has not worked for the disk delay.
+	Settling         // The disk has not yet worked for as long as healing's disk delay.
 	Polling          // The node is about to ask the other nodes.
 	Unverified       // The node may not have the newest layout.
 	Unreadable       // Some objects are unreadable, or may be. The disk may have their last copies.
@@ -40,8 +41,9 @@ type StatusPoll struct {
 	IsReadable bool
 }
 
-// stepReturned handles a disk with the obsolete data of a vacant backend. The time for which the disk has worked is not
-// stored, so a restart begins the delay again, and no clock can shorten the delay.
+// stepReturned handles a disk with the obsolete data of a vacant backend. The data is erased only after the disk has
+// worked for healing's disk delay. The elapsed time is not stored, so a restart begins the delay again, and a wrong
+// clock cannot shorten the delay.
 func (m *Machine) stepReturned(f *Facts, s Seen, h *diskhealth.History) Decision {
 	if s != m.Seen {
 		*m = Machine{Seen: s, inspectedAt: f.Now}
@@ -103,7 +105,7 @@ func (m *Machine) holdOf(f *Facts, h *diskhealth.History) Hold {
 	return NoHold
 }
 
-// resumeErasing finishes an interrupted erasure. No hold applies, because the remains can never be opened.
+// resumeErasing finishes an interrupted erasure. No hold applies, because a partly erased backend can never be opened.
 func (m *Machine) resumeErasing(f *Facts, s Seen) Decision {
 	switch {
 	case m.failure == Erase:

@@ -22,8 +22,8 @@ func (m Machine) AsMain() Main {
 	return Main{State: m.State, isSuperseded: m.State == Outdated && m.Seen.Content != diskhealth.Obsolete && !m.Seen.IsDiverged}
 }
 
-// Admits reports whether an existing extra backend with the given label may be open. Damage to the main backend's own files
-// does not affect an extra backend.
+// Admits reports whether the main backend's state allows an existing extra backend with the given label to be open.
+// Damage to the main backend's own files does not affect an extra backend.
 //
 // The backends of a wrong copy finish their refills one by one. The right disk may therefore return with an outdated main
 // backend, and with an extra backend that has the only copy of some data.
@@ -34,8 +34,8 @@ func (m Main) Admits(l Listing, label diskgen.Label) bool {
 	return m.State == InUse || m.State == Damaged
 }
 
-// seeExtra corrects the finding for an extra backend whose directory is lost. Only the main backend can prove that the
-// right disk is mounted.
+// seeExtra corrects the classification of an extra backend's empty or missing directory. Only the main backend can
+// prove that the right disk is mounted.
 func seeExtra(f *Facts, found diskhealth.Finding) diskhealth.Finding {
 	switch {
 	case f.Main == nil, !found.IsEmpty():
@@ -46,7 +46,8 @@ func seeExtra(f *Facts, found diskhealth.Finding) diskhealth.Finding {
 	return diskhealth.NoRecord
 }
 
-// awaitsMain reports whether an extra backend only repeats the state of its main backend.
+// awaitsMain reports whether an extra backend must wait for its main backend, and gives the waiting backend the main
+// backend's state.
 func awaitsMain(f *Facts, s Seen) bool {
 	switch {
 	case f.Main == nil, f.Main.IsServed:
@@ -68,8 +69,9 @@ type Leftover struct {
 }
 
 // MayBeNeeded reports whether the directory may hold the only copy of some data. Such a directory is never deleted.
-// An ID never returns within a lineage, so any layout that is at least as new as the directory proves that the backend has
-// left. A keeper recovery or an accepted loss can remove a backend without moving its data.
+// Within one lineage of layouts, the ID of a removed backend is never listed again. Any layout that is at least as new
+// as the directory therefore proves that the backend has left. However, a keeper recovery or an accepted loss can
+// remove a backend without moving its data.
 func (l *Leftover) MayBeNeeded() bool {
 	r := &l.Record
 	return l.Created > l.Main.Epoch || r.Recoveries != l.Main.Recoveries || r.IsSpared || r.SparedAt != l.Main.SparedAt

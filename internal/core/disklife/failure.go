@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci/internal/core/diskhealth"
 )
 
-// slowRetryFactor is the pause after a slow open has failed, as a multiple of the open's duration. Healing and the refill
-// command can act on the failure only between two attempts.
+// slowRetryFactor sets the pause after a slow attempt to open a backend has failed, as a multiple of the attempt's
+// duration. Healing and the refill command can act on the failure only between two attempts.
 const slowRetryFactor = 10
 
 type fault uint8
@@ -66,7 +66,7 @@ const (
 	LogDamaged          // An operator has ordered the refill of a backend whose log is damaged.
 	Replaced            // The verdict on the open directory is [diskgen.Outdated].
 	Vacated             // The backend is vacant.
-	MainClosed          // The state of the disk's main backend does not admit extra backends.
+	MainClosed          // The state of the disk's main backend does not allow extra backends to be open.
 	Diverged            // The verdict on the open directory is [diskgen.Diverged].
 )
 
@@ -93,7 +93,7 @@ func Check(t Test, h *diskhealth.History) Cause {
 	return DiskRecovered
 }
 
-// Closed returns the machine of a backend that has been closed.
+// Closed returns the Machine for a backend that has been closed.
 func (m Machine) Closed(c Cause) Machine {
 	next := Machine{State: Failed, Seen: m.Seen}
 	switch c {

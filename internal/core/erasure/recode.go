@@ -44,7 +44,7 @@ func (r *Replica) decideRecoding(c *Census) Action {
 		return TakeFull
 	case r.Merging, !s.IsOutdated(held), rebuild == TakeShard:
 		return rebuild
-	case !c.IsComplete(): // Without all groups, the full copies could not shrink, and would delay a rebuild.
+	case !c.IsComplete(): // While a group is missing, the conversion's full copies could not shrink, and would delay a rebuild.
 		return Wait
 	case c.RecodeSteps(&r.Entry) == nil:
 		return TakeFull
@@ -80,7 +80,8 @@ func (c *Census) underOldCode() *Census {
 	return &old
 }
 
-// hasEnoughPositions reports whether enough positions have responded to rule out a needed full copy.
+// hasEnoughPositions reports whether enough positions have responded to prove that the record does not depend on a full
+// copy.
 func (c *Census) hasEnoughPositions() bool {
 	s := c.Scheme
 	return c.count(func(r *Report) bool { return slices.Contains(s.Groups, r.Group) }) >= s.Code.Needed(len(s.Groups))
@@ -100,8 +101,8 @@ type Replacement struct {
 
 // RecodeSteps returns the writes of each step. It returns nil if fewer than m+1 positions hold the record.
 //
-// Step 3 is left out unless the conversion itself writes every shard. The replicas then shrink their copies by the usual rule,
-// which waits for missing shards and verifies the existing shards.
+// Step 3 is left out unless the conversion itself writes every shard. Without step 3, the replicas shrink their copies
+// by the usual rule, which waits for missing shards and verifies the existing shards.
 func (c *Census) RecodeSteps(e *record.Entry) [][]Replacement {
 	s := c.Scheme
 	var copies, shards, shrinks []Replacement
@@ -160,7 +161,7 @@ func CheckReplacement(held record.Shard, isHeld bool, s *wire.Store) error {
 	case s.Recode && held != s.From && !held.Satisfies(sent) && !mutant.On(mutant.RecodeIgnoresMismatch):
 		return errFormChanged
 	case !isHeld, s.Repair, s.Reform, sent.Form != record.FormShard, held.IsFull(), held.Form.IsLossMarker():
-	case held.Code != sent.Code && !mutant.On(mutant.WriteMixesCodes): // The refusal of a resent chunk makes its writer store full copies.
+	case held.Code != sent.Code && !mutant.On(mutant.WriteMixesCodes): // If a resent chunk is refused, its writer falls back to full copies.
 		return errOtherCode
 	}
 	return nil

@@ -60,14 +60,14 @@ func (s *Scheme) ExpectsStub(g foci.Group, held record.Shard) bool {
 	return s.HasTwoCodes() && held.Form.IsStub() && (held == s.ShardOf(g) || held == s.Reverse().ShardOf(g))
 }
 
-// StaysComplete reports whether group g keeps its position throughout the running change of groups. If a complete replica of that
-// group pulls a stub, it has never stored the record, so it must call [MarkUnwritten].
+// StaysComplete reports whether group g keeps its position throughout the running change of groups. If an in-sync
+// replica of such a group pulls a stub, the replica has never stored the record, so it must call [MarkUnwritten].
 func (s *Scheme) StaysComplete(g foci.Group) bool {
 	return s.HasTwoCodes() && slices.Contains(s.Groups, g)
 }
 
-// MarkUnwritten turns a missing stub into an unwritten stub. With missing stubs, the chunk of a failed upload would look like
-// a lost chunk, and would block the change of groups forever.
+// MarkUnwritten turns a missing stub into an unwritten stub. Without this change, the chunk of a failed upload would
+// look like a lost chunk, and would block the change of groups forever.
 func MarkUnwritten(r *record.Record) {
 	if r.Shard.Form == record.FormMissing && !mutant.On(mutant.MergedAsMissing) {
 		*r = r.Stub(record.FormUnwritten)
@@ -109,5 +109,6 @@ func (s *Scheme) checkOther() error {
 	return nil
 }
 
-// Headroom returns the free space that a conversion between two codes leaves to the clients on a disk of the given size.
+// Headroom returns how much free space a conversion between two codes must leave for clients' writes, on a disk of the
+// given size.
 func Headroom(size uint64) uint64 { return min(max(size/50, 8*foci.MaxPayload), 8<<30) }

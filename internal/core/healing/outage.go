@@ -4,15 +4,16 @@ import "github.com/foci-store/foci/internal/core/mutant"
 
 // These constants say how many failures are too many to be independent of each other.
 const (
-	machineShare = 5 // At most one machine, or one in machineShare machines, may be down.
-	diskShare    = 3 // minDisks disks may have failed, or one in diskShare disks.
+	machineShare = 5 // One machine may be down, or 1/machineShare of the machines if that is more.
+	diskShare    = 3 // minDisks disks may have failed, or 1/diskShare of the disks if that is more.
 	minDisks     = 2
 )
 
 // isOutage reports whether so many machines or disks have failed that the likely cause is a partition or a power cut
-// (invariant 5). Maintenance, leaving disks and the failures that healing is already repairing do not count.
+// (invariant 5). Nodes in maintenance and disks that are leaving the cluster do not count. Neither do the failures that
+// healing is already repairing.
 func (c *Cluster) isOutage() bool {
-	isDown := make(map[*Node]bool) // The keys are the nodes that store data.
+	isDown := make(map[*Node]bool) // The map's keys are the nodes that store data.
 	isKnown := make(map[*Node]bool)
 	disks, failedDisks := make(map[*Backend]bool), make(map[*Backend]bool)
 	for _, b := range c.Backends {

@@ -8,8 +8,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/remedy"
 )
 
-// takeBack gives a vacant backend a share again. The other returned backends of the group join the same change, so that
-// no range moves twice.
+// takeBack gives a vacant backend a share of the ranges again. The other returned backends of the group join the same
+// change, so that no range moves twice.
 func (s *step) takeBack(b *Backend) {
 	if b.Stage != Vacant || s.isSubject(b, TakeBack) || b.isOutOfQuorum() {
 		return
@@ -62,7 +62,7 @@ func (s *step) takeBackAll(b *Backend) bool {
 	return len(a.Backends) > 1 && s.try(a) == nil
 }
 
-// subjectOf names n backends by the first backend.
+// subjectOf describes n backends in a message, as in "FIRST and 2 more".
 func subjectOf(first *Backend, n int) string {
 	if n == 1 {
 		return first.String()
@@ -86,13 +86,15 @@ func (s *step) isReady(b *Backend) bool {
 	return s.hasUsableDisk(b) && (b.Disk.State == Blank || s.unsettled(b) == 0)
 }
 
-// isInterrupted reports whether a backend that has ranges is not serving, but is expected back. A backend that is overdue does
-// not block a return, because the returning disk may be the only place for its ranges.
+// isInterrupted reports whether a backend that has ranges is not serving, but is expected back. A backend that has been
+// absent for its full delay does not keep another disk from returning. The returning disk may be the only place for the
+// absent backend's ranges.
 func (s *step) isInterrupted(b *Backend) bool {
 	return b.HasRanges && b.Disk.State != Serving && (!s.isOverdue(b) || b.Node.InMaintenance)
 }
 
-// guardSwitches holds the copying moves of healing that must not switch now, and releases the others.
+// guardSwitches checks healing's moves that are still copying. It holds each move that must not switch now, and
+// releases the other moves.
 func (s *step) guardSwitches() {
 	hold, release := &Action{Kind: Hold, isBalancing: true}, &Action{Kind: Release, isBalancing: true}
 	var held, released *Backend
@@ -145,7 +147,7 @@ func (s *step) switchObstacle(b *Backend) *Obstacle {
 	return s.planner.CheckSwitch(b.ID)
 }
 
-// giveUp returns the step that removes a vacant backend's disk from the cluster.
+// giveUp returns the remedy step that tells the operator how to remove a vacant backend's disk from the cluster.
 func (b *Backend) giveUp() remedy.Step {
 	return remedy.Do("to do without the disk, run %v", remedy.Run("foci disk remove %s", b.DiskID().Short()))
 }

@@ -13,7 +13,7 @@ const (
 	trialInterval = 20 * time.Millisecond
 )
 
-// roundBackoff spaces the rounds of trials during an outage.
+// roundBackoff sets the delays between the rounds of trials during an outage.
 var roundBackoff = backoff.Policy{First: 10 * time.Second, Max: time.Hour}
 
 // outage describes the failures since the last success.
@@ -29,8 +29,9 @@ type outage struct {
 
 func (o *outage) down() bool { return o.keys >= downKeys }
 
-// pickInOutage returns a trial or a probe. A trial is the first attempt of a key in the present round. Only a trial of
-// every key can show that the destination is down, and does not just fail for many keys. A probe repeats a trial.
+// pickInOutage returns a trial or a probe. A trial is the first attempt of a key in the present round. Every key needs
+// a trial, because the destination may be up and merely fail for many keys. A probe is a further attempt of a key that
+// has had its trial.
 //
 // Trials alternate between the oldest and the newest key, so that a new change does not wait for a backlog of failing keys.
 func (w *Window[C]) pickInOutage(now time.Time) *entry[C] {
@@ -61,7 +62,7 @@ func (w *Window[C]) pickInOutage(now time.Time) *entry[C] {
 	return e
 }
 
-// scheduleRound begins another round of trials if one is due. The destination may have returned, and may still fail for
+// scheduleRound begins another round of trials if one is due. The destination may be up again and yet still fail for
 // most keys. Probes alone would then need a long time to reach a key that succeeds.
 func (w *Window[C]) scheduleRound(now time.Time) {
 	switch o := &w.outage; {
@@ -74,8 +75,8 @@ func (w *Window[C]) scheduleRound(now time.Time) {
 	}
 }
 
-// promoteTrial moves the first entry that still needs a trial to the front of the retry queue, and reports whether there
-// is such an entry. The entry would otherwise wait for one probe of each key before it.
+// promoteTrial moves the first entry that still needs a trial to the front of the retry queue, and reports whether
+// there is such an entry. The entry would otherwise have to wait until every key ahead of it had been probed.
 func (w *Window[C]) promoteTrial() bool {
 	q, o := w.queues[retryLane], &w.outage
 	if q[0].round != w.round {

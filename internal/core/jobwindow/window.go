@@ -9,12 +9,13 @@ import (
 type Config[C comparable] struct {
 	// Concurrency limits the running tasks.
 	Concurrency int
-	// MaxTask limits the changes of one task. A mirror replaces more changes of one key by a full check.
+	// MaxTask limits the changes of one task. If one key has more changes, a mirror replaces them by a full check.
 	MaxTask int
-	// MaxPending is the number of changes without a retry record at which reading stops. A mirror can hold half as
-	// many full checks in addition.
+	// MaxPending limits the changes that have no retry record. The window stops reading the feed at this limit. A
+	// mirror can hold half as many full checks in addition.
 	MaxPending int
-	// MaxRecordBytes limits the estimated size of the retry records, and that of the keys to check after a takeover.
+	// MaxRecordBytes limits the estimated size of the retry records, and separately the size of the list of keys to
+	// check after a takeover.
 	MaxRecordBytes int
 	// Order sorts the changes of a task.
 	Order func(a, b C) int
@@ -47,7 +48,7 @@ type item[C comparable] struct {
 	full     bool
 	recorded bool      // recorded reports that the retry records include the item.
 	seq      uint64    // seq orders the item among the candidates.
-	since    time.Time // since is no later than the acknowledgement of the change.
+	since    time.Time // since is no later than the time at which the change was acknowledged.
 }
 
 // entry is the undelivered work of one key. An entry is running, in one queue, or in the heap of delayed entries.
@@ -70,10 +71,11 @@ type entry[C comparable] struct {
 	refusals     int // refusals counts the attempts with the outcome Refused.
 	firstFailure time.Time
 	lastFailure  time.Time
-	// successes is Window.successes at the last failure. strikes counts the failures that followed another key's success.
+	// successes is the value that Window.successes had at the entry's last failure. strikes counts the failures that
+	// followed another key's success.
 	successes uint64
 	strikes   int
-	round     uint64 // round is Window.round at the last failure.
+	round     uint64 // round is the value that Window.round had at the entry's last failure.
 }
 
 // Window is the state of one job. It is not safe for concurrent use.
@@ -154,15 +156,15 @@ func (w *Window[C]) Read(b Batch[C], now time.Time) {
 	w.addCandidate()
 }
 
-// Lost reports that changes after since may be missing at the destination and will not come from the feed. A mirror
-// gets a comparison, and a notification rule gets a gap event.
+// Lost tells the window that changes after the given time may be missing at the destination and will not come from the
+// feed. A mirror gets a comparison, and a notification rule gets a gap event.
 func (w *Window[C]) Lost(since time.Time, reason string, now time.Time) {
 	if !w.isMirror() {
 		w.add(GapKey, item[C]{change: w.cfg.Gap(since, now), since: since}, feedLane)
 		return
 	}
 	c := &w.head.Comparison
-	if w.comparing { // The running comparison may have passed the affected keys.
+	if w.comparing { // The running comparison may already have checked the affected keys.
 		c = &w.head.NextComparison
 	}
 	if !c.Needed() || since.Before(c.Since) {
@@ -178,7 +180,8 @@ func (w *Window[C]) add(key string, it item[C], l lane) *entry[C] {
 		w.entries[key] = e
 		w.queues[l] = append(w.queues[l], e)
 	}
-	// A running task does not cover the new item, so only the items behind the task can absorb a duplicate.
+	// A running task does not cover the new item, so the new item can be a duplicate only of the items that wait behind
+	// the task.
 	for i := max(e.taken, len(e.items)-w.cfg.MaxTask); i < len(e.items); i++ {
 		if old := &e.items[i]; old.full == it.full && old.change == it.change {
 			w.backdate(old, it.since)
@@ -212,7 +215,7 @@ func (w *Window[C]) backdate(it *item[C], since time.Time) {
 	}
 }
 
-// collapse replaces the items behind the running task by one full check.
+// collapse replaces the items that wait behind the running task by one full check.
 func (w *Window[C]) collapse(e *entry[C]) {
 	all := item[C]{full: true, seq: w.seq, since: e.items[e.taken].since}
 	wasRecorded := false
@@ -249,7 +252,7 @@ type Status struct {
 	Running int
 	// FailingSince is the time of the first failure of the oldest refused key.
 	FailingSince time.Time
-	// Full reports that a refused key does not fit into the retry records, so that the position has stopped.
+	// Full reports that a refused key does not fit into the retry records, so the saved position cannot advance.
 	Full bool
 	// Down reports that the window only starts trials and probes.
 	Down bool
@@ -278,7 +281,8 @@ func (w *Window[C]) Status() Status {
 // Running returns the number of running tasks.
 func (w *Window[C]) Running() int { return w.running }
 
-// Through returns a time before which every acknowledged change has been delivered. The job's lag is its age.
+// Through returns a time before which every acknowledged change has been delivered. The job's lag is the time since
+// then.
 func (w *Window[C]) Through() time.Time {
 	t := w.head.CursorTime
 	if w.recheck != nil {

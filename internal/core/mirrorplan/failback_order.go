@@ -11,11 +11,11 @@ import (
 
 // scan is the state of a pass over the copies, oldest first.
 type scan struct {
-	top  int          // top is the highest index of the source that a copy so far holds, or -1.
+	top  int          // top is the index of the newest source version that a scanned copy holds, or -1.
 	high foci.Version // high is the highest [Remote.High] so far.
-	// diverged reports that a client has written content since the copy that holds top.
+	// diverged reports that a client has written content since the copy of the version that the top field names.
 	diverged bool
-	// stray reports that the newest content is a copy that the mirror keeps, or that it has added out of order.
+	// stray reports that the newest content is a copy that the mirror has either kept or added out of order.
 	stray bool
 	// frontier is the index of the newest content that needs no fetch. Clients only append, so the markers below it need
 	// no fetch either.
@@ -65,8 +65,8 @@ func (r *returner) matchContent(s *scan, i int) {
 }
 
 // isRestored reports whether a client made a copy from an older copy. isRestored uses the times if they are known.
-// Otherwise it uses the order of the copies: the mirror repeats only a version that is current in the source and hidden at
-// the destination, and never lowers [Stamp.High].
+// Otherwise it uses the order of the copies, and two facts about the mirror. The mirror copies a version again only if
+// that version is current in the source and hidden at the destination. The mirror also never lowers [Stamp.High].
 func (r *returner) isRestored(s *scan, i int) bool {
 	c := &r.Copies[i]
 	switch {
@@ -96,13 +96,14 @@ func (r *returner) matchMarker(s *scan, i int, taken []bool) {
 			unsent = unsent || !v.Arrived
 		}
 	}
-	if !s.stray { // Otherwise the mirror has added the marker to hide that content.
+	if !s.stray { // Above a stray copy, the marker is the mirror's own, added to hide that copy.
 		r.roles[i] = fresh
 	}
 }
 
-// Twins pairs the copies that this mirror did not write with the versions that no own copy holds. A pair has equal content,
-// or a copy that another mirror made of the version. The callback decides whether a pair counts.
+// Twins pairs the copies that this mirror did not write with the versions that this mirror has not copied. A copy
+// matches a version if it has the same content, or if another mirror made it from that version. The callback decides
+// whether a pair counts.
 func (k *Key) Twins(accept func(Pair) bool) (twins []Pair) {
 	owned := map[foci.Version]bool{}
 	for i := range k.Copies {

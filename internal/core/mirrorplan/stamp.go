@@ -44,7 +44,8 @@ type Stamp struct {
 	// Version and Sum identify the copied version in the source; see [Version].
 	Version foci.Version
 	Sum     Sum
-	// High is the highest ID of the source that the mirror had copied, including this copy.
+	// High is the highest source version ID that the mirror had copied when it wrote this copy, including the ID of
+	// this copy's version.
 	High   foci.Version
 	Origin Origin
 	// KeySeal and ETagSeal bind the stamp to its object, because clients copy metadata to other keys and
@@ -70,7 +71,7 @@ func (s *Stamp) Describes(key string, size int64, etag string) bool {
 
 func seals(key string, size int64, etag string) (keySeal, etagSeal [4]byte) {
 	if i := slices.Index([]byte(etag), '-'); i >= 0 {
-		etag = etag[i:] // The rest is unknown when the upload begins.
+		etag = etag[i:] // Only the part count of a multipart ETag is known when the upload begins.
 	}
 	k, e := SumOf(key, size), SumOf(etag)
 	return [4]byte(k[:]), [4]byte(e[:])

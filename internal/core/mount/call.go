@@ -13,8 +13,8 @@ import (
 // helpers that collect and check end the attempt by panicking with an abort, which the method's deferred
 // finish turns into its error.
 //
-// A call that waits for a page keeps the leases that sort before that page, and unpins all others. Mounts
-// therefore cannot wait for each other in a cycle, and a call does not lose its progress.
+// A call that waits for a page keeps its leases on the pages that sort before that page, and unpins all other leases.
+// Mounts therefore cannot wait for each other in a cycle, and a call does not lose its progress.
 type Call struct {
 	m     *Machine
 	start time.Duration
@@ -28,7 +28,7 @@ type Call struct {
 	unprivileged bool
 	deleting     bool // deleting reports that the call deletes a file, which must work during a stall.
 	locking      bool // locking reports that the call changes a lock, which must work beyond the quota.
-	// beyondClose reports that the call has changed an inode for which no close is going to wait.
+	// beyondClose reports that the call has changed an inode, and that no later close will wait for that change.
 	beyondClose bool
 	// ignoresContent reports that the attempt neither reads nor changes inline rows of the pages that it leases.
 	ignoresContent bool
@@ -39,21 +39,21 @@ type Call struct {
 	waitKind     WaitKind
 	waitHolder   fsformat.SessionID
 
-	used, pinned  []*page // used and pinned are the pages whose users and pins count this call.
+	used, pinned  []*page // used and pinned list the pages that count this call in their users field and their pins field.
 	staleLink     int
 	suspect       Ino // suspect is the inode that the last retry was for, and retries counts those retries.
 	retries       int
 	listed        uint64 // listed is the name hash up to which ReadDir has found only empty pages.
 	lockWait      lockWait
 	freezeOptions FreezeOptions
-	unlocking     bool // unlocking reports that the call drops locks or a keeper, which would stay if it failed.
+	unlocking     bool // unlocking reports that the call drops locks or clears Inode.Keeper. If the call failed, the locks or the Keeper value would stay behind.
 	progress
 }
 
 // progress holds the state that a call keeps across its attempts in the current session.
 type progress struct {
 	restarts    uint64
-	admitted    bool   // admitted reports that the call has passed the limits on memory.
+	admitted    bool   // admitted reports that the call has passed the check of the memory limits.
 	syncSlot    uint64 // syncSlot-1 is the slot that the call waits for. syncSlot is 0 before the first attempt.
 	closeWaited bool   // closeWaited reports that Flush has finished waiting, with the result closeErrno.
 	closeErrno  Errno
@@ -225,8 +225,9 @@ func (c *Call) waitForStore() {
 	c.waitOn(WaitJournal, 0)
 }
 
-// refusal returns the error for a call that would wait for writes to a full store, and 0 otherwise. A refused
-// block counts only once it has been refused again during the call, because the caller may just have freed space.
+// refusal returns the error for a call that would wait for writes to a full store, and 0 otherwise. An earlier refusal
+// of a block counts only if the store refuses the block again during the call, because the caller may just have freed
+// space.
 func (c *Call) refusal() Errno {
 	if m := c.m; m.stall.active() && m.stall.blockRefusedAt >= c.start {
 		return m.stall.errno
@@ -244,7 +245,7 @@ func (c *Call) runJob(body func(*task)) {
 	}
 }
 
-// read returns a page that includes all operations before since. The page may be missing.
+// read returns a page that includes all operations that completed before the time c.since. The page may be missing.
 func (c *Call) read(id fsformat.PageID, since time.Duration) *page {
 	m := c.m
 	p := m.cache.page(id)
@@ -311,9 +312,9 @@ func (c *Call) retry(ino Ino, missing fsformat.PageID) {
 
 // damaged fails the call because a page lacks something that must exist.
 //
-// If the mount's clock stood still, as on a suspended virtual machine, the mount may have lost its leases
-// without knowing it. Its own pages then disagree with the stored ones, although nothing is damaged. The call
-// therefore first waits for a heartbeat, which either succeeds or ends the session.
+// If the mount's clock stood still, as on a suspended virtual machine, the mount may have lost its leases without
+// knowing it. Its cached pages then disagree with the stored pages, although nothing is damaged. The call therefore
+// first waits for a heartbeat, which either succeeds or ends the session.
 func (c *Call) damaged(id fsformat.PageID) {
 	m := c.m
 	if !m.cfg.ReadOnly && m.stall.stuck == 0 {

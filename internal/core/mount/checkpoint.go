@@ -32,7 +32,7 @@ type checkpointer struct {
 
 	unstoredPages []*page // unstoredPages holds the new pages in the order of their creation.
 
-	trimWanted uint64 // trimWanted is the last slot whose trimming a task is waiting for.
+	trimWanted uint64 // trimWanted is the highest slot that a task is waiting to have trimmed.
 	trimming   int    // trimming counts the tasks that are deleting slots.
 
 	untrimmed       untrimmed
@@ -146,8 +146,9 @@ type image struct {
 	page    *page
 	header  fsformat.Page // header holds the fields other than the rows.
 	encoded []byte
-	shed    []string // shed holds the keys of the rows that encoded lacks.
-	// mustSave reports that snapshots need the stored rows, which must first be saved under the span save.
+	shed    []string // shed holds the keys of the rows that are missing from the encoded field.
+	// mustSave reports that snapshots need the stored rows. The rows must first be saved for the generations in the
+	// field save.
 	mustSave bool
 	save     fsformat.Span
 }
@@ -243,7 +244,8 @@ func (cp *checkpointer) trim(t *task) {
 	})
 }
 
-// removeSlot deletes a trimmed slot. The guess is newer than the slot, because a trim ends with a heartbeat.
+// removeSlot deletes a trimmed slot. The guessed version (see order.go) is newer than the slot's version, because a
+// trim ends with a heartbeat.
 func (cp *checkpointer) removeSlot(t *task, key string) {
 	t.do(Request{Kind: Remove, Key: key, Priority: Essential, Order: cp.session.guess()})
 }

@@ -30,7 +30,8 @@ type Config struct {
 	// MaxStale, if not 0, is how old any result may be, including that of an open. It implies ReadOnly, and replaces
 	// AttrTimeout.
 	MaxStale time.Duration
-	// WriteBack lets closes and [Durable] operations return before the flush. A close still waits while space is low.
+	// WriteBack lets closes and [Durable] operations return before the flush. While space is low, a close waits for the
+	// flush anyway.
 	WriteBack bool
 	// Limited bounds the memory and the CPU time of a short session that only maintains snapshots. If the stored
 	// objects exceed a limit, the machine panics, and only Stop and Stats may be called afterwards.
@@ -48,7 +49,7 @@ type Config struct {
 	MinHold            time.Duration // MinHold is how long a mount keeps a new lease despite recalls; 20 ms.
 	IdleRelease        time.Duration // IdleRelease is how long a mount keeps a lease that it does not use; 5 s.
 	JanitorInterval    time.Duration // JanitorInterval is the time between scans of the trash; one TTL.
-	SilenceLimit       time.Duration // SilenceLimit is how long a patient session spares a silent mount; 30 TTLs.
+	SilenceLimit       time.Duration // SilenceLimit is how long a patient session waits before it recovers a silent mount; 30 TTLs.
 	MaxDirty           int64         // MaxDirty limits the bytes of file data that are not stored yet; 64 MiB.
 	CacheBytes         int64         // CacheBytes limits the memory of cached pages; 96 MiB.
 }

@@ -30,7 +30,7 @@ func (c *Call) checkName(name string) {
 	c.require(fsformat.ValidName(name), EINVAL)
 }
 
-// leaf returns the page of a directory that holds a name hash. obtain reads or leases a page.
+// leaf returns the page of a directory that holds a name hash. The obtain function reads or leases a page.
 func (c *Call) leaf(dir Ino, hash uint64, obtain func(fsformat.PageID) *page) *page {
 	c.require(dir.IsDir(), ENOTDIR)
 	id := dir.Page()
@@ -133,8 +133,8 @@ func (c *Call) Lookup(dir Ino, name string) (a Attr, err error) {
 	}
 }
 
-// ReadDir returns up to limit entries whose offsets are greater than after. It returns none at the end of
-// the directory, and never returns "." or "..".
+// ReadDir returns up to limit entries whose offsets are greater than the argument named "after". It returns none at the
+// end of the directory, and never returns "." or "..".
 func (c *Call) ReadDir(dir Ino, after uint64, limit int) (entries []DirEntry, err error) {
 	defer c.finish(&err)
 	c.enter()
@@ -167,7 +167,8 @@ func (c *Call) isEmptied(dir Ino) bool {
 	return empty(c.m.cache.page(dir.Page())) && empty(c.readListing(dir.Page()))
 }
 
-// minLookups is the number of lookups in an open directory after which the mount expects one for every entry.
+// minLookups is the number of lookups in an open directory after which the mount assumes that every entry will be
+// looked up.
 const minLookups = 16
 
 // ExpectsLookups reports whether a listing of an open directory should load the entries' inodes. In a split directory,

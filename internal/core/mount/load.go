@@ -55,12 +55,12 @@ func (p *page) wanted() bool {
 	return p.lease == noLease && (p.wantLease || p.wantContent || p.state == pageUnknown || p.validAt < p.wantSince)
 }
 
-// load reads a page and takes its lease, for as long as calls are waiting for either. If another session has
-// the lease, load recalls it. A reader is satisfied once that lease has ended, even if the session has taken a
-// new one, because the release stored every change that was made before the read began.
+// load reads a page and takes its lease, for as long as calls are waiting for either. If another session has the lease,
+// load recalls it. A reader waits only until that lease has ended, even if the session has taken a new lease since. The
+// release has stored every change that was made before the read began.
 func (l *loader) load(t *task, p *page) {
 	s := p.fetched
-	var blocked *fetched // blocked is the last read that found the page leased.
+	var blocked *fetched // The variable blocked holds the last read that found the page leased.
 	polls := 0
 	for p.wanted() {
 		if p.wantLease && l.now < p.yieldUntil {
@@ -111,8 +111,8 @@ func (l *loader) load(t *task, p *page) {
 
 // acquire tries once to take the lease of a page whose cached content is current and not leased.
 func (l *loader) acquire(t *task, p *page) {
-	// The mount's earlier slots may contain changes from a previous lease. Applied keeps recovery from
-	// repeating them over the changes that other mounts have made since.
+	// The mount's earlier slots may contain changes from a previous lease. Setting Applied keeps a recovery from
+	// replaying them over the changes that other mounts have made since.
 	leased := fsformat.Page{
 		ID: p.ID, Holder: l.session.id, Tenure: p.Tenure + 1, Applied: l.journal.written,
 		Rows: p.Rows, History: p.History,

@@ -8,10 +8,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// overtaking builds a slot that commits deletions ahead of the open batch during a [stall]. It applies each
-// deletion to the committed rows, which the pages keep for undoing the batch. The slot is an ordinary one,
-// and leaves a consistent tree if the mount crashes. A file loses its last committed name only if it has no
-// name in memory either.
+// overtaking builds a slot that commits deletions ahead of the open batch during a [stall]. It applies each deletion to
+// the committed rows, which it finds in the undo maps of the pages. The slot is an ordinary one, and leaves a
+// consistent tree if the mount crashes. A file loses its last committed name only if it has no name in memory either.
 type overtaking struct {
 	cache   *pageCache
 	journal *journal
@@ -29,8 +28,8 @@ type unlink struct {
 	after fsformat.Inode // after is the file's inode after the removal.
 }
 
-// noteUnlink lets the removal of a name overtake a stalled batch. A removal that was made before space became low
-// stays in order. The removal of one of the [originals] also stays in order.
+// noteUnlink lets the removal of a name overtake a stalled batch. Two kinds of removal never overtake: a removal that
+// was made before space became low, and the removal of one of the [originals].
 func (c *Call) noteUnlink(l Link, at place, n *node) {
 	m := c.m
 	if !m.space.isLow() || l.Ino.IsDir() || m.originals.mayBeReplaced(l.Ino, c.start) {
@@ -102,7 +101,7 @@ func (o *overtaking) inodeRow(ino Ino) string {
 	return o.get(o.pageOf(ino), ino.RowKey(fsformat.InodeRow))
 }
 
-// unlink adds the removal of a name, unless the file's remaining names are all uncommitted.
+// unlink adds the removal of a name to the slot, unless the file's remaining names are all uncommitted.
 func (o *overtaking) unlink(u unlink) bool {
 	file, dir := fsformat.DecodeInode(o.inodeRow(u.Ino)), fsformat.DecodeInode(o.inodeRow(u.Dir))
 	if file.Nlink--; file.Nlink == 0 {

@@ -10,8 +10,8 @@ import (
 // A stored page lists its saved copies, and is not deleted while a snapshot contains the page. A snapshot's reader
 // therefore needs at most two reads for a page, however many snapshots there are.
 
-// advance updates the history of a page whose rows change in generation g. If a snapshot needs the stored rows,
-// advance returns the span under which the caller must save them first.
+// advance updates the history of a page whose rows change in generation g. If a snapshot needs the stored rows, advance
+// returns a span of generations. The caller must first save the rows under that span.
 func (v *catalogView) advance(h *fsformat.History, g fsformat.Generation) (save fsformat.Span, needed bool) {
 	if g <= h.Generation {
 		return save, false
@@ -30,7 +30,8 @@ func (ps *pageStore) save(t *task, id fsformat.PageID, rows []fsformat.Row, s fs
 	ps.stats.PagesSaved++
 }
 
-// saveStored saves the stored rows of a leased page, which the mount has overwritten in its memory.
+// saveStored saves a copy of the rows that the store has for a leased page. The mount has already overwritten those
+// rows in its memory.
 func (ps *pageStore) saveStored(t *task, id fsformat.PageID, s fsformat.Span) {
 	// If the generation differs, a recovery has saved and replaced the rows, and the caller's write fails.
 	stored := ps.fetch(t, id, nil)
@@ -110,7 +111,7 @@ func (l *loader) loadFromSnapshot(t *task, p *page) {
 		s.validAt = never
 	} else {
 		l.catalog.confirmSnapshot(t)
-		p.validAt = longAgo // The failure must not inherit the unlimited validity of a page that has shed its content.
+		p.validAt = longAgo // A page that has shed its content is cached forever, but this failure must not be.
 	}
 	l.cache.install(p, s)
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// shedding lets the cache hold the inodes of many more small files than it can hold with their content.
+// shedding drops the inline content of small files from cached pages, so that the cache can hold many more inodes.
 //
 // A listing visits inode pages in a random order, so nearly every file costs a read unless all those pages stay cached.
 // When memory is short, a cached page therefore sheds the inline content of its regular files. The mount reads the
@@ -38,7 +38,8 @@ type pageContent struct {
 	restoring   bool          // restoring reports that a task is reading the content of the leased page.
 }
 
-// coldAfter is how long a page must be unused before the cache drops it in favor of other pages' content.
+// coldAfter is how long a page must be unused before the cache drops the entire page instead of shedding the content of
+// other pages.
 const coldAfter = time.Minute
 
 // markSheddable records the content of a page without a lease.

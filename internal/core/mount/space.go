@@ -4,7 +4,7 @@ import "time"
 
 // SpaceReport describes the store's free space, in bytes of content.
 type SpaceReport struct {
-	Free int64 // Free is how much the store can take at once.
+	Free int64 // Free is how much the store can take right now.
 	Full Errno // Full is the error for writes that do not fit. Zero keeps the previous error.
 
 	// Coded reports that the store keeps each block as full copies first, and frees most of that space later.
@@ -23,12 +23,12 @@ type space struct {
 	stall *stall
 	trash *trash
 
-	available int64         // available includes the space that is pending.
+	available int64         // available includes the pending space, which the store is about to free.
 	errno     Errno         // errno is the error for a call that needs more than is available.
 	refusedAt time.Duration // refusedAt is when the mount last failed for lack of space.
 
 	reported   int64         // reported is the free space in the last report, which arrived at reportedAt.
-	reportedAt time.Duration // reportedAt has the value never until the first report arrives.
+	reportedAt time.Duration // reportedAt equals the constant never until the first report arrives.
 	// decline is how much space all writers together may use up within reportLife, at their recent rate.
 	decline int64
 	// doubtUntil is the deadline for a new report after the last report has become too old. It is 0 if no call has
@@ -53,8 +53,8 @@ const (
 	reportLife = 3 * time.Second
 	// reportWait limits the wait for a new report, so that a node which does not respond cannot slow down every close.
 	reportWait = time.Second
-	// While space is low, a mount's unstored data is limited to 1/dirtyShare of the free space, or to minDirty if
-	// that is more. The data of several mounts then fits into the nodes' reserve.
+	// While space is low, a mount's unstored data is limited to 1/dirtyShare of the free space, but the limit is at
+	// least minDirty. The data of several mounts then fits into the nodes' reserve.
 	dirtyShare, minDirty = 32, 2 << 20
 )
 

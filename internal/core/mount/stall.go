@@ -2,15 +2,16 @@ package mount
 
 import "time"
 
-// stall holds the state of a session whose journal waits for a block that the store has no space for. The mount
-// keeps its data and its session, fails the calls that need space, and sends the block again and again.
+// stall holds the state of a stalled session. Its journal waits for a block, and the store has no space for that block.
+// The mount keeps its data and its session, fails the calls that need space, and sends the block again and again.
 //
 // A deletion frees space only once it is committed, so it must not wait behind that block. The [flusher] therefore
 // postpones the waiting batch:
 //
 //  1. It drops the unstored blocks that are garbage in that batch or in the open batch.
 //  2. It merges the batch into the open batch.
-//  3. It fills the vacant slot with the deletions that do not depend on uncommitted changes; see [overtaking].
+//  3. It fills the slot that the batch would have used with the deletions that do not depend on uncommitted changes;
+//     see [overtaking].
 //
 // Checkpoints and the janitor then free the space as usual. These invariants hold:
 //

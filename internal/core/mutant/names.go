@@ -34,21 +34,20 @@ const (
 	// WriterStats makes a read query replicas as a write does, so that write permission is enough
 	// to learn that an object exists.
 	WriterStats Name = "writer-stats"
-	// BroughtUnasked lets a reader that delegated its write-back to a replica return without
-	// querying the replicas again.
+	// BroughtUnasked lets a reader return without querying the replicas again, after the reader has delegated its
+	// write-back to a replica.
 	BroughtUnasked Name = "brought-unasked"
 	// LogsComparedWhole compares all appends of an object to deliver a hint for one append.
 	LogsComparedWhole Name = "logs-compared-whole"
 	// NeverOverdrawn removes the rate limit on clients' route queries and hints.
 	NeverOverdrawn Name = "never-overdrawn"
-	// SeenBelieved accepts a sender's claim to have seen a timestamp as evidence.
+	// SeenBelieved trusts a far-future timestamp merely because the sender claims to have seen it.
 	SeenBelieved Name = "seen-believed"
 	// RepairUnchecked skips validating the timestamp of a repair.
 	RepairUnchecked Name = "repair-unchecked"
 	// ChunkTimeUnchecked skips validating the timestamp of a chunk.
 	ChunkTimeUnchecked Name = "chunk-time-unchecked"
-	// GhostsStay lets a backend keep, after a merge, objects that were removed and destroyed
-	// everywhere else.
+	// GhostsStay lets a merged backend keep objects that were removed and destroyed everywhere else.
 	GhostsStay Name = "ghosts-stay"
 	// EmptyVotes lets a directory that was wiped or restored from an older copy join quorums.
 	EmptyVotes Name = "empty-votes"
@@ -57,8 +56,7 @@ const (
 	SilenceIsNo Name = "silence-is-no"
 	// ArrivingIsLate treats a group as late while its response is still arriving.
 	ArrivingIsLate Name = "arriving-is-late"
-	// NewestMovesOnly treats a replica request as stalled although an older attempt is making
-	// progress.
+	// NewestMovesOnly treats a replica request as stalled although an older attempt is making progress.
 	NewestMovesOnly Name = "newest-moves-only"
 	// QueueIsSilence treats a body as stalled while it is queued on a channel that is making
 	// progress.
@@ -86,8 +84,8 @@ const (
 	HastyReturn Name = "hasty-return"
 	// FirstTable keeps a channel in the route table in which it was dialed.
 	FirstTable Name = "first-table"
-	// FailoverForgets applies a refusal to both copies of a request that was resent over another
-	// channel or route table.
+	// FailoverForgets applies to a request that was resent over another channel or route table. It assumes that one
+	// refusal covers both transmissions.
 	FailoverForgets Name = "failover-forgets"
 	// EqualShares splits a class's traffic equally among its route tables, regardless of their
 	// throughput.
@@ -102,7 +100,7 @@ const (
 	ManyProbes Name = "many-probes"
 	// LongChoice keeps assuming that all relays are backing off after a backoff has ended.
 	LongChoice Name = "long-choice"
-	// TombstonesInDigest includes lone tombstones in anti-entropy digests.
+	// TombstonesInDigest includes objects that are only a tombstone in anti-entropy digests.
 	TombstonesInDigest Name = "tombstones-in-digest"
 	// HistoryInDigest keeps records that a newer base superseded in the digests.
 	HistoryInDigest Name = "history-in-digest"

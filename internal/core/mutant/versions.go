@@ -2,7 +2,8 @@ package mutant
 
 // These mutants break rules of versioned objects, and are caught by the simulator.
 const (
-	// UnconfirmedKept builds on a record that only a minority holds, and so makes it a version.
+	// UnconfirmedKept stores a change on top of a record that only a minority holds, and so makes that record a
+	// version.
 	UnconfirmedKept Name = "unconfirmed-kept"
 	// UnversionedAccepted lets a replica of a versioned bucket accept unversioned records.
 	UnversionedAccepted Name = "unversioned-accepted"
@@ -15,12 +16,13 @@ const (
 	FloorForgotten Name = "floor-forgotten"
 	// FloorUnchecked lets a replica store a proposed floor above an inserted version.
 	FloorUnchecked Name = "floor-unchecked"
-	// DeletionsIgnored lets an insertion end at a quorum although a concurrent deletion may state a floor above its ID.
+	// DeletionsIgnored lets an insertion finish once a quorum has responded, although a concurrent deletion may set a
+	// floor above the inserted ID.
 	DeletionsIgnored Name = "deletions-ignored"
 	// LostRepaired makes a repair copy older records that no Keep fact names.
 	LostRepaired Name = "lost-repaired"
-	// DeleteUnsettled lets the deletion of a noncurrent version return without checking whether
-	// that version is becoming current.
+	// DeleteUnsettled lets the deletion of a noncurrent version return without checking whether a concurrent change is
+	// making that version current.
 	DeleteUnsettled Name = "delete-unsettled"
 	// VersionsUndelivered makes a repair skip noncurrent versions and facts.
 	VersionsUndelivered Name = "versions-undelivered"
@@ -30,6 +32,6 @@ const (
 	LateKeepAccepted Name = "late-keep-accepted"
 	// LateTagAccepted stores new metadata for an old ID of which the replica knows nothing.
 	LateTagAccepted Name = "late-tag-accepted"
-	// LateHistoryAccepted stores repaired history whatever watermark its sender has seen.
+	// LateHistoryAccepted stores repaired history even if its sender has seen a different watermark.
 	LateHistoryAccepted Name = "late-history-accepted"
 )

@@ -31,9 +31,8 @@ func (b *ballots) add(e *record.Entry, meta []byte) error {
 	return nil
 }
 
-// counted reports whether a transaction took effect, as far as the history shows. A transaction
-// that lost to another ballot stays in some replicas' logs, but later ballots do not list it as
-// done.
+// counted reports whether a transaction took effect, as far as the history shows. A transaction that lost to another
+// ballot stays in some replicas' logs, but the lineage of later ballots does not list it as done.
 func (b ballots) counted(e *record.Entry) bool {
 	for i := len(b) - 1; i >= 0 && e.Version.Less(b[i].version); i-- {
 		if b[i].Since.Less(e.Version) {
@@ -53,10 +52,9 @@ func (b ballots) confirmedVersion(v foci.Version) foci.Version {
 	return b[i].Of.Newest
 }
 
-// confirmed finds the original of the base at index i, if that base only stores earlier content
-// again under a newer ballot. It returns the indexes of the original's first and newest
-// transactions. It returns i for both if the base is not such a copy, or if the earlier content has
-// been reclaimed.
+// confirmed handles a base at index i that is a confirmation, which is a copy of earlier content under a newer ballot.
+// It returns the indexes of the first and the newest transaction of the original content. It returns i for both if the
+// base is not such a copy, or if the earlier content has been reclaimed.
 func (h *History) confirmed(i int) (first, last int) {
 	if i < 0 {
 		return i, i

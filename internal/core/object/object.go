@@ -33,9 +33,9 @@ import (
 // arguments count as evidence, and so does the request's Evidence field. The request's Seen field
 // does not count.
 //
-// A repair may be at or below the watermark, because the watermark covers a whole range and the
-// replica may have missed this object. The sender must then have seen the same watermark.
-// Otherwise more objects have been destroyed since, and the repair could bring one of them back.
+// A repair may be at or below the watermark, because the watermark covers a whole range and the replica may have missed
+// this object. The sender of such a repair must have seen the replica's current watermark. If the watermark has risen
+// since the sender saw it, more objects have been destroyed, and the repair could bring a destroyed object back.
 //
 // Chunks have no order and no tombstones, so the watermark does not apply to them. Their
 // timestamps are checked like any other.
@@ -43,7 +43,7 @@ func Admit(s *wire.Store, newest foci.Version, watermark record.Watermark, now i
 	v := s.Record.Version
 	chunk := s.Record.Op == record.OpChunk
 	if !chunk && !watermark.Version.Less(v) && (!s.Repair || s.Watermark != watermark) {
-		return foci.Errorf(foci.BelowWatermark, "version %v is not newer than the watermark %v, up to which removed objects in its token range were destroyed", v, watermark.Version)
+		return foci.Errorf(foci.BelowWatermark, "version %v is not newer than the watermark %v; in its token range, removed objects up to that watermark have been destroyed", v, watermark.Version)
 	}
 	e := s.Evidence
 	e.Held = max(e.Held, newest.Time, watermark.Version.Time)
@@ -75,9 +75,8 @@ func Fits(v *record.ReplicaState, e *record.Entry) error {
 	return nil
 }
 
-// Applied returns the replica state after adding the new entry e. The newer iterator yields the
-// object's entries that are newer than e, in any order. The iterator is used only when e becomes
-// the base below newer appends.
+// Applied returns the replica state after adding the new entry e. The iterator named "newer" yields the object's
+// entries that are newer than e, in any order. The iterator is used only when e becomes the base below newer appends.
 func Applied(v record.ReplicaState, e *record.Entry, newer iter.Seq[record.Entry]) record.ReplicaState {
 	switch {
 	case e.Version.Less(v.Base):
@@ -110,7 +109,7 @@ func rebase(v record.ReplicaState, e *record.Entry, newer iter.Seq[record.Entry]
 	return including(n, newer)
 }
 
-// including is separate from rebase so that the common case of rebase does not allocate.
+// including is a separate function from rebase, so that the common case of rebase does not allocate.
 func including(v record.ReplicaState, newer iter.Seq[record.Entry]) record.ReplicaState {
 	for e := range newer {
 		v.Include(&e)

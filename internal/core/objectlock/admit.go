@@ -17,7 +17,7 @@ import (
 type Admission struct {
 	Store      *wire.Store // Store holds a complete record that has passed [record.Record.Check].
 	Setting    record.BucketLock
-	Statements []Statement // Statements are those of the record that the replica does not know yet.
+	Statements []Statement // Statements lists the record's statements that are new to the replica.
 	Admin      bool        // Admin reports whether the sender has the admin right.
 	Maximum    Maximum     // Maximum limits the retention of a new version, unless the sender has the admin right.
 	// NullID is the ID of the null version according to the replica's newest version header, or zero.
@@ -25,7 +25,8 @@ type Admission struct {
 	Keys   Keys
 }
 
-// Honest clients can cause these refusals by racing with other clients. Outbid makes them read again.
+// Honest clients can cause these refusals by racing with other clients. The kind Outbid makes such a client read the
+// object again.
 var (
 	errNotHeld     = foci.Errorf(foci.Outbid, "the bucket has object lock, and no replica holds the record that the repair copies")
 	errUnversioned = foci.Errorf(foci.Outbid, "the bucket has object lock, so a write must add a version")
@@ -73,11 +74,11 @@ func NewAdmit(cfg quorum.Config, a Admission) *Machine {
 // comparison describes the records that the replicas already hold under a new record's ID.
 type comparison struct {
 	same  bool       // same reports that a replica holds exactly this record.
-	other *foci.Name // other is the name in a chunk with the same ID and another version, or nil.
+	other *foci.Name // other is the object name that is stored in a chunk with the same ID and another version, or nil.
 }
 
-// compare fails if a replica holds other content under the record's version. Otherwise a replica that has
-// missed the original would accept the forgery, and would serve it to readers.
+// compare fails if a replica holds other content under the record's version. Otherwise a replica that has missed the
+// genuine record would accept a forged record with the same version, and would serve it to readers.
 func (m *Machine) compare(now time.Duration, s *wire.Store, next stepWith[*comparison]) quorum.Out {
 	r := &s.Record
 	fetch := wire.Fetch{ID: r.ID, From: r.Version, To: r.Version, Limit: 1}

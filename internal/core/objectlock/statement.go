@@ -42,8 +42,8 @@ func Statements(r *record.Record) (all []Statement) {
 	return all
 }
 
-// IsKnown reports whether a statement would not change a replica's version set. The set argument is the
-// replica's response for the statement's ID alone.
+// IsKnown reports whether a statement would not change a replica's version set. The set argument is the part of that
+// version set that concerns the statement's ID.
 func IsKnown(s Statement, set *wire.VersionSetReply) bool {
 	switch {
 	case !set.Floor.Less(s.ID):
@@ -57,7 +57,7 @@ func IsKnown(s Statement, set *wire.VersionSetReply) bool {
 var (
 	errFloor    = lockedError("in a bucket with object lock, versions can be deleted only one at a time", "repeat the request with a current client")
 	errHeld     = lockedError("cannot delete the version: it has a legal hold", "lift the hold first")
-	errUnstored = foci.Errorf(foci.Outbid, "the bucket has object lock, and no quorum holds the record that is named as a version")
+	errUnstored = foci.Errorf(foci.Outbid, "the bucket has object lock, and the request names a version, but no quorum holds the record of that version")
 )
 
 // validate continues with next if all the statements may be stored.
@@ -67,7 +67,7 @@ func (m *Machine) validate(now time.Duration, a *Admission, all []Statement, nex
 	}
 	s, rest := all[0], func(now time.Duration) quorum.Out { return m.validate(now, a, all[1:], next) }
 	switch {
-	case s.AndOlder && !mutant.On(mutant.FloorAccepted): // it would cover IDs whose lock records are unknown
+	case s.AndOlder && !mutant.On(mutant.FloorAccepted): // a bulk erasure would cover IDs whose lock records are unknown
 		return m.Fail(errFloor)
 	case s.At.IsZero():
 		return m.release(now, s.ID, a.Store.Bypass && a.Admin, rest)

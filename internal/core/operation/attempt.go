@@ -18,7 +18,7 @@ type Attempt struct {
 	Number uint32 // counts from 1
 	Peer   foci.NodeID
 	Relay  foci.NodeID // zero: the path is direct
-	Avoid  txn.Channel // the channel of the previous attempt, to avoid if the class has another; 0 = none
+	Avoid  txn.Channel // the previous attempt's channel, which is avoided if the class has other channels; 0 = none
 	Method wire.Method
 	Reread bool   // Body is nil, and the shell must read the operation's payload as the body
 	Copies uint8  // Copies is the number of copy requests that refer to this attempt's body.
@@ -81,10 +81,9 @@ func (m *Machine) send(l *request, e *txn.Effect) {
 	m.out = append(m.out, Effect{Do: Send, Attempt: a})
 }
 
-// cancelEarlier cancels the earlier attempts of a query that is being resent. Those attempts made no
-// progress for a whole stall time, and the peer executes every copy, so each copy slows a busy
-// peer further. Attempts of a mutation are not canceled, because the peer applies a mutation
-// only once.
+// cancelEarlier cancels the earlier attempts of a query that is being resent. Those attempts made no progress for a
+// whole stall time, and the peer executes every attempt, so each additional attempt slows a busy peer further. Attempts
+// of a mutation are not canceled, because the peer applies a mutation only once.
 func (m *Machine) cancelEarlier(l *request) {
 	if l.mutation || mutant.On(mutant.ResendsFeed) {
 		return

@@ -46,10 +46,9 @@ func (w *watch) remove(a *Attempt) {
 	}
 }
 
-// With up to fewLong long attempts, ToPoll returns all of them before every Tick, so progress is
-// always seen before a request is declared stalled. With more, ToPoll returns all of them at most
-// pollsPerStall times per stall time. In between, it returns only the attempts whose operation
-// the Tick will wake.
+// If there are at most fewLong long attempts, ToPoll returns all of them before every Tick, so progress is always seen
+// before a request is declared stalled. If there are more long attempts, ToPoll returns all of them at most
+// pollsPerStall times per stall time. In between, it returns only the attempts whose operation the Tick will wake.
 const (
 	fewLong       = 64
 	pollsPerStall = 8
@@ -82,8 +81,8 @@ func (w *watch) woken(now time.Duration) []*Attempt {
 	return w.due
 }
 
-// queueStalls limits, in stall times, how long an attempt that transfers nothing counts as making
-// progress because the attempts ahead of it on the channel do. The limit is needed because the peer
+// queueStalls applies to an attempt that transfers nothing while the attempts ahead of it on the channel make progress.
+// Such an attempt counts as making progress for at most queueStalls stall times. The limit is needed because the peer
 // may never serve the waiting attempt.
 const queueStalls = 8
 

@@ -20,8 +20,8 @@ type Scanner struct {
 	total    record.ReplicaState
 }
 
-// NewScanner returns a scanner whose first request also asks for up to prefetch
-// bytes of payload.
+// NewScanner returns a scanner whose first request also asks for payload, up to the number of bytes in the prefetch
+// argument.
 func NewScanner(cfg Config, o Object, prefetch uint32) Scanner {
 	return Scanner{
 		snapshot: &Snapshot{cfg: cfg, object: o},
@@ -29,8 +29,8 @@ func NewScanner(cfg Config, o Object, prefetch uint32) Scanner {
 	}
 }
 
-// Request returns the next request. A group outside [Object.Holders] may lack an append
-// without knowing it, so such a group is asked only for a single record.
+// Request returns the next request. A group outside [Object.Holders] may lack an append without knowing it, so such a
+// group is asked only if the range is a single record.
 func (s *Scanner) Request() Request {
 	return Request{Fetch: s.next, Wanted: s.snapshot.object.wanted(), holders: s.snapshot.object.Holders, anyGroup: s.next.From == s.next.To, past: s.snapshot.object.Past}
 }

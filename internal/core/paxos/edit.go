@@ -23,15 +23,17 @@ type Edit struct {
 	// keeps the object's revision, so that the conditions of other writers still hold. The metadata must therefore stay the
 	// same.
 	Erase foci.Version
-	// Erases reports, for Clear in a bucket with object lock, that the version ID has no erasure yet. The change then fails
-	// with PreconditionFailed unless that version is the object's last.
+	// Erases applies to Clear in a bucket with object lock. It reports that the version in the ID field has no erasure
+	// yet. The change then fails with PreconditionFailed unless that version is the object's last.
 	Erases bool
-	// Reserves makes a Write stop before it sends its record, and Reserved continues such a change; see reserve.go.
+	// Reserves makes a Write stop before it sends its record. The Reserved field continues such a change; see
+	// reserve.go.
 	Reserves bool
 	Reserved *Reservation
 	// Above is a version that the change's ballot must exceed.
 	Above foci.Version
-	// Anchor is the key of the object that has the version Above, if that is another object; see [wire.Prepare.Anchor].
+	// Anchor is the key of the object that has the version in the Above field, if that is another object; see
+	// [wire.Prepare.Anchor].
 	Anchor string
 }
 
@@ -44,8 +46,8 @@ const (
 	// Write applies Change.Record. A put or remove adds a version, and an append changes the
 	// current version.
 	Write EditKind = iota
-	// Extend replaces the content of the current version with Change.Record, a put. It appends to
-	// content that is too large for one record.
+	// Extend replaces the content of the current version with Change.Record, a put. Callers use it for an append if the
+	// content is too large for one record.
 	Extend
 	// Describe replaces the metadata of the current version with that of Change.Record, a put
 	// without content.
@@ -54,9 +56,10 @@ const (
 	// and metadata, or a remove if the version is a delete marker.
 	Reinstate
 	// Clear records that all versions are erased. Change.Record is a remove. If the condition identifies unversioned
-	// content, Clear deletes that content for good, and needs no copy of it. Otherwise a quorum must already have
-	// the erasure of the current version, because the tombstone records that erasure even if the change fails.
-	// With [Edit.Erases], the caller must instead store the erasure after such a failure.
+	// content, Clear deletes that content for good, and needs no copy of it. For versioned content, a quorum must
+	// already have the erasure of the current version, because the tombstone records that erasure even if the change
+	// fails. If [Edit.Erases] is set, the erasure need not exist beforehand, but the caller must store it after such a
+	// failure.
 	Clear
 	// Convert turns unversioned content into a version, and changes nothing else. If Change.Record
 	// is a put, it must hold a copy of the content that the condition identifies; see
@@ -88,15 +91,17 @@ func (p *Proposer) successor() (record.Op, record.VersionHeader) {
 		if h.Older = p.avoidsFloor(); !h.Older && !p.cfg.Plan.Locked && !h.Prev.IsZero() {
 			h.NullID, h.Erased = foci.Version{}, record.Erasure{ID: h.Prev, AndOlder: true}
 		} else if !prev.ID.IsZero() {
-			// A repair may copy the tombstone to a replica that has destroyed it with its erasures. Without this
-			// erasure, the header would imply a Keep fact there, and the deleted version would be listed again.
+			// A repair may copy the tombstone to a replica that has already destroyed both the tombstone and the
+			// object's erasures. If the header did not repeat the erasure, the header would imply a Keep fact on that
+			// replica, and the deleted version would be listed again.
 			h.Erased = record.Erasure{ID: prev.ID}
 		}
 		op = record.OpEmpty
 	case e.Kind == Insert:
 		h.Older = h.Older || !prev.ID.IsZero() && prev.ID != e.ID
-		// Replicas may have destroyed this erasure with the tombstone. The erasure of only the last version is not
-		// repeated, because readers would take it for a side effect of the insertion instead of a deletion.
+		// Repeat the tombstone's erasure, because replicas may have destroyed it together with the tombstone. Do not
+		// repeat an erasure that names only the last version, because readers would mistake that deletion for a side
+		// effect of the insertion.
 		if prev.ID.IsZero() && h.Erased.ID.IsZero() && prev.Erased != (record.Erasure{ID: prev.PrevID}) {
 			h.Erased = prev.Erased
 		}
@@ -120,8 +125,8 @@ func (p *Proposer) successor() (record.Op, record.VersionHeader) {
 	return op, h
 }
 
-// formerVersions returns an upper bound on the IDs of an object that has no version, or zero if the
-// object never had one. Replicas destroy the erasures of such an object with its tombstone, so the
+// formerVersions applies to an object whose versions have all been deleted. It returns an upper bound on their IDs, or
+// zero if the object never had a version. Replicas destroy the erasures of such an object with its tombstone, so the
 // next record must repeat the erasures. Otherwise a delayed Keep fact would bring a version back.
 func (p *Proposer) formerVersions() foci.Version {
 	switch u := p.union; {
@@ -142,7 +147,7 @@ func (p *Proposer) newVersion(op record.Op, h record.VersionHeader) (record.Op, 
 		return op, h
 	}
 	if p.versioning == record.VersioningOff && !p.migrating {
-		h.Older = false // The flag is left over from a removed bucket of this name, where object lock set it in every header.
+		h.Older = false // The flag is left over from a removed bucket of the same name. That bucket had object lock, which sets the flag in every header.
 	}
 	h.Older = h.Older || !h.PrevID.IsZero() && h.PrevID != h.NullID
 	if !h.NullID.IsZero() {

@@ -8,9 +8,11 @@ import (
 var unlimited = math.Inf(1)
 
 const (
-	// KeptSpace is the part of a [Baseline] that no automatic step gives up for a higher tolerance.
+	// KeptSpace is the fraction of a [Baseline]'s usable space that must remain when an automatic step trades space for
+	// a higher tolerance.
 	KeptSpace = 0.9
-	// diskKind is the kind of domain that holds a single disk. No baseline may keep two slots of a range on one disk.
+	// diskKind is the kind of domain that holds a single disk. Baselines do not limit this kind, because saving space
+	// never justifies keeping two slots of a range on one disk.
 	diskKind = 5
 )
 
@@ -20,9 +22,11 @@ var baselineKinds = [...]int{0, 1, 2, 4}
 // Baseline holds the highest usable space and tolerances that a set has reached.
 // A set without a baseline gets the best tolerance, whatever space that costs.
 type Baseline struct {
-	// Usable is the highest value of [Space.Usable]. If it is 0, the space at the present tolerances counts.
+	// Usable is the highest value of [Space.Usable]. If it is 0, the usable space at the present tolerances is used
+	// instead.
 	Usable float64
-	// Quorum and Data hold the highest tolerances of zones, machines, nodes and devices. A return to them may cost any space.
+	// Quorum and Data hold the highest tolerances of zones, machines, nodes and devices. The planner may give up any
+	// amount of space to restore these tolerances.
 	Quorum, Data [len(baselineKinds)]int
 	// IgnoresSpace means that only the baselines of larger sets limit this set.
 	IgnoresSpace bool
@@ -48,8 +52,8 @@ type setWithBaseline struct {
 	data  float64
 }
 
-// affordablePeak returns the highest density at which a layer may reach a rule's goal. The argument present is the
-// density at the layer's present tolerances. A layer's groups also store the buckets of the layers that contain it.
+// affordablePeak returns the highest density at which a layer may reach a rule's goal. The argument named "present" is
+// the density at the layer's present tolerances. A layer's groups also store the buckets of the layers that contain it.
 func (p *round) affordablePeak(l *layer, r *rule, goal int, present float64) float64 {
 	peak := unlimited
 	for _, s := range p.marked {
@@ -83,9 +87,10 @@ func (p *round) confine(l *layer, b *bounds) {
 	}
 }
 
-// guard applies to a rule that stays at a tolerance of 0 for the sake of space. It limits the slots of each domain whose
-// failure the layer survives at present, so that the layer still survives it. It does nothing if that would cost space
-// that the layer has now. It never prevents a rebuild, because its rule has no floor.
+// guard handles a rule whose tolerance stays at 0 to save space. The layer may still survive the failure of some of the
+// rule's domains. guard limits the slots in each such domain, so that the layer still survives those failures after
+// later moves. It does nothing if the limit would reduce the layer's present space. The limit never prevents a rebuild,
+// because it is added as a rule without a floor.
 func (p *round) guard(l *layer, b *bounds, r *rule, affordable float64) {
 	spare, isCritical := len(r.groups)-r.need, make([]bool, len(r.domains))
 	for s := p.first; s != nil; s = s.next {

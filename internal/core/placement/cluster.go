@@ -20,14 +20,14 @@ type Disk struct {
 	Device, IndexDevice uint64
 
 	Size float64 // Size is the capacity in bytes.
-	Room float64 // Room is how many more bytes the disk may receive now. It delays moves, and never causes one.
+	Room float64 // Room is how many more bytes the disk may receive now. A lack of room delays moves, but never causes a move.
 
 	Backends []int // Backends lists the groups in which the disk has a backend.
 
 	IsDown    bool // IsDown means that the disk gains nothing, and that its slots count as lost.
 	IsFixed   bool // IsFixed means that the disk neither gains nor loses slots.
 	IsLeaving bool // IsLeaving means that the disk gains nothing, and must give up all its slots.
-	MayLower  bool // MayLower means that an operator accepts a lower tolerance so that the disk can leave.
+	MayLower  bool // MayLower means that an operator accepts a lower tolerance so that the disk can give up all its slots.
 }
 
 // Group describes one replica or shard position.
@@ -35,7 +35,8 @@ type Group struct {
 	Bytes float64 // Bytes is the size of the group's data on the complete ring.
 }
 
-// Set describes the redundancy of some buckets. A disk holds at most one slot of a range in each set.
+// Set describes the redundancy of some buckets. For each range, a disk holds the slot of at most one of the set's
+// groups.
 type Set struct {
 	Groups   []int
 	Data     int // Data is the number of data shards, or 1 for replication.
@@ -46,8 +47,8 @@ type Set struct {
 type Range struct {
 	From   uint64
 	Owners []int // Owners holds the disk of each group's slot, after the running moves.
-	// Moving lists the range's slots that a running move covers. Such a move may be canceled or undone, so its old
-	// disk gains no other slot of the range.
+	// Moving lists the range's slots that a running move covers. Such a move may be canceled or undone, so the disk
+	// that the slot is leaving must not get another slot of the range.
 	Moving []Slot
 }
 

@@ -31,7 +31,7 @@ type reconcile struct {
 	full       []foci.Group   // full is a copy of Read.full.
 	effort     *Effort        // effort accumulates over the entire read.
 	lagging    bool           // lagging reports whether a replica lacked the base.
-	kept       []foci.Version // records that a Keep fact has named and that the merge has not reached yet
+	kept       []foci.Version // records that a Keep fact has named and that the merge of the logs has not reached yet
 	minCount   uint32         // the highest transaction count reported for the base
 }
 
@@ -152,9 +152,9 @@ func (r *reconcile) advance(o *op) (done bool, err error) {
 
 // replicates reports whether the next entry of the union is copied to the replicas that lack it.
 //
-// An older versioned record is copied only if a Keep fact names it. Any other record may have lost to
-// another ballot. If a quorum received it anyway, its writer could mistake the acknowledgements of a
-// resend for success. A Keep fact lies just before its record.
+// An older versioned record is copied only if a Keep fact names it. Any other record may have lost to another ballot.
+// If repair copied a losing record to a quorum, its writer could resend the record and mistake the acknowledgements for
+// success. In the log, a Keep fact comes directly before the record that it names.
 func (r *reconcile) replicates(e *wire.FetchedEntry) bool {
 	kept := slices.Contains(r.kept, e.Version)
 	r.kept = slices.DeleteFunc(r.kept, func(at foci.Version) bool { return !e.Version.Less(at) })
@@ -219,17 +219,19 @@ func (r *reconcile) count(e *record.Entry) {
 	r.union.Newest = e.Version
 }
 
-// isHeld reports whether so many replicas hold a record that the others may accept it regardless of their promises.
+// isHeld reports whether so many replicas hold a record that the remaining replicas may accept it regardless of their
+// promises.
 func (r *reconcile) isHeld(cfg *Config, op record.Op, holders []int) bool {
 	need, joined := cfg.heldBy(op), cfg.Plan.Unsettled
 	if joined != 0 && cfg.Owners == 0 && slices.Contains(cfg.Plan.Groups, joined) && !slices.ContainsFunc(holders, func(i int) bool { return r.responders[i].group == joined }) {
-		need-- // Without the group that has just joined, half of the groups are a quorum of the previous groups.
+		need-- // If the holders do not include the group that has just joined, half of the groups are enough. They form a quorum of the previous groups.
 	}
 	return r.holders(holders) >= need
 }
 
-// isDispensable reports whether a record is a void in the history that no quorum has acknowledged. A confirmation replaces
-// only the current content, so a promise that rules out such a record is final, and the repair must finish without the record.
+// isDispensable reports whether a record is a void record that belongs to the history, and that no quorum has
+// acknowledged. If a replica has promised to reject such a record, no confirmation can override that promise, because a
+// confirmation stores only the current content again. The repair must therefore finish without the record.
 func (r *reconcile) isDispensable(cfg *Config, e *record.Entry, holders []int) bool {
 	comparesAll := cfg.Owners == 0 && len(r.responders) == len(cfg.Plan.Groups)
 	return comparesAll && e.Op.Voids() && e.Version.Less(r.base) && len(holders) < cfg.Holders()
@@ -239,13 +241,13 @@ func (r *reconcile) isDispensable(cfg *Config, e *record.Entry, holders []int) b
 // a replica's watermark: the watermark covers a whole range, and does not prove that the
 // replica ever had this tombstone.
 //
-// However, the replica may have destroyed the record because of a tombstone that reached the
-// holder only after the holder responded. A record is destroyed only once its tombstone is on
-// every replica. So if the version query was sent after the replica's watermark was known, the
-// responses include the tombstone. Otherwise copyTo fails, and the read repeats the version query.
+// However, the replica may lack the record because it has destroyed it. The tombstone that allowed this may have
+// reached the record's holder only after the holder responded. A record is destroyed only once its tombstone is on
+// every replica. So if the version query was sent after the replica's watermark was known, the responses include the
+// tombstone. Otherwise copyTo fails, and the read repeats the version query.
 //
-// History is copied only to a replica that has the base. Otherwise, if copying a tombstone
-// failed, a restore record below it would become content again.
+// History is copied only to a replica that has the base. Otherwise, if copying a tombstone failed, a restore record
+// below the tombstone would become the current content again.
 func (r *reconcile) copyTo(o *op, e *record.Entry, holders []int) error {
 	t := &transfer{entry: *e, held: r.isHeld(&o.cfg, e.Op, holders), dispensable: r.isDispensable(&o.cfg, e, holders)}
 	if e.Version.Less(r.base) && (e.Op.IsVersioned() || e.Op.IsFact()) {
@@ -278,8 +280,8 @@ func (r *reconcile) copyTo(o *op, e *record.Entry, holders []int) error {
 	return nil
 }
 
-// holders counts the given replicas, except those that inherited the record. An earlier quorum may
-// not have counted an inherited copy.
+// holders counts the given replicas, except those that inherited the record. Inherited copies are excluded because an
+// earlier quorum may not have seen them.
 func (r *reconcile) holders(indexes []int) (n int) {
 	for _, i := range indexes {
 		if !r.responders[i].inherited {
@@ -374,7 +376,7 @@ func (r *reconcile) storeCopies(o *op, t *transfer, m *wire.FetchReply, body []b
 		return err
 	}
 	if !rec.Shard.IsFull() && !mutant.On(mutant.ShardCopiedVerbatim) {
-		rec = rec.Stub(record.FormUnwritten) // The receivers are complete and lack the record, so they have never acknowledged it.
+		rec = rec.Stub(record.FormUnwritten) // The receivers are in sync and lack the record, so they have never acknowledged it.
 	}
 	var ballot foci.Version
 	if !t.entry.Version.Less(r.base) { // The ballot decides only the current content.

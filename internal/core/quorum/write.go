@@ -19,7 +19,8 @@ import (
 // acknowledged it. The record is thus ordered after every write that completed earlier. The
 // version is chosen once and never changes, so the transaction cannot be applied twice.
 //
-// If the replicas disagree about a quota, the write is finished; see refusals.go.
+// If some replicas store the record and others refuse it because of a quota, the write is completed on all of them; see
+// refusals.go.
 type Write struct {
 	op
 	rec   record.Record
@@ -57,9 +58,11 @@ type store struct {
 	refused  int          // groups that certainly did not store the record
 	unknown  int          // groups whose outcome is unknown
 	answered int
-	// overQuota lists the groups whose quota has refused the record, until the record is sent to them again.
+	// overQuota lists the groups that have refused the record because of a quota. A group leaves the list when the
+	// record is sent to it again.
 	overQuota []foci.Group
-	// withdraw is when to stop waiting for unreachable groups, once the bucket's settings have ruled out a quorum. Otherwise it is 0.
+	// withdraw is the time at which to stop waiting for unreachable groups. It is 0 until refusals by the bucket's
+	// settings have made a quorum impossible.
 	withdraw time.Duration
 }
 
@@ -104,7 +107,7 @@ func NewRestore(cfg Config, rec record.Record) *Write {
 }
 
 // NewBackdated is like [NewRestore] for a version that may be below the watermark. It first queries the watermarks of a
-// quorum. The write can bring back a destroyed object, so it suits only objects for which that is harmless.
+// quorum. The write can bring back a destroyed object, so use it only for objects where that is harmless.
 func NewBackdated(cfg Config, rec record.Record) *Write {
 	w := NewWrite(cfg, rec)
 	w.repair, w.backdated = true, true
@@ -344,7 +347,7 @@ func (w *Write) answerStore(now time.Duration, g foci.Group, a *Answer) {
 const minOutbidWait = 50 * time.Millisecond
 
 func (w *Write) outbidWait() time.Duration {
-	if w.follows { // waiting only serves to make the outcome certain
+	if w.follows { // the only reason to wait is to learn the outcome for certain
 		return max(2*w.cfg.Hedge, minRefusalWait)
 	}
 	return max(repairTimeoutHedges*w.cfg.Hedge, minOutbidWait)
@@ -383,9 +386,8 @@ func (w *Write) hint() {
 	w.store.missed = nil
 }
 
-// failStore ends a store phase that failed. The transaction is known not to be applied only if
-// every group that was sent the record, in this phase and in those before a change of layout, has
-// responded that it did not store the record. Otherwise the outcome is unknown.
+// failStore ends a store phase that failed. The outcome is unknown unless every group that was sent the record has
+// responded that it did not store the record. That includes the groups of the store phases before a change of layout.
 func (w *Write) failStore() {
 	if w.isRefusedByAll() {
 		w.finish(w.explain(w.refusalKind(), "no group accepted the write, nothing was stored", ""))
@@ -401,8 +403,8 @@ func (w *Write) unknown() {
 		"read the object to check"))
 }
 
-// expire ends a transaction at its deadline, and asks the replicas that stored the record to keep
-// hints for the others.
+// expire ends a transaction at its deadline, and asks the replicas that stored the record to keep hints for the other
+// replicas.
 func (w *Write) expire() {
 	w.unknown()
 	if len(w.store.acked) > 0 {

@@ -13,7 +13,7 @@ import (
 // These limits decide when copying is complete.
 const (
 	smallPassObjects = 1000 // a pass that copies at most this many objects is the last
-	smallPassDivisor = 100  // a pass that copies at most 1/share of the total so far is also the last
+	smallPassDivisor = 100  // a pass is also the last if it copies at most 1/share of all objects copied so far
 	maxPasses        = 10   // limit on copying passes
 	maxPassAge       = time.Minute
 
@@ -63,7 +63,7 @@ type Machine struct {
 	cfg          Config
 	fragments    []fragment
 	sources      []source
-	pulling      Step          // pulling is the pull in progress. Its Do is Wait if there is none.
+	pulling      Step          // pulling is the pull in progress. Its Do field is Wait if there is none.
 	covers       []int         // covers holds the indexes of the fragments being pulled.
 	since        time.Duration // since is when the current pull began.
 	partsPerPull int           // maximum number of parts in one pull
@@ -125,7 +125,7 @@ func (m *Machine) Next(now time.Duration) Step {
 	if m.pulling.Do == Pull {
 		return m.pulling
 	}
-	if m.ready && now-m.passed > maxPassAge { // the switch has been waiting for another move, so copy the newer writes
+	if m.ready && now-m.passed > maxPassAge { // another move has delayed the switch, so copy the writes since the last pass
 		m.begin()
 	}
 	for !m.ready {
@@ -144,9 +144,9 @@ func (m *Machine) Next(now time.Duration) Step {
 	return Step{Do: Switch}
 }
 
-// Pulled reports the result of the Pull that Next returned. The moved argument is the number of
-// objects copied. A nil err means that the backend has everything the old owner had when the pull
-// began. After an error the machine tries another owner, and retries this one later.
+// Pulled reports the result of the Pull that Next returned. The argument named "moved" is the number of objects copied.
+// A nil err means that the backend has everything the old owner had when the pull began. After an error the machine
+// tries another owner, and retries the failed owner later.
 func (m *Machine) Pulled(now time.Duration, moved int, err error) {
 	if m.pulling.Do != Pull {
 		return
@@ -169,7 +169,7 @@ func (m *Machine) Pulled(now time.Duration, moved int, err error) {
 		return
 	}
 	s.failures = 0
-	if moved > smallPassObjects { // The source works and much is left, so a prefill deserves another attempt.
+	if moved > smallPassObjects { // The source works and much data is left, so allow another prefill.
 		s.stalls = min(s.stalls, maxStalls-1)
 	}
 	for _, i := range m.covers {
@@ -209,10 +209,9 @@ func (m *Machine) endPass(now time.Duration) {
 	}
 }
 
-// choose returns the source to pull from, or -1 if none is available now. The incomplete result reports
-// whether any fragment needs another source. The old owner in the backend's own group is preferred,
-// because it has the objects of all buckets. Next comes the owner that has the largest number of
-// needed fragments.
+// choose returns the source to pull from, or -1 if none is available now. The result named "incomplete" reports whether
+// any fragment needs another source. The old owner in the backend's own group is preferred, because it has the objects
+// of all buckets. Next comes the owner that has the largest number of needed fragments.
 func (m *Machine) choose(now time.Duration) (best int, incomplete bool) {
 	gives := make([]int, len(m.sources))
 	for i := range m.fragments {

@@ -10,8 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/core/mutant"
 )
 
-// lostAfter is the number of consecutive failures, about 90 seconds' worth, after which an
-// owner counts as lost. It applies only if Config.Accepted is set.
+// lostAfter is the number of consecutive failures after which an owner counts as lost. That many failures take about 90
+// seconds. It applies only if Config.Accepted is set.
 const lostAfter = 8
 
 // needed returns how many old owners in a bucket's groups must be pulled from: one in the first
@@ -111,7 +111,7 @@ func (m *Machine) missing() (why string) {
 			}
 			need := m.needed(set)
 			if has < need {
-				return fmt.Sprintf("buckets on %s: old owners that have not lost their content: %d, needed: %d; restore these objects from a backup", groups(set), has, need)
+				return fmt.Sprintf("buckets on %s: only %d of the previous owners still have their data, and the move needs %d; restore these objects from a backup", groups(set), has, need)
 			}
 			if why == "" {
 				why = fmt.Sprintf("buckets on %s: old owners pulled from: %d, needed: %d%s", groups(set), need-m.lacks(p, set), need, failed)

@@ -6,16 +6,17 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 )
 
-// Pulls are sized to finish quickly, because an interrupted pull must be compared again. They
-// should not be tiny either, because each costs several round trips.
+// Pulls are sized to finish quickly, because an interrupted pull must repeat its comparison. They should not be tiny
+// either, because each costs several round trips.
 const (
 	quickPull = 250 * time.Millisecond // after a faster pull, the next pull takes twice as many parts
 	slowPull  = time.Second            // after a slower pull, the next pull takes half as many parts
 )
 
 // The duration of a pull that copies few objects is mostly a fixed cost of round trips and fsyncs, which a smaller pull
-// would not save. Such a pull may take longer by the factor lightPullPatience. Otherwise a distant or busy node would
-// stay at one part per pull, and would need minutes to transfer a backend that is nearly empty or nearly in sync.
+// would not save. Such a pull is therefore allowed to take lightPullPatience times as long. Otherwise a distant or busy
+// node would stay at one part per pull, and would need minutes to transfer a backend that is nearly empty or nearly in
+// sync.
 const (
 	lightPullObjects  = 64
 	lightPullPatience = 16

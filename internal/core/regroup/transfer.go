@@ -8,8 +8,8 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 )
 
-// Transfer returns the plan for the current stage's work on a backend of group own. The fragments are the
-// backend's token ranges, with their owners in all groups.
+// Transfer returns the plan for the current stage's work on a backend. The argument named "own" is the backend's group.
+// The fragments are the backend's token ranges, with their owners in all groups.
 //
 // The backend may be one of its own sources. The caller reports such a pull as complete without any work.
 // The stage's work is done when the machine returns [rangetransfer.Finish].
@@ -17,7 +17,7 @@ func (c *Change) Transfer(own foci.Group, fragments []ring.Fragment) rangetransf
 	cfg := rangetransfer.Config{Group: own, Sets: [][]foci.Group{c.Sources()}, Switched: true}
 	usable := c.Groups
 	if g, joined := c.Stepped(); c.Stage == Merge && !joined {
-		// Prefer the group that has left. It may have the only copy of a write at level one.
+		// Prefer the group that has left. It may have the only copy of a write at consistency level One.
 		cfg.Group, cfg.Sets, usable = g, append(cfg.Sets, c.Previous), c.Previous
 	}
 	for _, f := range fragments {
@@ -30,8 +30,9 @@ func (c *Change) Transfer(own foci.Group, fragments []ring.Fragment) rangetransf
 // MoveSets returns the sets of groups from which a refill or a range move in group g must merge the bucket.
 // The result is empty if the bucket does not rely on g.
 //
-// An original group merges even after it has left, because the others may still pull from it and it may return.
-// No sweep drops its records, so only the merge deletes the removed objects that a restored disk brings back.
+// A group of the original set merges even after it has left, because the other groups may still pull from it, and it
+// may rejoin. No sweep drops that group's records. If a restored disk brings removed objects back, only the merge
+// deletes them again.
 func (c *Change) MoveSets(g foci.Group) [][]foci.Group {
 	switch {
 	case !slices.Contains(c.Groups, g) && !slices.Contains(c.Sources(), g) && !slices.Contains(c.From, g):

@@ -13,10 +13,10 @@ type Quorum struct {
 	Ring    *Ring
 	Groups  []foci.Group
 	Need    int                             // Need is the number of owners that must respond in each token range.
-	Merging map[foci.BackendID][]TokenRange // Merging has, in ascending order, the ranges that a new owner is still catching up on.
+	Merging map[foci.BackendID][]TokenRange // Merging lists, in ascending order, the ranges whose new owner is still merging them.
 }
 
-// Coverage says for which of a backend's token ranges the backend's response counts.
+// Coverage says in which token ranges a backend's response counts toward the quorum.
 type Coverage uint8
 
 const (
@@ -24,8 +24,9 @@ const (
 	Absent Coverage = iota
 	// Partial is a response that counts only outside the backend's merging ranges.
 	Partial
-	// Complete is a response that counts for all of the backend's ranges. A backend refuses the request while it is merging
-	// any range, so the response proves that the merge has ended, even if the requester's layout still has the move.
+	// Complete is a response that counts for all of the backend's ranges. A backend refuses the request while it is
+	// merging any range, so the response proves that the merge has ended. That holds even if the requester's layout
+	// still shows the move.
 	Complete
 )
 
@@ -52,7 +53,7 @@ func (q *Quorum) Reached(of func(foci.BackendID) Coverage) bool {
 	if completeGroups >= q.Need {
 		return true
 	}
-	// The number of responses falls only where a range without a response begins.
+	// The number of responses can drop only at the start of a range without a response, so check only those points.
 	isShort := func(a TokenRange) bool { return q.Count(a.First, of) < q.Need }
 	for _, m := range lacking {
 		if slices.ContainsFunc(q.Ring.Owned(m), isShort) || slices.ContainsFunc(q.Merging[m.Backend], isShort) {

@@ -14,9 +14,9 @@ func uintText(n uint64) string { return strconv.FormatUint(n, 10) }
 // Changes is the result of a merge.
 type Changes struct {
 	Nodes []foci.NodeID // nodes with new or newer entries, to gossip and to dial
-	// Self reports that this node raised its own entry's version because another process spread a
-	// conflicting entry. The caller must gossip the new entry. Impostor gives the reason. One cause is
-	// a second process that uses the same data directory.
+	// Self reports that this node raised its own entry's version because another process spread a conflicting entry.
+	// The caller must gossip the new entry. The Impostor field gives the reason. One cause is a second process that
+	// uses the same data directory.
 	Self     bool
 	Impostor string
 	Refused  []error // the errors of the first MaxRefused rejected entries
@@ -59,9 +59,8 @@ func (r *Routes) Merge(from foci.NodeID, entries []wire.Route, now int64) Change
 	return c
 }
 
-// isNewer reports whether an entry would replace the known entry for the same node. A known entry that
-// is out of bounds, because it was added while the clock was far ahead, counts as older than any
-// other entry.
+// isNewer reports whether an entry would replace the known entry for the same node. A known entry can be out of bounds
+// if it was added while the clock was far ahead. Such an entry counts as older than any other entry.
 func (r *Routes) isNewer(v wire.RouteVersion, now int64) bool {
 	known := r.nodes[v.Node]
 	return known == nil || v.Newer(known.entry.Version()) || !inBounds(known.entry.Version(), now) && inBounds(v, now)
@@ -94,11 +93,10 @@ func (r *Routes) admit(e *wire.Route, now int64) ([]Address, error) {
 	return addrs, CheckAddrs(addrs)
 }
 
-// defend handles an entry that has this node's ID but that this node did not write, by raising the
-// version of the node's own entry above the foreign entry's version. defend ignores out-of-bounds
-// versions, which no process accepts. If the raised entry would be out of bounds, the node's own
-// entry stays unchanged. The next digest comparison tries again, because the bound advances with the
-// clock.
+// defend handles an entry that has this node's ID but was written by another process. It raises the version of the
+// node's own entry above the version of that foreign entry. defend ignores out-of-bounds versions, which no process
+// accepts. If the raised entry would be out of bounds, the node's own entry stays unchanged. The next digest comparison
+// tries again, because the bound advances with the clock.
 func (r *Routes) defend(e *wire.Route, now int64, c *Changes) {
 	if !inBounds(e.Version(), now) || !r.changesTable(e, now) {
 		return
@@ -111,9 +109,9 @@ func (r *Routes) defend(e *wire.Route, now int64, c *Changes) {
 	c.Self = true
 }
 
-// contest handles a newer entry that assigns one of this node's addresses to another node. It
-// raises this node's entry, so that peers receive it after the conflicting entry. A dialler
-// learns from the welcome message which node really has the address.
+// contest handles a newer entry that assigns one of this node's addresses to another node. It raises the version of
+// this node's entry, so that peers receive it after the conflicting entry. A dialler learns from the welcome message
+// which node really has the address.
 func (r *Routes) contest(n *node, now int64, c *Changes) {
 	me := r.nodes[r.self.Node]
 	if me == nil {
@@ -143,8 +141,7 @@ func (r *Routes) Forget(id foci.NodeID) {
 	}
 }
 
-// evict makes room by forgetting a node that is not present. It reports whether it found such a
-// node.
+// evict makes room by forgetting a node that has left or is marked as absent. It reports whether it found such a node.
 func (r *Routes) evict() bool {
 	for id, n := range r.nodes {
 		if !n.present() && id != r.self.Node {

@@ -2,13 +2,14 @@
 // [Retention] applies the same rules to backups. The functions are pure.
 // Times are in Unix nanoseconds, and periods follow the calendar in UTC.
 //
-// A schedule has one rule for each kind of period. A rule keeps the first snapshot of each of the last N periods
-// that have a snapshot. Rules count snapshots in the order of their creation and never look at their age. After
+// A schedule has one rule for each kind of period. A rule looks at the last N periods that have a snapshot, and keeps
+// the first snapshot of each. Rules count snapshots in the order of their creation and never look at their age. After
 // downtime or a clock jump, a new snapshot therefore still displaces at most one snapshot per rule.
 //
 // A caller performs these steps, each as a compare-and-set on the catalog:
 //
-//  1. Call [Claim], and stop if it returns false. The claim only keeps several nodes from pausing the mounts.
+//  1. Call [Claim], and stop if it returns false. The claim's only purpose is to keep several nodes from pausing the
+//     mounts for the same snapshot.
 //  2. Take a temporary snapshot.
 //  3. If the snapshot's time is still [Due], name the snapshot and call [Complete]. This check rules out duplicates.
 //  4. After a failure, call [Fail].
@@ -23,8 +24,8 @@ import (
 )
 
 const (
-	// maxSkew is how far in the future a snapshot may be and still count for the current period. A node whose clock
-	// is behind then takes no second snapshot, and a snapshot with a far later time does not stop the schedule.
+	// maxSkew is how far in the future a snapshot may be and still count for the current period. A node whose clock is
+	// behind then takes no second snapshot, and a snapshot that is dated far in the future does not stop the schedule.
 	maxSkew = time.Hour
 	// Lateness is how long a snapshot may be due before the schedule counts as failing.
 	Lateness = 15 * time.Minute
@@ -32,7 +33,7 @@ const (
 	maxError = 512
 )
 
-// retryBackoff spaces the attempts to take a snapshot.
+// retryBackoff sets the delays between the attempts to take a snapshot.
 var retryBackoff = backoff.Policy{First: 30 * time.Second, Max: 8 * time.Minute}
 
 type rule struct {

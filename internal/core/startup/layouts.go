@@ -12,7 +12,7 @@ import (
 
 var errNamesake = errors.New("another running node has the name")
 
-// findLayout chooses the layout. For named disks, it also sets the node's ID.
+// findLayout chooses the layout. If the node has a list of disks, it also sets the node's ID.
 func (d *decision) findLayout() error {
 	r := &d.Request
 	d.plan.Name = cmp.Or(r.Name, r.DefaultName)
@@ -23,7 +23,7 @@ func (d *decision) findLayout() error {
 		d.plan.Layout = d.Founded
 		return nil
 	}
-	// Only a node's newest copy counts, because an older copy may name a retired key.
+	// Only a node's newest layout copy counts, because an older copy may name a retired key.
 	copies := d.copiesWhere(func(c *Copy) bool { return len(c.Keys) > 0 && slices.Contains(d.keysOfDisks(), c.Keys[0]) })
 	if len(copies) == 0 && r.Joins && d.holdsData() { // The machine may have missed a rotation of the key.
 		if d.Response == nil {
@@ -44,12 +44,12 @@ func (d *decision) findLayout() error {
 	return d.found()
 }
 
-// copiesOf returns the directories that have a node's copy.
+// copiesOf returns the directories that hold a layout copy of the given node.
 func copiesOf(dirs []*Dir, node foci.NodeID) []*Dir {
 	return filter(dirs, func(dir *Dir) bool { return dir.Copy != nil && dir.Copy.Node == node })
 }
 
-// copiesWhere returns the directories of each node whose newest copy is accepted.
+// copiesWhere returns the directories of each node whose newest layout copy satisfies the given condition.
 func (d *decision) copiesWhere(accept func(*Copy) bool) []*Dir {
 	return filter(d.Dirs, func(dir *Dir) bool { return dir.Copy != nil && accept(newestCopy(copiesOf(d.Dirs, dir.Copy.Node))) })
 }
@@ -71,14 +71,15 @@ func newestLayout(dirs []*Dir) (*Layout, error) {
 		if !newest.Layout.Follows(dir.Copy.Layout.Source) {
 			other := dirs[slices.IndexFunc(dirs, func(o *Dir) bool { return o.Copy == newest })]
 			return nil, invalid("", dir.Path+" and "+other.Path+" have been used separately, and each may hold writes that the other lacks",
-				"name only the disks of one side, and unmount the others")
+				"choose which side to keep, name only the disks of one side, and unmount the others")
 		}
 	}
 	return newest.Layout, nil
 }
 
-// restart uses the stored layout, unless the disks have a newer layout. The node directory has then come from a backup, or the node
-// was stopped between storing the copies and its own file.
+// restart uses the stored layout, unless the disks have a newer layout. That happens if the node directory was restored
+// from a backup. It also happens if the node stopped after writing the layout to its disks, but before writing it to
+// the node directory.
 func (d *decision) restart() error {
 	stored := d.NodeDir.Layout
 	d.plan.Layout = stored
@@ -103,7 +104,7 @@ func (d *decision) restart() error {
 		switch lacking := d.checkMajority(newest); {
 		case lacking == nil || !newest.HasOneNode():
 			d.plan.Layout = newest
-		case newest.Epoch > stored.Epoch+1: // A copy that is one epoch ahead may be a layout that the node refused to use.
+		case newest.Epoch > stored.Epoch+1: // A layout copy that is one epoch ahead may be a layout that the node refused to use.
 			return lacking
 		}
 	}
@@ -113,7 +114,7 @@ func (d *decision) restart() error {
 	return nil
 }
 
-// restore chooses the layout for a node whose own directory is empty.
+// restore chooses the layout for a node whose node directory is empty.
 func (d *decision) restore(copies []*Dir) error {
 	d.plan.Node = newestCopy(copies).Node
 	if i := slices.IndexFunc(copies, func(dir *Dir) bool { return dir.Copy.Node != d.plan.Node }); i >= 0 {
@@ -147,7 +148,7 @@ func (d *decision) restore(copies []*Dir) error {
 }
 
 // checkMajority fails unless a majority of the data disks of l are present, because a missing disk may hold a newer
-// layout. foci survive skips the check, because the operator gives up the missing disks.
+// layout. foci survive skips the check, because the operator has declared the missing disks lost.
 func (d *decision) checkMajority(l *Layout) error {
 	all := l.dataDisksOf(d.plan.Node)
 	missing := filter(all, func(disk Disk) bool {
@@ -163,8 +164,8 @@ func (d *decision) checkMajority(l *Layout) error {
 	})
 }
 
-// checkMember fails if a layout lacks the node, which has been a member. The node may have been given up with writes that
-// no other node has.
+// checkMember fails if this node used to be a member but is missing from a layout. The cluster may have removed the
+// node while its disks held writes that no other node has.
 func (d *decision) checkMember(l *Layout) error {
 	if l.has(d.plan.Node) {
 		return nil
@@ -175,7 +176,8 @@ func (d *decision) checkMember(l *Layout) error {
 	}
 }
 
-// join takes the layout of a running cluster. If that layout lists the node's name, the node replaces a lost node.
+// join takes the layout of a running cluster. If that layout lists the node's name, the node replaces the lost node of
+// that name.
 func (d *decision) join() error {
 	r, a := &d.Request, d.Response
 	switch {
@@ -198,7 +200,7 @@ func (d *decision) join() error {
 		return invalid("", "the cluster already has a node with this host name, "+d.plan.Name,
 			"set "+r.Terms.Name+" to that name to replace the node's lost data, or to another name to add a node")
 	}
-	if isListed && d.unused() != nil { // An unusable directory may hold a disk of the namesake, or be meant to replace one.
+	if isListed && d.unused() != nil { // An unusable directory may hold a disk of the namesake, or be the replacement for such a disk.
 		return d.withTroubles(foci.Errorf(foci.Invalid, "the node %s was not replaced", d.plan.Name))
 	}
 	d.plan.Layout, d.plan.Node, d.replaces = l, cmp.Or(namesake.ID, r.Certified), isListed
@@ -224,7 +226,7 @@ func (d *decision) hasSeenNamesake() bool {
 
 // refuseNamesake keeps a node from taking over its namesake's ID when the namesake is merely rebooted.
 func (d *decision) refuseNamesake() error {
-	fix := "give this node another name with " + d.Request.Terms.Name + "; to replace that node, stop it for good, and start this node with a new secret from foci invite or with an empty directory"
+	fix := "give this node another name with " + d.Request.Terms.Name + "; to replace the existing node instead, stop it for good, and start this node with a new secret from foci invite or with an empty directory"
 	if d.Request.Kind == Pod {
 		fix = "stop that node for good, and delete this pod together with its empty volume claims"
 	}
@@ -236,7 +238,7 @@ func (d *decision) refuseNamesake() error {
 func (d *decision) found() error {
 	r, h := &d.Request, &d.NodeDir
 	// If a node loses its data and creates a new cluster, the new key keeps the node's former peers out. A node with
-	// [tls] keeps its certificate, so its former peers would still be accepted.
+	// [tls] keeps its certificate, so it would still accept its former peers.
 	if !r.Certified.IsZero() {
 		return invalid(h.Path, "the disks are empty, and a node with [tls] does not create a cluster by itself",
 			"copy layout.json from foci init --tls into this directory, or join a running cluster with "+r.Terms.Join)
@@ -245,7 +247,7 @@ func (d *decision) found() error {
 		if d.unused() != nil {
 			return d.withTroubles(foci.Errorf(foci.Invalid, "no cluster was created"))
 		}
-		if d.keys != nil && (!h.IsFounder || h.IsMember || r.Keys != nil) { // Only a key from an interrupted creation may be replaced.
+		if d.keys != nil && (!h.IsFounder || h.IsMember || r.Keys != nil) { // An existing key may be replaced only if an interrupted creation of the cluster left it behind.
 			return invalid("", "there is a cluster key, but the disks are empty",
 				fmt.Sprintf("mount the cluster's disks, or join with %s; for a new cluster, omit %s and move %s away", r.Terms.Join, r.Terms.Key, h.Path))
 		}

@@ -6,9 +6,9 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// checkNodeDir refuses to set up a node whose own directory is on temporary storage. The node directory has the only
-// cluster key, and in a container without a list of disks also the data. An existing node starts with a warning, because a
-// refusal would not protect its data.
+// checkNodeDir refuses to set up a node whose node directory is on temporary storage. That directory holds the only
+// copy of the cluster key. In a container without a list of disks, it also holds the data. An existing node starts with
+// a warning, because a refusal would not protect its data.
 func (d *decision) checkNodeDir() error {
 	r, h := &d.Request, &d.NodeDir
 	why := h.Place.Temporary()
@@ -24,8 +24,8 @@ func (d *decision) checkNodeDir() error {
 			return nil
 		}
 		err.Msg, err.Fix = "holds the cluster key, but "+why, "keep this directory on a named volume or on a disk, apart from the data"
-		// The flag and the prompt never allow a node directory on an anonymous volume, because the container engine creates
-		// such a volume without the operator's request.
+		// Neither the operator's flag nor an answer at the prompt allows a node directory on an anonymous volume,
+		// because the container engine creates such a volume without the operator's request.
 		isAccepted = (r.Guard.AllowsSystemDisk || r.Guard.AcceptedDir != "") && !h.Place.IsAnonymous
 	}
 	switch {

@@ -12,8 +12,7 @@ const (
 	// Without this bound a body that is sent and refused over and over would never time out.
 	maxSetbacks = 4
 
-	// regrowth sets how fast a shrunken window recovers: by size/regrowth bytes for each
-	// acknowledged payload.
+	// regrowth sets how fast a shrunken window recovers. Each acknowledged payload adds its size divided by regrowth.
 	regrowth = 8
 )
 
@@ -36,7 +35,7 @@ func (m *Machine) LastProgress(id ReplicaRequestID) time.Duration {
 		return 0
 	}
 	if p.isCopy() {
-		return m.now // the request has its own timer, and needs a whole timeout if it falls back
+		return m.now // a copy request has its own timer, and needs the full timeout if it falls back
 	}
 	waits := p.state == queued || p.state == backingOff && p.cause == foci.Busy
 	if waits && p.setbacks <= maxSetbacks {

@@ -19,8 +19,9 @@ import (
 type diskState struct {
 	info   client.Info
 	permit *diskcache.Permit // permit confirms that the mount may still read the object.
-	// content is the whole object if it fits in one slot. An open in the cluster also holds that much content, so
-	// such a file stays readable in both cases after its version has been reclaimed.
+	// content is the whole object if it fits in one slot. Opening an object from the cluster keeps the same amount of
+	// content in memory. A small file therefore stays readable after its version has been reclaimed, whether it was
+	// opened from the disk cache or from the cluster.
 	content []byte
 
 	mu        sync.Mutex // guards the fields below
@@ -45,8 +46,8 @@ func (d *diskState) key(off int64) (diskcache.Key, int) {
 	), int(off % diskcache.MaxEntry)
 }
 
-// mayCache reports whether content may be on the disk. All objects of a bucket with a default encryption count as
-// encrypted, including the objects that are older than the default.
+// mayCache reports whether content is allowed in the disk cache. All objects of a bucket with a default encryption
+// count as encrypted, including the objects that are older than the default.
 func (fs *fileSystem) mayCache(encrypted bool) bool {
 	if fs.opts.DiskCache == nil {
 		return false
@@ -86,8 +87,8 @@ func (f *file) mayStore(ctx context.Context) (bool, error) {
 	return f.fs.mayCache(encrypted), nil
 }
 
-// openCached opens the current version of an object if that is the version of e, and if the disk cache has its first
-// slot. Otherwise openCached returns nil. Unlike an open in the cluster, it transfers no content.
+// openCached opens e if e is still the current version of its object and the disk cache has its first slot. Otherwise
+// openCached returns nil. Unlike opening the object in the cluster, it transfers no content.
 func (fs *fileSystem) openCached(ctx context.Context, e *entry) *file {
 	if e.size == 0 || !fs.mayCache(false) {
 		return nil
@@ -117,7 +118,7 @@ func (fs *fileSystem) openCached(ctx context.Context, e *entry) *file {
 	return f
 }
 
-// opened returns the file's object. For a file from openCached, it opens the object at the first miss.
+// opened returns the file's object. For a file from openCached, it opens the object at the first cache miss.
 func (f *file) opened(ctx context.Context) (*client.Object, error) {
 	if object := f.object.Load(); object != nil {
 		return object, nil

@@ -93,7 +93,8 @@ func (fs *fileSystem) findObject(ctx context.Context, key string) (entry, error)
 	return entry{identity: identity{key, true, info.Written, info.Size}, version: info.Version, versionID: info.VersionID}, err
 }
 
-// findLong searches the components that begin with start for the component that has the given name.
+// findLong finds the long component that is shown under the given name. It searches the components that begin with the
+// start argument.
 func (fs *fileSystem) findLong(ctx context.Context, prefix, start, name string) (entry, error) {
 	for after := ""; ; {
 		page, _, err := fs.listPage(ctx, prefix+start, after)
@@ -128,8 +129,8 @@ func (fs *fileSystem) hasKeys(ctx context.Context, prefix string) (found bool, e
 	return found, err
 }
 
-// fillEntry hands an entry to the kernel, which may cache it until the attribute timeout has passed
-// since the cluster was asked.
+// fillEntry passes an entry to the kernel. The kernel may cache the entry for the attribute timeout, counted from the
+// request to the cluster.
 func (fs *fileSystem) fillEntry(out *fuse.EntryOut, parent uint64, e entry, asked time.Time) {
 	out.NodeId = fs.inodes.remember(parent, e)
 	out.SetEntryTimeout(max(fs.opts.AttrTimeout-time.Since(asked), 0))

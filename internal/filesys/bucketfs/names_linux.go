@@ -7,22 +7,23 @@ import (
 )
 
 // A component is the part of a key that follows its directory's prefix, up to and including the next slash. The
-// component of a directory therefore ends in a slash. A component that cannot be a file name is shown with a tag. A
-// component that begins with a tag gets another tag, so two components never have the same name.
+// component of a directory therefore ends in a slash. A component that cannot be a file name is shown with a tag, which
+// is a prefix that marks the name as escaped. A component that begins with a tag gets another tag, so two components
+// never have the same name.
 const (
 	fileTag = "%file%" // fileTag precedes the component of an object.
 	dirTag  = "%dir%"  // dirTag precedes the component of a directory, without its slash.
 	longTag = "%long%" // longTag precedes the start of a long component, a percent sign and a hash of the component.
 
 	longStart = 200 // longStart limits the bytes of a long component that its name shows.
-	longHash  = 16  // longHash is the size of the hash in bytes. It is too large for a search for collisions.
+	longHash  = 16  // longHash is the size of the hash in bytes. The hash is long enough that nobody can find a collision.
 
 	// reservedName is a name in the top directory whose lookups go-fuse handles itself.
 	reservedName = ".go-fuse-epoll-hack"
 )
 
-// nameOf returns the name of a component in the directory with the given prefix. shadowed reports that the component
-// belongs to an object whose name a directory has taken.
+// nameOf returns the name of a component in the directory with the given prefix. The shadowed argument reports that the
+// component is an object and that a directory has the same name.
 func nameOf(prefix, component string, shadowed bool) string {
 	name, isDir := strings.CutSuffix(component, "/")
 	tag := fileTag
@@ -40,7 +41,7 @@ func nameOf(prefix, component string, shadowed bool) string {
 	return fmt.Sprintf("%s%s%%%x", longTag, start, hash[:longHash])
 }
 
-// isPlain reports whether a name in the directory with the given prefix stands for itself.
+// isPlain reports whether a name needs no escaping in the directory with the given prefix.
 func isPlain(prefix, name string) bool {
 	switch {
 	case name == "", name == ".", name == "..", len(name) > maxName:

@@ -39,7 +39,7 @@ type Record struct {
 	PID     uint32        `json:"pid,omitempty"` // PID is the calling thread.
 	Latency time.Duration `json:"latency_ns,omitempty"`
 	Errno   syscall.Errno `json:"errno,omitempty"`
-	// Wait is what the call waits for, or has waited for the longest. WaitText also names the holder.
+	// Wait is the reason for the call's current wait, or else for its longest wait. WaitText also names the holder.
 	Wait     mount.WaitKind `json:"wait,omitempty"`
 	WaitText string         `json:"wait_text,omitempty"`
 	Dropped  uint64         `json:"dropped,omitempty"`
@@ -67,7 +67,7 @@ func (s *sample) record(event string) Record {
 	return r
 }
 
-// waiting returns the unfinished calls for which due returns true, oldest first.
+// waiting returns the unfinished calls for which the due function returns true, oldest first.
 func (t *Tracker) waiting(due func(c *Call, age time.Duration) bool) (records []Record) {
 	var samples []sample
 	t.mu.Lock()
@@ -121,7 +121,7 @@ func (r *reader) offer(s *sample) {
 	if s.age < r.minimum {
 		return
 	}
-	if len(r.records) < backlog { // A full queue does not need the path.
+	if len(r.records) < backlog { // If the queue is full, save the cost of finding the path.
 		select {
 		case r.records <- s.record(Done):
 			return
@@ -131,8 +131,8 @@ func (r *reader) offer(s *sample) {
 	r.dropped.Add(1)
 }
 
-// Trace calls send with the calls whose latency is at least minimum, until ctx ends or send fails. It also reports the
-// calls that are still waiting, at the start and then once per second. The slice may be empty.
+// Trace calls send with the calls whose latency is at least the given minimum, until ctx ends or send fails. It also
+// reports the calls that are still waiting, at the start and then once per second. The slice may be empty.
 func (t *Tracker) Trace(ctx context.Context, minimum time.Duration, send func([]Record) error) error {
 	r := &reader{minimum: minimum, records: make(chan Record, backlog)}
 	t.mu.Lock()

@@ -83,7 +83,7 @@ type checker struct {
 
 	// writers holds the block prefixes of the sessions that had stored a block before the freeze.
 	writers map[string]bool
-	// lastSession is the highest session that a page number or a block in use names.
+	// lastSession is the highest session ID that appears in a page number or in the ID of a used block.
 	lastSession fsformat.SessionID
 
 	files map[fsformat.Ino]file
@@ -94,7 +94,7 @@ type checker struct {
 	trashInodes map[fsformat.Ino]bool
 	trashPages  map[fsformat.PageID]bool
 	trashBlocks []fsformat.BlockID // trashBlocks are listed in the trash, directly or through a page.
-	doomed      []fsformat.BlockID // doomed are the blocks of removed files.
+	doomed      []fsformat.BlockID // doomed holds the blocks of removed files.
 	// heldPages and heldBlocks are the part of the trash that waits for the removal of a snapshot.
 	heldPages  map[fsformat.PageID]bool
 	heldBlocks []fsformat.BlockID
@@ -107,7 +107,7 @@ type checker struct {
 	unlistedBlocks []fsformat.BlockID
 }
 
-// pageState says what the check has found out about a stored page.
+// pageState records how a stored page is used, as far as the check knows.
 type pageState uint8
 
 const (

@@ -18,7 +18,7 @@ import (
 
 // Options are the settings of [Take].
 type Options struct {
-	// Purpose, such as "(foci backup)", stands in for the mount point in the list of mounts.
+	// Purpose, such as "(foci backup)", is shown in place of a mount point in the list of mounts.
 	Purpose string
 	// Patience is how long to wait for the mounts or the cluster, in addition to the wait for a silent
 	// mount. Zero means 2 minutes.
@@ -32,9 +32,11 @@ type Options struct {
 	Snapshot string
 	// Snapshots also copies the pages of the named snapshots, for [Copy.History].
 	Snapshots bool
-	// Everything implies Snapshots, and also copies the trash and the held lists. In format 1, the trash is always copied.
+	// Everything implies the Snapshots option, and also copies the trash and the held lists. In format 1, the trash is
+	// always copied.
 	Everything bool
-	// Limited protects a node from the bucket's writers. It bounds the memory of the copy, and sets [volume.Options.Limited].
+	// Limited protects a node from oversized or malicious objects in the bucket. It bounds the memory of the copy, and
+	// sets [volume.Options.Limited].
 	Limited bool
 	// Progress, if not nil, is called for each object that is read.
 	Progress func()
@@ -50,14 +52,14 @@ type Copy struct {
 	Paused time.Duration
 	// Sessions holds the sessions that had an intact object during the freeze.
 	Sessions map[fsformat.SessionID]fsformat.Session
-	// Damaged holds the error of each object that could not be read, and of each malformed session.
+	// Damaged holds the error of each object that could not be read, and the error of each malformed session object.
 	Damaged map[string]error
 	// Generation identifies the temporary snapshot that the copy shows, and Catalog is the first catalog with that
 	// snapshot. Both are zero in format 1. With Options.Snapshot, they describe the named snapshot instead.
 	Generation fsformat.Generation
 	Catalog    fsformat.Catalog
 
-	// latest is the catalog that was read last, to find the snapshots that have been removed.
+	// latest is the most recently read catalog. It shows which snapshots have been removed.
 	latest  fsformat.Catalog
 	memory  int64 // memory estimates the bytes that the copy keeps outside the spool.
 	session *client.Session
@@ -202,15 +204,15 @@ func (s *Copy) Read(key string) ([]byte, error) {
 // Version returns the version of a copied object.
 func (s *Copy) Version(key string) foci.Version { return s.objects[key].version }
 
-// ErrDisowned is the error for a page that a delayed writer stored after the page had been deleted.
-// The file system treats such a page as missing.
+// ErrDisowned is the error for a deleted page that a delayed write has stored again. The file system treats such a page
+// as missing.
 var ErrDisowned error = &foci.Error{Kind: foci.NotFound, Msg: "the page is a leftover of a recovered session"}
 
 // Page returns a decoded page. It fails like [Copy.Read], with Corrupt if the page is malformed,
 // and with [ErrDisowned].
 func (s *Copy) Page(id fsformat.PageID) (*fsformat.Page, error) { return s.PageIn(id, id.Key()) }
 
-// PageIn is like [Copy.Page] for a result of [Copy.KeyAt].
+// PageIn is like [Copy.Page], but reads the page from a key that [Copy.KeyAt] has returned.
 func (s *Copy) PageIn(id fsformat.PageID, key string) (*fsformat.Page, error) {
 	data, err := s.Read(key)
 	if err != nil {
@@ -226,7 +228,7 @@ func (s *Copy) PageIn(id fsformat.PageID, key string) (*fsformat.Page, error) {
 	return &p, nil
 }
 
-// IsDamage reports whether an error of Read or Page describes the file system, and not a failure of
+// IsDamage reports whether an error of Read or Page indicates damage in the file system, as opposed to a failure of
 // this process.
 func IsDamage(err error) bool {
 	return err != nil && (foci.KindOf(err) == foci.Corrupt || foci.KindOf(err) == foci.NotFound)

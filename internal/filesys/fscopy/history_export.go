@@ -18,8 +18,8 @@ import (
 //  3. A page that is not in the tree becomes a vacant page, which has no rows and only lists its saved copies.
 //  4. The vacant pages, and the blocks that are not in the tree, go into the held lists of the newest snapshots that need them.
 //
-// A version keeps the span of its stored object where possible. Its key and its content then stay the same while other
-// snapshots come and go, so that an incremental backup stores the version only once.
+// A version keeps the span of its stored object where possible. Its key and its content then stay the same when other
+// snapshots are created or removed, so that an incremental backup stores the version only once.
 
 // heldItems is the number of blocks or pages in one held list.
 const heldItems = 4096
@@ -28,11 +28,12 @@ const heldItems = 4096
 type version struct {
 	fsformat.Page
 	stored fsformat.Span // stored is the span of the object that the rows come from.
-	span   fsformat.Span // span covers the run. It is endless until the run has ended.
+	span   fsformat.Span // span covers the run. Its upper bound is endless until the run has ended.
 }
 
-// Export is like [Copy.Export], but the restored file system has the snapshots that have outlasted the copy. If a snapshot
-// was removed after [Copy.History], the restored file system frees that snapshot's objects, as after any removal.
+// Export is like [Copy.Export], but the restored file system also has the snapshots that were not removed during the
+// copy. If a snapshot was removed after [Copy.History], the restored file system frees that snapshot's objects, as
+// after any removal.
 func (h *History) Export(ctx context.Context, each func(Object) error) error {
 	s := h.copy
 	if len(h.snapshots) == 0 {
@@ -132,7 +133,7 @@ func (h *History) exportPages(each func(Object) error) error {
 	return nil
 }
 
-// exportVersions exports the last version as the page itself, and the others as its saved copies.
+// exportVersions exports the last version as the page itself, and the earlier versions as the page's saved copies.
 func (h *History) exportVersions(versions []version, each func(Object) error) error {
 	var saved []fsformat.Span
 	for _, v := range versions {
@@ -198,7 +199,7 @@ func (h *History) versions(id fsformat.PageID) (all []version, err error) {
 				continue
 			}
 			last.span.To = last.stored.To
-			if last.stored.Contains(h.generation(i)) { // The stored version lasts, but it has become garbage in part or in full.
+			if last.stored.Contains(h.generation(i)) { // The stored version is still valid, but some or all of its rows are garbage.
 				last.span.To = h.generation(i-1) + 1
 			}
 		}
@@ -214,13 +215,14 @@ func (h *History) versions(id fsformat.PageID) (all []version, err error) {
 	return all, nil
 }
 
-// versionReader returns the content of one page in one snapshot after the other, and decodes each stored version once.
+// versionReader returns a page's content for each snapshot in turn. It decodes each stored version only once.
 type versionReader struct {
 	*History
 	id fsformat.PageID
 
 	decoded version // decoded is the last stored version, without the rows of unlinked files.
-	// hasMoved reports that decoded has a [fsformat.MovedRow]. Such a row is garbage in the snapshots that lack its file.
+	// hasMoved reports that the decoded field has a [fsformat.MovedRow]. Such a row is garbage in any snapshot that
+	// does not contain the row's file.
 	hasMoved bool
 }
 

@@ -58,7 +58,7 @@ func (s *Copy) CurrentCatalog(ctx context.Context) (catalog fsformat.Catalog, er
 }
 
 // copySnapshot copies the pages of the temporary snapshot while the mounts change the file system. If a page has
-// changed since the snapshot, its saved copy takes its place. Garbage may be missing from the result.
+// changed since the snapshot, copySnapshot reads the page's saved copy instead. Garbage may be missing from the result.
 func (s *Copy) copySnapshot(ctx context.Context, o Options) error {
 	prefixes, snapshots := []string{fsformat.CounterKey}, []fsformat.Snapshot{{Generation: s.Generation}}
 	if o.Everything {
@@ -102,7 +102,7 @@ func (s *Copy) addPage(o Object) error {
 	return s.add(o)
 }
 
-// savedKeys yields the keys of the saved pages that some snapshots read.
+// savedKeys yields the keys of the saved pages that a set of snapshots needs.
 func (s *Copy) savedKeys(snapshots []fsformat.Snapshot) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		for id, p := range s.headers {
@@ -124,8 +124,8 @@ func (s *Copy) KeyAt(id fsformat.PageID, snapshot fsformat.Generation) (string, 
 	return "", false
 }
 
-// releaseSnapshot removes the temporary snapshot. A removed snapshot never returns, so a snapshot that still exists has
-// protected all earlier reads.
+// releaseSnapshot removes the temporary snapshot. A removed snapshot never returns. If the snapshot still exists at
+// this point, it has therefore protected all earlier reads.
 func (s *Copy) releaseSnapshot(ctx context.Context) error {
 	catalog, err := s.CurrentCatalog(ctx)
 	if err != nil {
@@ -146,6 +146,6 @@ func (s *Copy) releaseSnapshot(ctx context.Context) error {
 	if err := s.removeSnapshot(ctx); err != nil {
 		return err
 	}
-	_ = s.call(ctx, "free the snapshot", (*mount.Call).FreeSnapshots) // The mounts free whatever this call leaves.
+	_ = s.call(ctx, "free the snapshot", (*mount.Call).FreeSnapshots) // The mounts free any objects that this call leaves behind.
 	return nil
 }

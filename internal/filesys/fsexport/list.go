@@ -17,12 +17,13 @@ import (
 const (
 	// MaxItems is the largest number of items in a page.
 	MaxItems = 1000
-	// maxWork ends a page early if few of the names yield an item. A name costs one unit, and visitCost more if it needs
-	// requests of its own.
+	// maxWork ends a page early if few of the names yield an item. Each name counts as one unit of work, plus visitCost
+	// units if the name needs its own requests.
 	maxWork, visitCost = 50_000, 10
 	// pagesPerCall is how many inode pages a listing reads at a time.
 	pagesPerCall = 16
-	// afterAll sorts after the rest of every key when it is appended to a prefix, because UTF-8 does not use this byte.
+	// afterAll is a byte that UTF-8 does not use. A prefix followed by afterAll therefore sorts after every key with
+	// that prefix.
 	afterAll = "\xff"
 )
 
@@ -149,7 +150,7 @@ func (l *lister) walk(ctx context.Context, dir node, base string) error {
 	}
 }
 
-// isPassed reports whether the walk has passed a file's key, or all keys below a directory's key.
+// isPassed reports whether the walk is already past an entry. For a directory, the walk must be past all keys below it.
 func (l *lister) isPassed(key string) bool {
 	if strings.HasSuffix(key, "/") {
 		key += afterAll
@@ -157,8 +158,9 @@ func (l *lister) isPassed(key string) bool {
 	return key <= l.position
 }
 
-// nextBatch returns the next entries of a directory that follow the entry last. A batch ends with the first entry that may
-// yield any number of items, or may make the walk skip the entries after it.
+// nextBatch returns the directory entries that follow the last argument. A batch ends at the first directory that the
+// walk may have to enter, because that directory may yield any number of items. It also ends at the first file that has
+// a common prefix, because the walk may then skip the entries after that file.
 func (l *lister) nextBatch(ctx context.Context, dir *node, base, last string) ([]entry, error) {
 	x, err := l.dirs.load(ctx, l.fs, dir, l.began)
 	if err != nil {
@@ -191,7 +193,7 @@ func (l *lister) readNodes(ctx context.Context, batch []entry) ([]node, error) {
 	}
 	slices.SortFunc(todo, func(a, b int) int { return cmp.Compare(batch[a].ino, batch[b].ino) })
 	for len(todo) > 0 {
-		var pages []mount.DirEntry // pages has one inode of each page.
+		var pages []mount.DirEntry // pages holds one representative inode for each page.
 		n := 0
 		for ; n < len(todo) && len(pages) < pagesPerCall; n++ {
 			if ino := batch[todo[n]].ino; n == 0 || ino.Page() != pages[len(pages)-1].Ino.Page() {
@@ -235,7 +237,7 @@ func (l *lister) visit(ctx context.Context, dir node, key string, e *entry, n no
 		l.pass(key)
 		return nil
 	}
-	if n.fileType == 0 { // Another file may have taken the name.
+	if n.fileType == 0 { // The name may now refer to another file.
 		n, err = l.resolve(ctx, dir, e.name())
 		l.work += visitCost
 	}
@@ -253,7 +255,8 @@ func (l *lister) visit(ctx context.Context, dir node, key string, e *entry, n no
 }
 
 func (l *lister) visitDir(ctx context.Context, dir node, key string) error {
-	// If the page starts within the directory, only a later file can justify the directory's common prefix.
+	// If the page starts inside the directory, return the directory's common prefix only if the walk finds a later file
+	// there.
 	if l.commonPrefix(key) != "" && key > l.After {
 		return l.add(key, nil)
 	}

@@ -12,10 +12,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// maxSwaps limits the attempts of a compare-and-set that another process also makes.
+// maxSwaps limits the attempts of a compare-and-set that races with another process.
 const maxSwaps = 8
 
-// apply makes a commit visible, unless it is nil or has been applied.
+// apply makes a commit visible. It does nothing if the commit is nil or has already been applied.
 func (r *Replica) apply(ctx context.Context, c *commit, report func(string)) error {
 	if c == nil {
 		return nil
@@ -95,13 +95,13 @@ const (
 	// MaxKept is the number of snapshots that a replica can hold. It leaves room for the snapshots that users take
 	// after a promotion.
 	MaxKept = fsformat.MaxSnapshots - 124
-	// keptRecent is the number of newest snapshots that always stay.
+	// keptRecent is how many of the newest snapshots are always kept.
 	keptRecent = 4
 )
 
-// kept returns the snapshots that stay. Both lists are sorted by generation. Unless recentOnly is set, only a full
-// catalog loses a snapshot: the snapshot whose removal leaves the smallest gap in relation to its age. The oldest
-// snapshot always stays.
+// kept returns the snapshots to keep. The argument and the result are sorted by generation. If recentOnly is set, the
+// result has only the newest snapshots. Otherwise the function drops a snapshot only if the catalog is full, and never
+// drops the oldest. It chooses the snapshot whose removal leaves the smallest time gap relative to that snapshot's age.
 func kept(snapshots []fsformat.Snapshot, recentOnly bool) []fsformat.Snapshot {
 	if recentOnly {
 		return snapshots[max(0, len(snapshots)-keptRecent):]
@@ -172,8 +172,8 @@ func (r *Replica) unneeded(ctx context.Context, c *fsformat.Catalog, prefix stri
 	}
 }
 
-// release processes the held list of a removed snapshot, as a mount would. The blocks that an earlier snapshot
-// may need move to a list of that snapshot.
+// release processes the held list of a removed snapshot, as a mount would. If an earlier snapshot may need a block, the
+// block moves to a held list of that earlier snapshot.
 func (r *Replica) release(ctx context.Context, c *fsformat.Catalog, key string, remove func(context.Context, string) error) error {
 	o, err := r.get(ctx, key)
 	if err != nil {

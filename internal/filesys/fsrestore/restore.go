@@ -26,7 +26,7 @@ type Outcome int
 const (
 	Restored  Outcome = iota
 	Unchanged         // The target has the saved content.
-	Kept              // The target keeps other content. Result.Err says why.
+	Kept              // The target has different content, which is kept. Result.Err says why.
 	Deleted
 	Failed
 )
@@ -72,7 +72,7 @@ type Restore struct {
 	files *errgroup.Group
 	// links holds the restored inode for each saved inode that has several names.
 	links map[mount.Ino]mount.Attr
-	// created holds the new directories. They get their times last, because each new entry changes those times.
+	// created holds the new directories. Their timestamps are set last, because each new entry changes those times.
 	created []createdDir
 }
 
@@ -183,8 +183,9 @@ func (r *Restore) restoreTop(ctx context.Context) error {
 	return r.restore(ctx, item{*r.top(), parents[len(parents)-1].Ino, r.names[len(r.names)-1], r.ToPath, r.exposureBelow(parents)})
 }
 
-// makeParent creates the next directory below some parents of ToPath. If the directory is also a parent of Path, it gets
-// its saved attributes. Any other directory stands in for parents that may have been private, and admits only the owner.
+// makeParent creates the next directory below some parents of ToPath. If the directory is also a parent of Path, it
+// gets its saved attributes. Any other directory is accessible only to its owner, because it takes the place of saved
+// parents that may have been private.
 func (r *Restore) makeParent(ctx context.Context, parents []mount.Attr) (mount.Attr, error) {
 	n := len(parents)
 	it := item{dir: parents[n-1].Ino, name: r.names[n-1], path: path.Join(r.names[:n]...)}
@@ -223,7 +224,7 @@ func (r *Restore) restore(ctx context.Context, it item) error {
 	switch {
 	case it.saved.Ino.IsDir():
 		return r.restoreDirectory(ctx, it)
-	case it.saved.Nlink > 1: // The other names need the result, and only this goroutine may use r.links.
+	case it.saved.Nlink > 1: // Other hard links need the restored inode, and only this goroutine may use r.links.
 		return r.restoreFile(ctx, it)
 	}
 	r.files.Go(func() error { return r.restoreFile(ctx, it) })
@@ -250,7 +251,7 @@ func (r *Restore) restoreDirectory(ctx context.Context, it item) error {
 	if err != nil {
 		return r.report(it, Failed, err)
 	}
-	return r.restoreEntries(ctx, it, made, "") // The directory is not exposed, or admits only its owner.
+	return r.restoreEntries(ctx, it, made, "") // The directory is not exposed, or is accessible only to its owner.
 }
 
 // makeDirectory creates a directory and reports it. It returns 0 in a dry run.

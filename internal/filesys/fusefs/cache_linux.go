@@ -20,11 +20,12 @@ type openFile struct {
 	readers   int    // readers counts the handles that can use the page cache.
 	misplaced int    // misplaced counts the appends that the kernel has cached at a wrong offset.
 	stamp     uint64 // stamp is the Stamp of the oldest pages that the readers can see.
-	// ends covers the sizes that the kernel may use instead of node.size after another mount's change. The kernel
-	// discards attributes that race with a write, and a write may have chosen its offset before they arrived.
+	// ends is the range of file sizes that the kernel might still use instead of node.size after another mount has
+	// changed the file. The kernel discards attributes that race with a write, and a write may have chosen its offset
+	// before the new attributes arrived.
 	ends sizeRange
 
-	// closed is closed when every close that has begun so far has dropped its locks. It may be nil.
+	// closed is a channel that is closed once every close(2) in progress has dropped its locks. It may be nil.
 	closed chan struct{}
 	// unlocking is the last handle that was closed while it still held locks, and unlockingAt is the time.
 	unlocking   *handle
@@ -75,8 +76,9 @@ func (t *nodeTable) opened(h *handle, a *mount.Attr) (keep bool) {
 	return false
 }
 
-// used records a request on a handle. The kernel drops a file's pages after the response to the open, so
-// only a later request proves that they are gone. Until then, concurrent opens must drop them too.
+// used records a request on a handle. The kernel drops a file's pages after it receives the response to the open, so
+// only a later request proves that the pages are gone. Until then, the responses to concurrent opens must also tell the
+// kernel to drop the pages.
 func (t *nodeTable) used(h *handle) {
 	if h.dropping.Load() && h.dropping.Swap(false) {
 		t.update(h.file.ino, func(n *node) { n.pages = h.stamp })
@@ -111,8 +113,9 @@ func (t *nodeTable) pagesOutdated(a *mount.Attr) bool {
 	return f != nil && f.readers > 0 && f.stamp != a.Stamp
 }
 
-// sending records that the kernel is about to receive attributes, and returns how long it may cache them. While
-// a file's pages are outdated, every stat must reach GetAttr, which drops them. The same holds for an ACL.
+// sending records that the kernel is about to receive attributes, and returns how long it may cache them. While the
+// kernel's pages or ACL of a file are outdated, the kernel may not cache the attributes. Every stat then causes a
+// GetAttr, which gets rid of the outdated data.
 func (t *nodeTable) sending(a *mount.Attr) time.Duration {
 	valid := t.ganesha.attrTimeout(a)
 	t.update(a.Ino, func(n *node) {
@@ -133,10 +136,11 @@ func (t *nodeTable) sending(a *mount.Attr) time.Duration {
 // revealChange drops outdated pages before GetAttr responds, so that a program which has seen the new attributes
 // reads the new content. For a directory, it updates the parent.
 //
-// Dropping the pages takes a notification, after which the kernel passes the response to a stat but does not
-// cache it. The notification is therefore left to the next request in two cases. If the size has changed, the
-// kernel must cache the response, and then drops the pages itself. If the mode or an owner has changed, a
-// permission check must see the new values.
+// Dropping the pages requires a notification to the kernel. After that notification, the kernel passes the GetAttr
+// response on to a stat, but does not cache the response. In two cases the kernel must cache the response, so
+// revealChange leaves the notification to the next request. First, if the size has changed, the kernel needs the new
+// size, and then drops the pages itself. Second, if the mode or an owner has changed, a permission check must see the
+// new values.
 func (r *request) revealChange(a *mount.Attr) {
 	if a.Ino.IsDir() {
 		r.followMove(a)
@@ -184,8 +188,8 @@ func (fs *fileSystem) refreshPages(a *mount.Attr) {
 	}
 }
 
-// bypassed makes the page cache consistent with a write that has bypassed it. A length of 0 extends to
-// the end of the file.
+// bypassed is called after a write has bypassed the page cache, and makes the cache consistent with that write. A
+// length of 0 extends to the end of the file.
 func (fs *fileSystem) bypassed(f *openFile, off, length int64) {
 	inUse := false
 	fs.nodes.update(f.ino, func(n *node) {
@@ -198,9 +202,9 @@ func (fs *fileSystem) bypassed(f *openFile, off, length int64) {
 	}
 }
 
-// dropMisplaced drops the pages from off on, after an append was stored at a different offset than the
-// kernel assumed. The writer holds the lock of such a page until it has the response, so this happens in
-// the background.
+// dropMisplaced drops the pages from off on, after an append was stored at a different offset than the kernel assumed.
+// The writing thread keeps such a page locked until the write request has returned, so the pages are dropped in the
+// background.
 func (fs *fileSystem) dropMisplaced(f *openFile, off int64) {
 	t := fs.nodes
 	t.mu.Lock()

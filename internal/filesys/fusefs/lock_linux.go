@@ -42,7 +42,7 @@ func (t *nodeTable) locked(h *handle, l mount.Lock) {
 	}
 }
 
-// awaitCloses waits until the closes of a file that have begun have dropped their locks.
+// awaitCloses waits until all closes of a file that are in progress have dropped their locks.
 func (r *request) awaitCloses(f *openFile) error {
 	r.fs.nodes.mu.Lock()
 	closed := f.closed
@@ -118,7 +118,7 @@ func (r *request) setLock(h *handle, l mount.Lock, wait bool) error {
 	})
 	if err == nil && l.Type != mount.Unlock {
 		fs.nodes.locked(h, l)
-		r.interruptible = false // The caller has the lock, and must not continue with an old size.
+		r.interruptible = false // The caller now holds the lock, so it must not see an outdated file size.
 		r.refresh(h.Handle, &a)
 	}
 	return err

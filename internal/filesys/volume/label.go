@@ -17,8 +17,9 @@ const maxReferrers = 8
 // label is a small entry of the disk cache that says which version of a block the cache has.
 //
 // A block's name does not identify its content, because names recur after a rollback of all nodes. The key of the
-// content therefore includes the version of the block's object. Extents have no such version, so the label lists the
-// referrers for which the cluster has reported it. Any other referrer costs one request without content.
+// content therefore includes the version of the block's object. A file's extents do not record that version. The label
+// therefore lists the referrers (see mount.Referrer) for which the cluster has confirmed the version. A read through
+// any other referrer first costs one Stat request.
 //
 // The stored form is a series of hashes: the key of the content, and then the referrers, newest first.
 type label struct {
@@ -26,7 +27,7 @@ type label struct {
 	key      diskcache.Key
 	referrer diskcache.Key // referrer is the hash of the current read's referrer.
 	hashes   []diskcache.Key
-	changed  bool // changed reports that hashes must be stored.
+	changed  bool // changed is true if the hashes field has changed and must be stored.
 }
 
 // readLabel returns the label of a block, which has no hashes if the cache lacks it.
@@ -42,7 +43,8 @@ func (s *store) readLabel(block fsformat.BlockID, r *mount.Referrer) *label {
 	return l
 }
 
-// validate reports whether the label names the right content for its referrer. It asks the cluster if necessary.
+// validate reports whether the content that the label points to is correct for the current read's referrer. It asks the
+// cluster if necessary.
 func (s *store) validate(ctx context.Context, l *label) bool {
 	if len(l.hashes) == 0 || l.isValid() {
 		return l.isValid()

@@ -9,14 +9,15 @@ import (
 )
 
 const (
-	// originPrefix starts the metadata of a superblock's object that records an origin.
+	// originPrefix starts the object metadata of a superblock if that metadata records an origin.
 	originPrefix = "origin "
 	// randomPrefix starts the origins of [NewOrigin].
 	randomPrefix = originPrefix + "random "
 )
 
-// Origin returns an identifier that is stable throughout an incarnation. [Volume.Incarnation] is not stable, because the
-// cluster can store the superblock again under a new version, as after the replacement of a disk.
+// Origin returns an identifier that is stable throughout an incarnation of the file system. The result of
+// [Volume.Incarnation] is not stable, because the cluster can store the superblock again under a new version, as after
+// the replacement of a disk.
 //
 // The origin is the metadata of the superblock's object, which no backup, clone or mirror copies. If that object has no
 // such metadata, its version serves as the origin. Equal origins therefore always mean the same incarnation.

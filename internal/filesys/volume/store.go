@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// requestTimeout replaces a client timeout that is disabled or longer. The machine retries a
-	// failed request, but would wait forever for one that never ends.
+	// requestTimeout is used instead of the client's timeout if that timeout is disabled or longer. The machine retries
+	// a failed request, but would wait forever for one that never ends.
 	requestTimeout = 30 * time.Second
 	// maxObject bounds the memory for one object. It is far above the size of any valid object.
 	maxObject = 256 << 20
@@ -38,9 +38,9 @@ type store struct {
 	origin      string       // See [Volume.Origin].
 	log         *slog.Logger
 	owner       *Volume // owner is the volume that Open has returned. Its views share the store.
-	// data, accepted and metadata are views of one session, with the three write priorities.
+	// The fields data, accepted and metadata are views of one session. Each has a different write priority.
 	data, accepted, metadata *client.Session
-	fetches                  chan struct{} // fetches is a semaphore. The machine limits its own requests.
+	fetches                  chan struct{} // fetches is a semaphore. It limits only block fetches, because the machine limits its own requests.
 	disk                     diskTier
 	offline                  Objects // offline, if not nil, replaces the sessions.
 
@@ -151,8 +151,8 @@ func getWithInfo(ctx context.Context, s *client.Session, n foci.Name, check size
 	return data, r.Info, readFull(r, data)
 }
 
-// readFull fills p from an object that was found. The object may have been replaced since, which
-// must not look as if it did not exist.
+// readFull fills p from an object that was found. If the object has been replaced since then, the error must not
+// suggest that the object does not exist.
 func readFull(r *client.Reader, p []byte) error {
 	_, err := io.ReadFull(r, p)
 	if foci.KindOf(err) == foci.NotFound {
@@ -284,8 +284,9 @@ func statusOf(r *mount.Request, err error) mount.Status {
 
 // isRefused reports whether a write failed because replicas refused it with the given cause.
 //
-// One refusal is enough for a block of normal priority, because the machine only retries the block with a higher
-// priority. After any other refusal the machine fails calls, so the refusals alone must rule out a quorum.
+// For a block of normal priority, a refusal by one replica is enough, because the machine merely retries the block with
+// a higher priority. For any other write, a refusal makes the machine fail calls, so the replicas that refused must be
+// enough to rule out a quorum.
 func isRefused(r *mount.Request, err, cause error) bool {
 	if !errors.Is(err, cause) {
 		return false
@@ -310,7 +311,7 @@ func IsDamaged(err error) bool {
 	return kind == foci.Corrupt || kind == foci.NoQuorum && isCorruptEverywhere(err)
 }
 
-// isCorruptEverywhere reports whether all replicas responded, and each copy that they have is damaged.
+// isCorruptEverywhere reports whether all replicas responded, and every existing copy is damaged.
 func isCorruptEverywhere(err error) bool {
 	replicas, _ := errors.AsType[foci.Replicas](err)
 	for _, replica := range replicas {

@@ -15,8 +15,8 @@ import (
 const (
 	// maxViews is how many views stay open. Views that are in use may exceed the limit.
 	maxViews = 8
-	// maxViewBytes limits their cached pages in the same way. Two views with full caches must fit, because
-	// comparing two snapshots uses both in turn.
+	// maxViewBytes limits the total size of the views' cached pages. Views that are in use may exceed this limit too.
+	// Two views with full caches must fit, because comparing two snapshots uses both in turn.
 	maxViewBytes = 200 << 20
 	// viewIdle is how long an unused view stays open.
 	viewIdle = time.Minute
@@ -35,7 +35,7 @@ type viewPool struct {
 	closing sync.WaitGroup // closing counts the closed views that still have goroutines.
 
 	mu    wait.Mutex
-	open  []*view     // open is sorted by the start of the last use.
+	open  []*view     // open holds the views, sorted by the time at which each view's last use began.
 	timer *time.Timer // timer closes idle views. It is nil while no view is open.
 }
 
@@ -62,7 +62,7 @@ func (p *viewPool) acquire(v *Volume, snapshot fsformat.Generation) (w *view, er
 		w = p.open[i]
 		p.open = slices.Delete(p.open, i, i+1)
 	} else if v.removed() {
-		return nil, mount.ESTALE // A new view would read the pages of the bucket's next file system.
+		return nil, mount.ESTALE // A new view could read the pages of a file system that has replaced this one in the bucket.
 	} else {
 		w = &view{Volume: launch(v.store, v.blocks, mount.Config{
 			Super: v.super, Origin: v.store.origin, ReadOnly: true, Snapshot: snapshot, Nonce: rand.Uint64(), AttrTimeout: DefaultAttrTimeout,
@@ -104,7 +104,7 @@ func (p *viewPool) trim(now time.Time) {
 		}
 		count, bytes = count-1, bytes-w.bytes
 		w.stop(ErrClosed)
-		p.closing.Go(w.goroutines.Wait) // A fetch may have to wait for its turn before it can fail.
+		p.closing.Go(w.goroutines.Wait) // Wait in the background, because a queued fetch fails only when its turn comes.
 		return true
 	})
 	if p.timer == nil && len(p.open) > 0 {

@@ -73,7 +73,8 @@ func (a Admin) Add(ctx context.Context, name string, interval time.Duration, spe
 	return a.Create(ctx, j, nil)
 }
 
-// addLocal creates a schedule, and removes it again unless its machine can open the repository. Only that machine can tell.
+// addLocal creates a schedule, and removes it again unless its machine can open the repository. No other machine can
+// check that directory.
 func (a Admin) addLocal(ctx context.Context, j job.Job) (job.Job, error) {
 	j, err := a.Create(ctx, j, nil)
 	if err != nil {
@@ -150,7 +151,7 @@ func (a Admin) ChooseMachine(spec *backupplan.Spec) error {
 	fix := "name one of these machines: " + strings.Join(all, ", ")
 	switch isLocal := !strings.HasPrefix(spec.Repository, s3repo.Scheme); {
 	case !isLocal && spec.Machine != "":
-		return &foci.Error{Kind: foci.Invalid, Where: spec.Repository, Msg: "a schedule for an S3 store runs on any machine", Fix: "omit the machine"}
+		return &foci.Error{Kind: foci.Invalid, Where: spec.Repository, Msg: "a schedule for an S3 store cannot name a machine, because any machine can run it", Fix: "omit the machine"}
 	case !isLocal || slices.Contains(all, spec.Machine):
 	case spec.Machine != "":
 		return &foci.Error{Kind: foci.Invalid, Where: "machine " + foci.Clip(spec.Machine), Msg: "the cluster has no such machine", Fix: fix}
@@ -223,8 +224,8 @@ func (a Admin) Change(ctx context.Context, name string, change func(*backupplan.
 	})
 }
 
-// Acknowledge ends the report of the losses that a schedule has found so far. It returns their description, which is empty
-// if there are no losses.
+// Acknowledge stops the status from reporting the losses that a schedule has found so far. It returns their
+// description, which is empty if there are no losses.
 func (a Admin) Acknowledge(ctx context.Context, name string) (losses string, err error) {
 	s, err := a.Status(ctx, name)
 	if err != nil {

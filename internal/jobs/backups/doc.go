@@ -1,8 +1,9 @@
 // Package backups runs the backups of a cluster, both those of schedules and the [Manual] ones. Package backupplan defines
 // their settings and their state.
 //
-// A run first opens its repository. It creates one only if the cluster expects none at that location; see [backupplan.Known].
-// The round that follows has these steps. A manual run ends step 4 after the comparison.
+// A run first opens its repository. It creates a new repository only if the cluster does not expect an existing
+// repository at that location; see [backupplan.Known]. The round that follows has these steps. In step 4, a manual run
+// only does the comparison.
 //
 //  1. Add an incremental backup to the repository.
 //  2. Verify the next share of the repository, check that all other files exist, and mark the missing and damaged files.
@@ -10,9 +11,10 @@
 //  4. Compare the backups with the inventory in the memo, remove the expired backups that no reader has leased, and delete the files that no
 //     backup needs.
 //
-// Only a failure of step 1 fails the round. A failure of a later step is saved in the memo, because repeating the round
-// would fill the retention with backups that are seconds apart. Step 4 also runs after a failure, so that a shorter retention
-// can free a full destination. It removes no finished backup until steps 2 and 3 have succeeded for the newest backup.
+// Only a failure of step 1 fails the round. A failure of a later step is only saved in the job's memo. A failed round
+// is repeated, and each repetition adds a backup, which would fill the retention with backups that are seconds apart.
+// Step 4 also runs after a failure, so that a shorter retention can free a full destination. It removes no finished
+// backup until steps 2 and 3 have succeeded for the newest backup.
 //
 // The job's lock only avoids duplicate work. The repository has no lock, and stays valid if a node is killed at any step or
 // continues after it has lost the job; see [repo.Expired] and the comment of package repo.

@@ -15,13 +15,14 @@ import (
 // Origin is the repository from which a cluster was restored.
 type Origin struct {
 	Location place.Location
-	// Host is the machine that has the directory, or the address of a store that no destination names.
+	// Host is the machine that has the directory, or the address of an S3 store that is not a destination of the
+	// cluster.
 	Host string
 	Kind cryptrepo.Kind
 }
 
-// Inherit makes a restored cluster know the repositories of its schedules, and its origin, which may be nil. A run would otherwise
-// create a new repository in the place of a vanished one.
+// Inherit adds the repositories of a restored cluster's schedules to the cluster's known repositories. It also adds the
+// origin, which may be nil. A run would otherwise create a new repository in the place of a vanished one.
 func (a Admin) Inherit(ctx context.Context, origin *Origin) error {
 	jobs, err := a.List(ctx)
 	if err != nil {

@@ -36,7 +36,8 @@ type round struct {
 	save func(context.Context, *backupplan.Memo) error
 
 	memo backupplan.Memo
-	// saved describes the newest backup of the round. If that backup lacks items, incomplete is [backup.ErrIncomplete].
+	// saved describes the newest backup of the round. If that backup lacks items, the incomplete field is
+	// [backup.ErrIncomplete].
 	saved      backup.Report
 	incomplete error
 }
@@ -122,7 +123,7 @@ func (r *round) verify(ctx context.Context) error {
 	r.countDamage(all)
 	if !r.hasSoundBackup(all) {
 		r.memo.DamageFound = time.Now().UTC()
-		r.plan.Full = false // The markers keep the replacement away from the damaged files.
+		r.plan.Full = false // The damage markers keep the new backup from reusing the damaged files.
 		if err := r.backUp(ctx); err != nil {
 			return fmt.Errorf("the newest backup is damaged, and its replacement has failed: %w", err)
 		}
@@ -173,7 +174,8 @@ func (r *round) pruneAfterFailure(ctx context.Context) {
 	_ = r.prune(ctx, err == nil && !r.memo.Unverified)
 }
 
-// prune takes the inventory, removes the expired backups and frees their space. Only drafts expire unless verified is set.
+// prune takes the inventory, removes the expired backups and frees their space. If the verified argument is false, only
+// drafts expire.
 func (r *round) prune(ctx context.Context, verified bool) error {
 	r.store.begin("removing expired backups", nil)
 	all, err := repo.List(ctx, r.store)

@@ -18,7 +18,7 @@ type difference struct {
 	through string
 }
 
-// passingOn lists the actions that pass on access. Foci refuses them unless the client itself has that access.
+// passingOn lists the actions that delegate access. Foci refuses them unless the client itself has that access.
 var passingOn = []string{putPolicy, "s3:DeleteBucketPolicy", "s3:PutLifecycleConfiguration", "s3:PutBucketAcl", "s3:PutObjectAcl", "s3:PutObjectVersionAcl"}
 
 // restrictedKey is the difference for a service account with an inline policy or an expiry.
@@ -95,14 +95,14 @@ func (w *statementWriter) noteRules(out []statement) {
 
 // noteImpliedActions records the actions that Foci checks in addition to those of MinIO.
 func (w *statementWriter) noteImpliedActions(has func(string) bool) {
-	// The stores differ if an Allow has the request's action without the additional action, or if a Deny has the
-	// additional action without the request's action.
+	// The stores differ in two cases. In the first, an Allow has the request's action but not the additional action. In
+	// the second, a Deny has the additional action but not the request's action.
 	lacking := func(request string, additional ...string) []string {
 		return slices.DeleteFunc(additional, func(action string) bool {
 			return has(request) == w.s.isDeny() || has(action) != w.s.isDeny()
 		})
 	}
-	w.note(lacking(putObject, putTagging, putLegalHold), putObject, "an upload with tags or with a legal hold needs a further action in Foci")
+	w.note(lacking(putObject, putTagging, putLegalHold), putObject, "an upload with tags or with a legal hold needs permission for a further action in Foci")
 	if w.s.isDeny() {
 		w.note(lacking(getObject, getTagging, "s3:GetObjectVersionTagging"), getObject, "a Deny of reading tags also stops the copying of an object with tags in Foci")
 		if has(getVersion) && !has(getVersionAttributes) {
@@ -144,8 +144,8 @@ func (h *holder) mayPerform(action string) bool {
 		(h.inline == nil || h.inline.mayAllow[action])
 }
 
-// finding returns the finding about a difference, narrowed to the key pairs and the actions that the difference can
-// affect. It reports false if there is nothing to say.
+// finding returns the finding about a difference. The finding lists only the key pairs and the actions that the
+// difference can affect. It reports false if there is nothing to say.
 func (d *difference) finding(identity string, holders []*holder) (Finding, bool) {
 	f := Finding{Kind: d.kind, Identity: identity, Message: d.message}
 	for _, h := range holders {

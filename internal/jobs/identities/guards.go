@@ -14,9 +14,9 @@ import (
 type guards struct {
 	// noListing denies ListBuckets, which Foci otherwise answers for every user. It is stored on its first use.
 	noListing *policy
-	// fence denies all access to the buckets that Foci had before the first run, and that the source lacks. A wildcard in
-	// an imported policy would otherwise cover them. The fence does not grow, because the imported users may have created
-	// the newer buckets.
+	// fence is a policy that denies all access to certain buckets: those that existed in Foci before the first run and
+	// do not exist at the source. A wildcard in an imported policy would otherwise cover them. Later runs add no
+	// buckets to the fence, because the imported users may have created the newer buckets.
 	fence *policy
 	// foreign lists the buckets of Foci that the source lacks.
 	foreign []string
@@ -48,7 +48,7 @@ func (r *run) prepareGuards(ctx context.Context) error {
 	case err == nil:
 		r.guards.fence = &policy{translation: &translation{compiled: stored.Compile()}, identity: fenceIdentity, name: name}
 		if fenced := slices.DeleteFunc(slices.Clone(r.Buckets), r.guards.isOpen); len(fenced) > 0 {
-			r.reportf(Access, fenceIdentity, "the policy %s denies access to buckets that MinIO now has too: %s; take them out with foci policy set", name, nameSome(fenced))
+			r.reportf(Access, fenceIdentity, "the policy %s denies access to buckets that now also exist in MinIO: %s; remove them from the policy with foci policy set", name, nameSome(fenced))
 		}
 	case foci.KindOf(err) != foci.NotFound:
 		return err
@@ -58,7 +58,7 @@ func (r *run) prepareGuards(ctx context.Context) error {
 	return nil
 }
 
-// guard adds the policies without which a user with the given policies would gain access.
+// guard takes a user's policies, and adds the guard policies that keep the user from gaining access in Foci.
 func (r *run) guard(ctx context.Context, user string, own *grant, all []*translation) (err error) {
 	if !slices.ContainsFunc(all, func(t *translation) bool { return t.listsBuckets }) {
 		if r.guards.noListing == nil {
@@ -67,7 +67,7 @@ func (r *run) guard(ctx context.Context, user string, own *grant, all []*transla
 				return err
 			}
 		}
-		if r.guards.noListing.name != "" { // An administrator who has removed the policy accepts the listing.
+		if r.guards.noListing.name != "" { // By removing the policy, an administrator has accepted that users list all buckets.
 			own.add(r.guards.noListing)
 		}
 	}

@@ -9,7 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/s3/account"
 )
 
-// importKeys imports the service accounts as named keys, so that the access of their owners limits them as in MinIO.
+// importKeys imports the service accounts as named keys, so that each key is limited by its owner's access, as in
+// MinIO.
 func (r *run) importKeys(ctx context.Context) error {
 	for _, access := range sortedNames(r.export.keys) {
 		identity, k := "service account "+access, r.export.keys[access]
@@ -53,7 +54,8 @@ func (r *run) importKeys(ctx context.Context) error {
 	return nil
 }
 
-// reportStillEnabledKey reports a key that MinIO has disabled and that no run may change, unless it is disabled in Foci too.
+// reportStillEnabledKey handles a key that MinIO has disabled, but that the import may not change. It reports the key
+// if the key is still enabled in Foci.
 func (r *run) reportStillEnabledKey(access string) {
 	for _, k := range r.earlierKeys {
 		if k.AccessKey == access && !k.Disabled {
@@ -81,7 +83,7 @@ func (r *run) importKey(ctx context.Context, access string, k *serviceAccount, o
 		own.add(p)
 		spec.Policies, problem = own.names(), cmp.Or(problem, own.problem)
 		if o.name != k.Parent && p.usesName() {
-			problem = cmp.Or(problem, "its policy uses the name of its parent, which differs in Foci")
+			problem = cmp.Or(problem, "its policy uses the name of its parent user, who has another name in Foci")
 		}
 		r.reportPolicy(p, []*holder{h})
 	}

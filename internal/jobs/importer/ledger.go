@@ -20,10 +20,11 @@ import (
 )
 
 // Foci forgets a deletion when its tombstone expires. The key then looks as if it had never been imported, and the
-// source's time cannot tell the two cases apart, because a new object may have an old time. The ledger decides:
+// source's modification time cannot tell a deleted copy from a new object, because a new object may have an old time.
+// The ledger decides:
 //
 //  1. A run adds a fact for each version that it has copied, has found in Foci, or has left out for a newer write.
-//  2. If Foci lacks a version that the ledger has, a client has deleted or replaced the copy.
+//  2. If the ledger lists a version but Foci lacks it, a client has deleted or replaced the copy.
 //
 // A fact is stored only after the event, so an interrupted run never makes a later run skip a version. The next run
 // adds the facts that were lost.
@@ -36,7 +37,7 @@ const (
 	ledgerPrefix = "import-ledger/"
 	// removedPrefix is followed by the name of a removed bucket. The empty record replaces that bucket's ledgers.
 	removedPrefix = "import-removed/"
-	// A page is stored when it has pageFacts facts, or when it gets a fact after pageAge.
+	// A page is stored when it has pageFacts facts, or when a fact is added and the page is older than pageAge.
 	pageFacts = 1 << 15
 	pageAge   = time.Minute
 )
@@ -65,14 +66,15 @@ func (all facts) has(f fact) bool {
 	})
 }
 
-// ledgerPage is a page with the facts of some keys from first to last.
+// ledgerPage is a page with the facts of some of the keys in one key range.
 type ledgerPage struct {
 	name        string
 	first, last string
 	facts       []fact // facts is nil unless the page is in memory.
 }
 
-// ledger is the ledger of one origin. Only one goroutine may call about, and any goroutine may call add.
+// ledger is the ledger of one origin. Only one goroutine may call the method about. Any goroutine may call the method
+// add.
 type ledger struct {
 	session *client.Session
 	prefix  string
@@ -80,7 +82,7 @@ type ledger struct {
 
 	mu      wait.Mutex // mu guards the fields below.
 	pending ledgerPage
-	since   time.Time // since is when pending got its first fact.
+	since   time.Time // since is when the pending page got its first fact.
 	err     error     // err is the first error of storing a page.
 }
 
@@ -88,8 +90,8 @@ func ledgerName(bucket string, o origin) string {
 	return fmt.Sprintf("%s%s/%016x/", ledgerPrefix, bucket, factOf(o))
 }
 
-// openLedger lists the pages of the bucket's ledger. Call it before listing the bucket, so that the listing shows
-// every copy that the ledger has.
+// openLedger lists the pages of the bucket's ledger. Call it before listing the bucket, so that the bucket's listing
+// shows every copy that the ledger knows of.
 func (b *bucket) openLedger(ctx context.Context) (*ledger, error) {
 	l := &ledger{session: b.session, prefix: ledgerName(b.to, b.origin)}
 	for item, err := range b.session.List(ctx, reserved.Bucket, client.ListOptions{Prefix: l.prefix, Meta: true}) {

@@ -25,7 +25,8 @@ func (k *keySync) stampOf(ctx context.Context, e *entry) (*mirrorplan.Stamp, err
 	return mirrorplan.StampOf(header.Get("X-Amz-Meta-"+mirrorplan.StampName), k.key, e.size, mirrorplan.ContentETag(e.etag, header.Get(sseHeader))), nil
 }
 
-// decideObject is like [planner.object], but never lets a mirror's copy replace its original or a later write.
+// decideObject is like [planner.object], but never lets a mirror's copy replace the Foci object from which it was made,
+// or a later write.
 func (k *keySync) decideObject(ctx context.Context, e *entry, h *held) (action, error) {
 	decision := k.planner(k.readAt).object(e, h)
 	if decision == refreshObject || h == nil || h.tombstone || h.ours {
@@ -42,8 +43,8 @@ func (k *keySync) decideObject(ctx context.Context, e *entry, h *held) (action, 
 	return decision, nil
 }
 
-// skipMirrored sets [entry.mirrorOf] in the copies of the versions in Foci, and leaves out the delete markers and the
-// repeated copies that a mirror has added. Both lists are ordered oldest first.
+// skipMirrored sets [entry.mirrorOf] in each source entry that is a mirror's copy of a version in Foci. It leaves out
+// the delete markers and the repeated copies that a mirror has added. Both lists are ordered oldest first.
 func (k *keySync) skipMirrored(ctx context.Context, source []entry) ([]entry, error) {
 	pl, _ := match(source, k.have)
 	if !slices.ContainsFunc(pl.steps, func(s step) bool { return s.copy == nil }) || !mayHaveCopies(pl.steps, k.have) {
@@ -72,12 +73,12 @@ func (k *keySync) skipMirrored(ctx context.Context, source []entry) ([]entry, er
 	if !slices.ContainsFunc(f.Copies, func(c mirrorplan.Remote) bool { return c.Own }) {
 		return source, nil
 	}
-	k.reportOnce(Note, "a mirror has copied versions of this bucket to the source, and they are not imported again; "+
+	k.reportOnce(Note, "a mirror has copied versions of this bucket to the source, and the import skips those versions; "+
 		"use foci mirror failback to fetch deletions too, and to continue that mirror")
 	return neededOf(pl.steps, &f), nil
 }
 
-// mayHaveCopies reports whether Foci has content that no version of the source is the original of.
+// mayHaveCopies reports whether Foci has content that was not imported from any of the source's versions.
 func mayHaveCopies(steps []step, have []held) bool {
 	imported := make(map[*held]bool, len(steps))
 	for _, s := range steps {
@@ -99,8 +100,8 @@ func heldBy(stamp *mirrorplan.Stamp, index map[foci.Version]int) (int, bool) {
 	return j, ok
 }
 
-// neededOf returns the entries that a failback would fetch, those that an import has copied, and the first copy of each
-// other version in Foci.
+// neededOf returns three kinds of entries: the entries that a failback would fetch, the entries that an import has
+// copied, and the mirror's first copy of each other version in Foci.
 func neededOf(steps []step, f *mirrorplan.Failback) (needed []entry) {
 	plan := f.Plan()
 	keep := make([]bool, len(steps))

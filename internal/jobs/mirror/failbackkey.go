@@ -20,9 +20,11 @@ type remoteKey struct {
 	// ids and identities have one element for each copy: its ID at the destination, and a hash that no other copy has.
 	ids        []string
 	identities []mirrorplan.Sum
-	// extended lists the paired copies to which a client has appended. diverged lists those whose version has other appends.
+	// extended lists the paired copies to which a client has appended. diverged lists the paired copies whose version
+	// in the source has different appends.
 	extended, diverged []int
-	// confirmed has the IDs of the source's versions whose copies the ledger has seen at the destination.
+	// confirmed holds the IDs of the source's versions that, according to the ledger, have had a copy at the
+	// destination.
 	confirmed map[foci.Version]bool
 }
 
@@ -32,7 +34,8 @@ type remoteAccess interface {
 	fetch(ctx context.Context, i int, id foci.Version, put func(*incoming) error) error
 	// newMeta returns a function that gives a version the tags and the metadata of its copy, or nil if they are equal.
 	newMeta(ctx context.Context, p mirrorplan.Pair) (func(old []byte) ([]byte, error), error)
-	// lock returns the lock of a copy. It reports false if that lock says nothing about the version's lock.
+	// lock returns the lock of a copy. It reports false if the copy's lock allows no conclusion about the source
+	// version's lock.
 	lock(ctx context.Context, p mirrorplan.Pair) (lock client.ObjectLock, known bool, err error)
 	// record makes the mirror treat the given copies as its own.
 	record(ctx context.Context, all []holding) error
@@ -94,8 +97,9 @@ func (r *returning) tell(kind FindingKind, version, detail string) {
 // sync plans and performs the steps for a key that was read after the given time.
 func (r *returning) sync(ctx context.Context, now time.Time) error {
 	r.Overwrite, r.Arrived, r.Now = r.options.Overwrite, r.arrived, now.UnixNano()
-	// A client of a versioned destination can uncover a copy that the source has deleted. If the mirror keeps no such copies,
-	// the deletion is only on its way, unless an earlier run has deleted the source's only version.
+	// A client of a versioned destination can make a copy current again although the source has deleted its version. If
+	// the mirror keeps no copies of deleted versions, such a copy normally means only that the deletion has not reached
+	// the destination yet. The exception is an earlier run that has deleted the source's only version.
 	r.Revives = r.keeps && (!r.spec.Delete || !r.versioned)
 	plan, err := r.plan(ctx)
 	if err != nil {
@@ -136,7 +140,8 @@ func (r *returning) plan(ctx context.Context) (mirrorplan.FailbackPlan, error) {
 	return r.Plan(), nil
 }
 
-// doubtArrivals clears [mirrorplan.Local.Arrived] where a version's time is not enough proof.
+// doubtArrivals clears [mirrorplan.Local.Arrived] where a version's time does not prove that the version has reached
+// the destination.
 func (r *returning) doubtArrivals() {
 	for j := range r.Source {
 		v := &r.Source[j]
@@ -151,7 +156,7 @@ const fixConflict = "; add --overwrite to take the destination's content, or kee
 func (r *returning) syncCurrent(ctx context.Context, plan *mirrorplan.FailbackPlan) error {
 	switch {
 	case plan.Conflict:
-		r.tell(Conflict, "", "both sides have changed the object, and this cluster did so last"+fixConflict)
+		r.tell(Conflict, "", "both sides have changed the object, and this cluster's change is newer"+fixConflict)
 	case plan.Reverts && !r.allows(discard{version: &r.Source[len(r.Source)-1], what: "the destination has older content"}):
 	case len(plan.Fetches) > 0:
 		if err := r.fetchCurrent(ctx, plan.Fetches[0].Copy); err != nil {
@@ -174,7 +179,8 @@ func (r *returning) syncCurrent(ctx context.Context, plan *mirrorplan.FailbackPl
 	return nil
 }
 
-// unchanged returns the condition that the source's current content is the content that was planned with.
+// unchanged returns the condition for a write to the source. It holds if the current content is still the content on
+// which the plan was based.
 func (r *returning) unchanged(ctx context.Context) (client.Condition, error) {
 	last := len(r.Source) - 1
 	if last < 0 || r.Source[last].Marker {
@@ -183,7 +189,7 @@ func (r *returning) unchanged(ctx context.Context) (client.Condition, error) {
 	switch info, err := r.src.Session.Stat(ctx, r.name); {
 	case isKind(foci.NotFound, err), err == nil && info.Written.Time != r.Source[last].Written:
 		return client.Condition{}, errMoved
-	case err != nil || info.Appends > 0: // An object with appends matches no condition.
+	case err != nil || info.Appends > 0: // No conditional write can match an object with appends.
 		return client.Condition{}, err
 	default:
 		return client.Condition{IfVersion: info.Version}, nil
@@ -228,8 +234,8 @@ func (r *returning) syncVersions(ctx context.Context, plan *mirrorplan.FailbackP
 	return r.dropVersions(ctx, plan.Drops)
 }
 
-// revive handles a copy whose planned ID the source has deleted. If readers of the destination get that copy, it is fetched
-// under a new ID.
+// revive handles a copy that cannot be stored under its planned ID, because the source has deleted that ID. If that
+// copy is the destination's current version, it is fetched under a new ID.
 func (r *returning) revive(ctx context.Context, i int) error {
 	r.Revives, r.Copies[i].Own, r.Copies[i].Holds = true, true, -1
 	if i == len(r.Copies)-1 {
@@ -238,7 +244,7 @@ func (r *returning) revive(ctx context.Context, i int) error {
 			return r.fetchVersion(ctx, mirrorplan.Fetch{Copy: i, ID: foci.Version{Time: max(fetches[n-1].ID.Time, r.Now)}})
 		}
 	}
-	r.tell(Retained, r.ids[i], "this cluster has permanently deleted the version or a later one, so it stays only at the destination")
+	r.tell(Retained, r.ids[i], "this cluster has permanently deleted the version or a later one, so the version is not fetched and stays at the destination")
 	return nil
 }
 
@@ -289,7 +295,7 @@ func (r *returning) fetchAppends(ctx context.Context) (err error) {
 		case r.Copies[i].Written > r.Source[r.Copies[i].Holds].Written:
 			r.tell(Conflict, r.ids[i], "both sides have appended to the version; add --overwrite to take the destination's content")
 		default:
-			r.tell(Conflict, r.ids[i], "both sides have appended to the version, and this cluster did so last; save the destination's content, and run foci mirror resume --overwrite")
+			r.tell(Conflict, r.ids[i], "both sides have appended to the version, and this cluster's append is newer; save the destination's content, and run foci mirror resume --overwrite")
 		}
 	}
 	return nil
@@ -314,11 +320,11 @@ func (r *returning) dropVersions(ctx context.Context, drops []int) error {
 	return nil
 }
 
-// drop deletes a version if it may, and reports the outcome.
+// drop deletes a version if the deletion is allowed, and reports the outcome.
 func (r *returning) drop(ctx context.Context, v *mirrorplan.Local, contentStays bool) (dropped bool, err error) {
 	switch {
 	case v.Marker && contentStays:
-		r.tell(Retained, v.ID.String(), "the delete marker is gone at the destination, but may hide a version that stays")
+		r.tell(Retained, v.ID.String(), "the delete marker is gone at the destination, but stays in this cluster, because it may hide a version that is kept")
 		return false, nil
 	case !v.Marker && !r.allows(discard{version: v, what: "the version is gone at the destination"}):
 		return false, nil

@@ -34,16 +34,18 @@ type failback struct {
 	options *FailbackOptions
 	site    secondSite
 
-	// versioned reports that both sides keep versions, and keeps reports that the destination does.
+	// versioned reports that both buckets are versioned. The keeps field reports that the destination's bucket is
+	// versioned.
 	versioned, keeps bool
 	// restarted reports that the source may have lost versions, because it was restored or removed.
 	restarted bool
-	// arrived is a time before which the source's writes have reached the destination, except for the failing keys and
-	// the backlog. If no such time is known, arrived is zero and backlog is nil.
+	// arrived is a cutoff time: the source's earlier writes have reached the destination, except for the failing keys
+	// and the backlog. If no such time is known, the arrived field is zero and the backlog field is nil.
 	arrived int64
 	failing map[string]bool
 	backlog *job.Backlog
-	// unrelated reports that the destination has no key of the source. It may then be another bucket, so its gaps prove nothing.
+	// unrelated reports that the destination has no key of the source. It may then be a different bucket, so a missing
+	// copy proves nothing.
 	unrelated bool
 	// identified reports that the destination is a Foci cluster whose identity the mirror has saved.
 	identified bool
@@ -52,7 +54,7 @@ type failback struct {
 }
 
 func (a Admin) openFailback(ctx context.Context, j job.Job, o *FailbackOptions) (*failback, error) {
-	j.DestinationCreated = time.Time{} // Like a resumed mirror, a failback uses the destination that has the name at present.
+	j.DestinationCreated = time.Time{} // Like a resumed mirror, a failback uses whichever destination currently has that name.
 	c, err := connect(ctx, a.Client, a.Destinations, &j, nil)
 	if err != nil {
 		return nil, err
@@ -146,7 +148,7 @@ func (f *failback) loadProgress(ctx context.Context, jobs job.Store, j *job.Job)
 	return err
 }
 
-const unknownArrivals = "it is not known which writes had reached the destination, so objects that only this cluster has stay, and are listed as unsent"
+const unknownArrivals = "it is not known which writes had reached the destination, so objects that exist only in this cluster are kept, and are listed as unsent"
 
 func (f *failback) report(finding Finding) {
 	f.reporting.Lock()
@@ -158,14 +160,15 @@ func (f *failback) note(format string, args ...any) {
 	f.report(Finding{Kind: Note, Detail: fmt.Sprintf(format, args...)})
 }
 
-// hasArrived reports whether the mirror's position shows that a write of the given time has arrived, unless the
-// write is in the backlog.
+// hasArrived reports whether a write of the given time precedes the mirror's position, and its key is not failing. Such
+// a write has reached the destination, unless it is in the backlog. hasArrived does not check the backlog.
 func (f *failback) hasArrived(key string, written int64) bool {
 	return written < f.arrived && !f.failing[key]
 }
 
-// isLost reports whether the source may have lost a write of the given time, of which the destination has the mirror's copy.
-// Otherwise the source has deleted that write. A mirror with [Spec.Delete] keeps no copies of deleted writes.
+// isLost is called for a write that the source lacks although the destination has the mirror's copy. Given the write's
+// time, it reports whether the source may have lost the write, as opposed to having deleted it. A mirror with
+// [Spec.Delete] keeps no copies of deleted writes.
 func (f *failback) isLost(written int64) bool {
 	return f.restarted && (f.spec.Delete || written >= f.arrived)
 }
@@ -177,7 +180,8 @@ func (f *failback) run(ctx context.Context) error {
 	if err := f.checkSides(ctx); err != nil {
 		return err
 	}
-	// Equal keys need a visit only for their locks, or if the ledger may lack their versions.
+	// A key that both sides list as equal needs to be read only to compare its locks, or if the ledger may lack its
+	// versions.
 	recorded := f.arrived
 	if f.spec.Inherit {
 		recorded = max(recorded, f.spec.Created.UnixNano())
@@ -231,8 +235,8 @@ func (f *failback) checkSides(ctx context.Context) error {
 	return f.checkIdentity(ctx)
 }
 
-// checkIdentity looks for proof that the destination is the bucket that the mirror has filled. Without a saved
-// identity, only an old copy is proof.
+// checkIdentity looks for proof that the destination is the bucket that the mirror has filled. If the mirror has not
+// saved the destination's identity, the only proof is a copy of an old write.
 func (f *failback) checkIdentity(ctx context.Context) error {
 	shared := false
 	for p, err := range merge(f.src.Keys(ctx, ""), f.target.Keys(ctx, "")) {
@@ -246,7 +250,7 @@ func (f *failback) checkIdentity(ctx context.Context) error {
 	}
 	if shared {
 		f.arrived, f.backlog = 0, nil
-		f.note("the destination has none of the mirror's earlier copies, so it may be a new bucket; objects that only this cluster has stay, and are listed as unsent")
+		f.note("the destination has none of the mirror's earlier copies, so it may be a new bucket; objects that exist only in this cluster are kept, and are listed as unsent")
 		return nil
 	}
 	f.unrelated = true

@@ -8,8 +8,9 @@ import (
 	"github.com/foci-store/foci/internal/jobs/runner"
 )
 
-// Two steps need every group of a destination: the first lock of a version, and the insertion of a version that a deletion
-// could cover. A destination with a quorum accepts everything else, so these errors must not look like an outage.
+// Two steps need every group of a destination: the first lock of a version, and the insertion of a version that a
+// deletion could cover. A destination with only a quorum accepts everything else, so the errors of these two steps must
+// not look like an outage.
 
 var errLockWaits = errors.New("the content is copied, but not its lock")
 
@@ -21,7 +22,7 @@ func deferLock(err error) error {
 	return runner.Deferred(&foci.Error{
 		Kind: foci.NoQuorum, Err: foci.Cause(errors.Join(errLockWaits, err)),
 		Msg: errLockWaits.Error() + "; the first lock of a version needs every group of the destination",
-		Fix: "run foci node ls and foci layout groups against the destination; the lock follows when all groups are ready",
+		Fix: "run foci node ls and foci layout groups against the destination; the mirror copies the lock when all groups are ready",
 	})
 }
 
@@ -32,7 +33,7 @@ func deferInsertion(err error) error {
 	}
 	return runner.Deferred(&foci.Error{
 		Kind: foci.NoQuorum, Err: foci.Cause(err),
-		Msg: "copying a version that is older than 12 hours, or that lies below a newer or a deleted version, needs every group of the destination",
+		Msg: "copying a version that is older than 12 hours, or that precedes an existing or a deleted version, needs every group of the destination",
 		Fix: "run foci node ls against the destination, and start the node that is down",
 	})
 }

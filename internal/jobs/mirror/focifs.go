@@ -43,7 +43,7 @@ func (t *fileSystemTarget) Prepare(ctx context.Context) (notes []string, err err
 	}
 	notes, err = t.prepareEncryption(ctx, source, t.cluster.Bucket(t.options.Bucket).Encryption.IsZero())
 	if !t.options.Delete {
-		notes = append(notes, fmt.Sprintf("the destination keeps every snapshot until it has %d, and then drops snapshots that are close to their neighbors", fsreplica.MaxKept))
+		notes = append(notes, fmt.Sprintf("the destination keeps every snapshot until it has %d, and then thins out the snapshots that are closest in time", fsreplica.MaxKept))
 	}
 	return append(notes, "the destination is read-only until foci fs promote; the source's own snapshots, schedule and quota are not copied"), err
 }
@@ -82,7 +82,7 @@ func (t *fileSystemTarget) Round(ctx context.Context) (through time.Time, err er
 	return began, nil
 }
 
-// idlePatience limits the wait for the change feed. A snapshot is always a correct substitute.
+// idlePatience limits the wait for the change feed. If the feed is slow, taking a snapshot anyway is always correct.
 const idlePatience = 30 * time.Second
 
 // isIdle reports whether the feed proves that no slot was written before the given time.

@@ -34,7 +34,8 @@ func statVersion(ctx context.Context, s *client.Session, n foci.Name, id foci.Ve
 // versionPair is a version on both sides. Either side may be nil.
 type versionPair struct{ src, dst *client.ObjectVersion }
 
-// stat reads a version from both sides. It reads the destination first, so that the source's state is never older.
+// stat reads a version from both sides. It reads the destination first, so that the source's state is never older than
+// the destination's.
 func (k *fociKey) stat(ctx context.Context, id foci.Version) (p versionPair, err error) {
 	if !id.IsZero() && (id == k.alias.source || id == k.alias.copy) {
 		return k.statAliased(ctx)
@@ -53,8 +54,9 @@ func (p versionPair) id() foci.Version {
 	return p.dst.Cursor
 }
 
-// copiedWritten returns the Written of a version's copy. A copy cannot be older than its ID, but a version from
-// release 0.3.0 can be, because a gateway's clock chose its ID.
+// copiedWritten returns the value that a version's copy has in its field Written. A copy's write time is never before
+// the time in its ID. The write time of a version from release 0.3.0 can be earlier, because a gateway's clock chose
+// that version's ID.
 func copiedWritten(id, written foci.Version) foci.Version {
 	if !written.IsZero() && written.Time < id.Time {
 		return id

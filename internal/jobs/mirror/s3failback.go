@@ -72,7 +72,7 @@ func (s *s3SecondSite) hasNullCopy(ctx context.Context) (bool, error) {
 			continue
 		}
 		if cmp.Or(v.VersionID, mirrorplan.NullID) == mirrorplan.NullID && wholeSeconds(v.LastModified) >= wholeSeconds(t.spec.Created) {
-			s.run.note("the destination got its versioning after the mirror was added, so only current versions can count as deleted")
+			s.run.note("the destination got its versioning after the mirror was added, so the failback can detect deletions only of current versions")
 			return true, nil
 		}
 	}
@@ -175,10 +175,11 @@ func (k *s3Return) describeCopies() {
 	}
 }
 
-// originalTime returns when the content of an own copy was written in the source.
+// originalTime returns when the content of one of this mirror's copies was written in the source.
 func originalTime(c *mirrorplan.Copy) int64 { return cmp.Or(c.Stamp.Version.Time, c.Modified) }
 
-// matchVersions pairs the copies that no own stamp pairs, and finds the copies of versions that the source has lost.
+// matchVersions pairs the copies that were not paired through this mirror's stamps, and finds the copies of versions
+// that the source has lost.
 func (k *s3Return) matchVersions() {
 	byID, byNonce, held := map[foci.Version]int{}, map[uint64]int{}, map[int]bool{}
 	recorded := k.inherited.versions()
@@ -196,18 +197,19 @@ func (k *s3Return) matchVersions() {
 	for _, identity := range k.view.identities {
 		reserved[nonceOf(identity)] = true
 	}
-	var highest foci.Version // highest is the highest ID that a copy is to get back.
+	var highest foci.Version // highest is the highest original ID under which a copy will be fetched.
 	for i := range k.Copies {
 		c, r := &k.Copies[i], &k.view.Copies[i]
 		if j, ok := byNonce[nonceOf(k.view.identities[i])]; ok {
-			r.Holds, r.Own = j, false // The copy is no repeat of the version that its stamp names.
+			r.Holds, r.Own = j, false // The copy is not a duplicate of the version that its stamp names.
 		}
 		if r.Holds >= 0 || c.Stamp == nil || r.Own && !k.lost[i] {
 			continue
 		}
 		switch j, exists := byID[c.Stamp.Version]; {
 		case !exists:
-			// After the first run, a copy with another mirror's stamp is a client's, and its ID may have been deleted.
+			// After the first run, a copy with another mirror's stamp counts as a client's write. The source may have
+			// deleted the ID in that stamp.
 			id, original := c.Stamp.Version, r.Own || len(recorded) == 0
 			if original && highest.Less(id) && !reserved[id.Nonce] && id.Time < time.Now().UnixNano() {
 				r.ID, highest = id, id
@@ -251,7 +253,7 @@ func (k *s3Return) matchCurrent(ctx context.Context) error {
 	return nil
 }
 
-// headers reads the headers of a copy, and makes sure that it is still the copy that was planned with.
+// headers reads the headers of a copy, and makes sure that the copy has not changed since the plan was made.
 func (k *s3Return) headers(ctx context.Context, i int) (*minio.ObjectInfo, error) {
 	c := &k.Copies[i]
 	info, err := k.stat(ctx, c.ID)
@@ -298,7 +300,7 @@ func (k *s3Return) newMeta(ctx context.Context, p mirrorplan.Pair) (func([]byte)
 		return nil, err
 	}
 	tags, known, err := k.site.reader.Tags(ctx, k.work.Key, &minio.ObjectInfo{VersionID: k.Copies[p.Copy].ID})
-	var sum mirrorplan.Sum // Tags that the mirror cannot send have no sum either.
+	var sum mirrorplan.Sum // The sum is zero without tags. A source version also has a zero sum if the mirror cannot send its tags.
 	if tags != "" {
 		sum = mirrorplan.SumOf(tags)
 	}
@@ -316,7 +318,7 @@ func (k *s3Return) newMeta(ctx context.Context, p mirrorplan.Pair) (func([]byte)
 	keepAge := k.src.Settings().Versioning == client.VersioningOff
 	return func(old []byte) ([]byte, error) {
 		if len(old) > 0 && attributesOf(old) == nil {
-			return nil, withFix(foci.Errorf(foci.Conflict, "the copy has new tags, but the object has metadata of another program"), "remove the tags at the destination")
+			return nil, withFix(foci.Errorf(foci.Conflict, "the copy has new tags, but the object's metadata is not in the S3 format, so it cannot hold tags"), "remove the tags at the destination")
 		}
 		a := objmeta.Decode(old)
 		a.Tags = tags

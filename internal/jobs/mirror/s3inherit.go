@@ -37,7 +37,8 @@ type inheritance struct {
 	changed bool
 }
 
-// versions returns the IDs of the versions whose copies are recorded. Any other copy of such a version is a client's.
+// versions returns the IDs of the versions whose copies are recorded. Any other copy of such a version was made by a
+// client.
 func (in *inheritance) versions() map[foci.Version]bool {
 	ids := make(map[foci.Version]bool, len(in.copies))
 	for _, c := range in.copies {
@@ -138,7 +139,7 @@ func (k *s3Key) isForeign(c mirrorplan.Copy) bool { return !c.Marker && !k.Owns(
 // load reads both sides, and gives the inherited versions their stamps.
 func (k *s3Key) load(ctx context.Context) error {
 	k.inherited = inheritance{}
-	if k.spec.mayHaveInherited() { // A record can also replace the stamp of an own copy, which a client has restored.
+	if k.spec.mayHaveInherited() { // A ledger record can also replace the stamp of this mirror's own copy, if a client has restored that copy.
 		if err := k.readInheritance(ctx); err != nil {
 			return err
 		}
@@ -165,8 +166,9 @@ func (k *s3Key) load(ctx context.Context) error {
 	return nil
 }
 
-// isTwin reports whether the mirror inherits a copy that has the content of a version. Besides the copies of
-// [Spec.Inherit], it inherits a later write to the destination that an import has brought into the source.
+// isTwin reports whether the mirror inherits a copy that has the content of a version. The mirror inherits the copies
+// that [Spec.Inherit] covers. It also inherits a later write to the destination, if an import has brought that write
+// into the source.
 func (k *s3Key) isTwin(p mirrorplan.Pair) bool {
 	c, v := &k.Copies[p.Copy], &k.details[p.Source]
 	imported := v.imported && v.modified == c.Modified && c.Modified >= wholeSeconds(k.spec.Created)
@@ -197,7 +199,8 @@ func (k *s3Key) inherit(versions map[int]mirrorplan.Version) {
 	}
 }
 
-// claim makes the data that the mirror may overwrite look like its copy of a deleted version.
+// claim stamps the data that the mirror may overwrite, so that the data looks like the mirror's copy of a deleted
+// version.
 func (k *s3Key) claim() {
 	if k.spec.Overwrite.IsZero() {
 		return

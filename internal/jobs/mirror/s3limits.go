@@ -43,7 +43,8 @@ func (t *s3Target) lacks(ctx context.Context, f s3store.Feature) (bool, error) {
 	t.probed.mu.Lock()
 	defer t.probed.mu.Unlock()
 	if time.Since(t.probed.at) > probeInterval {
-		// A key pair that may no longer write can still verify and fail back, with the findings of the probe's reads.
+		// A key pair that has lost its write permission can still verify and fail back, with the findings of the
+		// probe's reads.
 		if _, err := t.probe(ctx, nil); err != nil && s3store.Classify(err) != s3store.Refused {
 			return false, err
 		}
@@ -72,8 +73,8 @@ func (t *s3Target) omitHeaders(ctx context.Context, o *minio.PutObjectOptions) e
 	return omit(o.ServerSideEncryption != nil, s3store.EncryptionHeader, func() { o.ServerSideEncryption = nil })
 }
 
-// omitsFolder reports whether a key ends in a slash although the store has no such keys. Any request for the key would then
-// reach another object. It fails if the key has content, which a mirror must not omit silently.
+// omitsFolder reports whether a key ends in a slash although the store does not support such keys. Any request for the
+// key would then reach another object. It fails if the key has content, which a mirror must not omit silently.
 func (t *s3Target) omitsFolder(ctx context.Context, key string) (bool, error) {
 	if !strings.HasSuffix(key, "/") {
 		return false, nil
@@ -107,8 +108,8 @@ func (k *s3Key) omitTags(ctx context.Context) (skipped []Difference, err error) 
 	return skipped, nil
 }
 
-// refuseHidden explains why a key that exists is missing from its listing, if its folder is an object too. MinIO hides such
-// keys. A plan would copy their versions again and again.
+// refuseHidden fails for a key that is missing from its listing because the key's folder is an object too. MinIO hides
+// such keys. A plan would copy their versions again and again.
 func (k *s3Key) refuseHidden(ctx context.Context) error {
 	end := strings.LastIndexByte(k.work.Key, '/')
 	if end <= 0 {

@@ -67,7 +67,7 @@ func (t *s3Target) newKey(w Work) *s3Key {
 	return &s3Key{s3Target: t, to: to, work: w, Key: mirrorplan.Key{Mirror: t.id, Delete: t.spec.Delete, Versioned: to.versioned}}
 }
 
-// floor returns the lowest ID that the work concerns.
+// floor returns the lowest version ID that k.work concerns.
 func (k *s3Key) floor() foci.Version {
 	w := &k.work
 	// Without versioning, the source deletes its null version implicitly.
@@ -114,7 +114,8 @@ func (k *s3Key) read(ctx context.Context) error {
 	}
 }
 
-// readCopies reads the destination's versions down to the first boundary for floor.
+// readCopies reads the destination's versions from the newest down, and stops at the first copy that is a boundary for
+// the floor argument.
 func (k *s3Key) readCopies(ctx context.Context, floor foci.Version, list bool) error {
 	k.Copies, k.current, k.listed, k.bounded = nil, minio.ObjectInfo{}, false, false
 	info, err := k.store.Stat(ctx, k.spec.Bucket, k.work.Key, minio.StatObjectOptions{})
@@ -241,7 +242,7 @@ func (k *s3Key) copyOf(info *minio.ObjectInfo) mirrorplan.Copy {
 	return c
 }
 
-// readSource reads the versions whose IDs are at least low, and returns the ID of the current version.
+// readSource reads the versions whose IDs are not below the low argument, and returns the ID of the current version.
 func (k *s3Key) readSource(ctx context.Context, low foci.Version) (current foci.Version, err error) {
 	k.Source, k.details = nil, nil
 	name := k.src.Name(k.work.Key)
@@ -276,7 +277,7 @@ func (k *s3Key) readSource(ctx context.Context, low foci.Version) (current foci.
 // versionOf describes a version of the source. The result is the same for a listed and for an opened version.
 func (k *s3Key) versionOf(from *client.Info, id foci.Version) (mirrorplan.Version, s3Details, *objmeta.Attributes) {
 	info := *from
-	info.Appends = 0 // A listed version has no such count. The changed size shows an append.
+	info.Appends = 0 // A listed version has no count of appends. An append is detected by the changed size.
 	a := objmeta.Of(&info)
 	etag := a.ETag(&info)
 	v := mirrorplan.Version{
@@ -292,7 +293,8 @@ func (k *s3Key) versionOf(from *client.Info, id foci.Version) (mirrorplan.Versio
 	return v, details, a
 }
 
-// exposes reports whether a copy of content with the given encryption would be plain text that the mirror's options do not allow.
+// exposes reports whether content with the given encryption would be copied as plain text, although the mirror's
+// options do not allow that.
 func (k *s3Key) exposes(e client.Encryption) bool {
 	return !e.IsZero() && k.to.encryption == nil && !k.spec.AllowPlaintext
 }

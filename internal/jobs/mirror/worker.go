@@ -46,7 +46,7 @@ func (w *worker) Admit(c *client.Change) bool { return w.spec.covers(c.Key) }
 
 // Apply implements [runner.Mirror].
 func (w *worker) Apply(ctx context.Context, work *runner.Work) error {
-	if !w.spec.covers(work.Key) { // The key has failed under an earlier prefix.
+	if !w.spec.covers(work.Key) { // The key comes from a retry record of an earlier prefix.
 		return runner.ErrSkipped
 	}
 	if err := w.check(ctx); err != nil {
@@ -106,7 +106,8 @@ func (w *worker) Compare(ctx context.Context, c runner.Comparison) error {
 	}
 	n := 0
 	for p, err := range merge(w.src.Keys(ctx, string(after)), w.target.Keys(ctx, string(after))) {
-		// A digest covers no locks, and the ledger may lack the versions of an equal key that is older than the mirror.
+		// A digest covers no locks, and if a key with equal digests is older than the mirror, the ledger may lack its
+		// versions.
 		if err == nil && (!p.equal || w.src.Settings().ObjectLock != nil || w.spec.Inherit) {
 			err = c.Check(ctx, p.key)
 		}

@@ -37,14 +37,14 @@ type event struct {
 	// writer is zero if the writer is unknown. attributes is nil unless the event reports content that exists.
 	writer     foci.Writer
 	attributes *objmeta.Attributes
-	// restated reports that the change only stored the result of write again, so the event has probably been sent.
+	// restated reports that the change only stored the result of that write again, so the event has probably been sent.
 	restated bool
-	// gapFrom is the start of the period in which events may have been lost. Only a gap has it.
+	// gapFrom is the start of the period in which events may have been lost. It is set only in a gap event.
 	gapFrom time.Time
 }
 
-// eventOf returns the event for a change, or false if the change causes no event. The caller must set the place and the time
-// of a version's deletion.
+// eventOf returns the event for a change, or false if the change causes no event. For the deletion of a version, the
+// caller must set the event's time and its place among the key's changes.
 func eventOf(b *client.Bucket, c *client.Change, o *client.ChangeOutcome) (event, bool) {
 	e := event{key: c.Key, write: c.Version}
 	if o.Versioned {
@@ -55,7 +55,7 @@ func eventOf(b *client.Bucket, c *client.Change, o *client.ChangeOutcome) (event
 		return e, false
 	case c.Kind == client.ChangeVersionDelete:
 		e.name = notification.Delete
-		e.write, _ = foci.ParseVersion(string(c.VersionID)) // The outcome was read with this ID.
+		e.write, _ = foci.ParseVersion(string(c.VersionID)) // The ID is valid, because the outcome was read with it.
 	case o.Exists && !o.Version.DeleteMarker:
 		e.describe(b.Name, o)
 	case o.Exists:
@@ -124,15 +124,16 @@ func (i id) String() string { return hex.EncodeToString(i[:]) }
 
 func (e *event) id(job string) id {
 	name := e.name
-	if name == notification.Multipart || name == notification.MarkerCreated { // A version that is gone can be reported as a put.
+	// These events share the ID of a put, because a version that is gone can be reported as a put.
+	if name == notification.Multipart || name == notification.MarkerCreated {
 		name = notification.Put
 	}
 	return idOf(job, e.key, name, e.write.String())
 }
 
-// sequencer returns 48 hexadecimal digits that sort the events of one key. The first 32 are the newest write of
-// the key when the event happened. The last 16 are zero, except for the deletion of a version. They then hold the deletion's
-// time, which sorts the deletion after that write and before the next write.
+// sequencer returns 48 hexadecimal digits that sort the events of one key. The first 32 digits are the version of the
+// key's newest write when the event happened. The last 16 digits are zero, except for the deletion of a version. For a
+// deletion they hold the deletion's time, which sorts the deletion after that write and before the next write.
 func (e *event) sequencer() string {
 	if e.after.IsZero() {
 		return fmt.Sprintf("%X%016X", e.write.Bytes(), 0)

@@ -12,7 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/remote/job"
 )
 
-// follower drives a [Mirror] or a [Notifier]. It is the shell around a window.
+// follower drives a [Mirror] or a [Notifier]. It does the I/O for a window of package jobwindow.
 type follower struct {
 	*run
 	cursor client.ChangeCursor // cursor is where the run's feed begins.
@@ -23,7 +23,7 @@ type follower struct {
 	// deliver performs a task. It is nil while no task may start.
 	deliver func(w *Work, t *jobwindow.Task[job.Change]) error
 	timer   *time.Timer
-	// room is signaled when the window has changed, and due when a comparison may be due.
+	// room is signaled when the window has changed. The due field is signaled when a comparison may be due.
 	room, due *sync.Cond
 	watch     *watch // watch is nil unless the worker is a [Watcher].
 }
@@ -102,8 +102,8 @@ func (f *follower) pump(now time.Time) {
 	}
 }
 
-// await waits on a condition variable until holds returns true, and reports whether ctx is still active. The context
-// must end together with that of drive.
+// await waits on a condition variable until the holds function returns true, and reports whether ctx is still active.
+// The context must end together with that of drive.
 func (f *follower) await(ctx context.Context, signal *sync.Cond, holds func() bool) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -131,7 +131,7 @@ func (f *follower) perform(deliver func(*Work, *jobwindow.Task[job.Change]) erro
 		result.Outcome = jobwindow.Refused
 	}
 	f.change(func(now time.Time) {
-		if abandoned := f.finished(err, now); !abandoned { // An abandoned task stays in the window, and holds the cursor.
+		if abandoned := f.finished(err, now); !abandoned { // An abandoned task stays in the window, and keeps the cursor from advancing.
 			f.window.Finish(t.Key, result, now)
 		}
 	})
@@ -207,7 +207,7 @@ func (c *comparison) Check(ctx context.Context, key string) error {
 func (c *comparison) Reached(position string) {
 	c.change(func(now time.Time) {
 		c.state.Progressed, c.activeAt, c.problems.texts[compareStep] = now, now, ""
-		if utf8.ValidString(position) && c.ctx.Err() == nil { // JSON would alter invalid text. A stopped worker may have lost keys.
+		if utf8.ValidString(position) && c.ctx.Err() == nil { // JSON would alter invalid UTF-8. A stopped worker may have skipped keys.
 			c.position = position
 			c.window.Reached(position)
 		}

@@ -40,7 +40,7 @@ func (r *run) saveRegularly(ctx context.Context) {
 	for wait.For(ctx, tick) {
 		r.mu.Lock()
 		interval := idleSaveInterval
-		if savedAt.Before(r.activeAt.Add(saveInterval)) { // Through passes a delivery only with the next batch.
+		if savedAt.Before(r.activeAt.Add(saveInterval)) { // Allow one more interval, because Through advances past a delivery only with the next batch.
 			interval = saveInterval
 		}
 		r.mu.Unlock()
@@ -70,7 +70,7 @@ func (r *run) save(ctx context.Context) error {
 	r.problems.summarize(r, now)
 	state := r.state
 	state.InMemory = !state.Stopped && r.Disks != nil && r.Disks.MaySleep()
-	if state.Through.After(r.confirmedAt) { // Later deliveries may have gone to a former address.
+	if state.Through.After(r.confirmedAt) { // Deliveries after confirmedAt may have gone to the destination's former address.
 		state.Through = r.confirmedAt
 	}
 	r.mu.Unlock()
@@ -128,8 +128,8 @@ const (
 // problems holds the reasons for which a job as a whole cannot proceed.
 type problems struct {
 	texts [steps]string
-	// inherited is when the previous run's problem began. A problem that appears before inheritUntil continues
-	// that problem, so that a job counts as stuck even if it moves between nodes.
+	// inherited is when the previous run's problem began. A problem that appears before inheritUntil counts as a
+	// continuation of the previous run's problem, so that a job counts as stuck even if it moves between nodes.
 	inherited, inheritUntil time.Time
 }
 

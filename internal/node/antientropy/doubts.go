@@ -25,14 +25,14 @@ import (
 
 const (
 	confirmTimeout = 5 * time.Second         // confirmTimeout is the timeout of one confirmation.
-	confirmBudget  = 30 * time.Second        // confirmBudget limits how long a round starts confirmations for one backend.
+	confirmBudget  = 30 * time.Second        // confirmBudget is the time after which a round starts no more confirmations for one backend.
 	maxDoubted     = 2 * wire.MaxUnconfirmed // maxDoubted limits the objects that are tracked for one backend.
 	maxLogged      = 16                      // maxLogged limits the failures that a round logs for one backend.
 )
 
 // doubts tracks the objects that are in doubt on one backend.
 type doubts struct {
-	// examined holds the flags whose objects have been looked up. Only the goroutine of Run uses it.
+	// examined holds the in-doubt flags whose objects have been looked up. Only the goroutine of Run uses it.
 	examined map[wire.UnconfirmedRange]bool
 
 	mu      sync.Mutex // guards objects
@@ -42,7 +42,7 @@ type doubts struct {
 // doubted is the state of an object that is in doubt.
 type doubted struct {
 	failed bool // failed reports that the last confirmation has failed.
-	logged bool // logged reports that the log names the object.
+	logged bool // logged reports that the object's name has been logged.
 }
 
 // doubtsOf returns the tracker of a backend.
@@ -234,8 +234,8 @@ func (k *confirmer) onDisk(f func() error) error {
 	return result
 }
 
-// log names some of the objects that the log does not name yet. The status has only their number, because every client
-// may read the status.
+// log logs the names of some objects that have not been logged yet. The status shows only the number of such objects,
+// because every client may read the status.
 func (k *confirmer) log(failures []*failure) {
 	logged := 0
 	for _, f := range failures {

@@ -134,9 +134,8 @@ func (c *Repairer) OldestSync() (oldest report.OldestSync) {
 	return oldest
 }
 
-// Run compares replicas until ctx ends. It compares all pairs periodically. It compares a pair
-// sooner if the pair has not been compared since the node started or since its shared token ranges
-// changed.
+// Run compares replicas until ctx ends. It compares all pairs periodically. It compares a pair sooner in two cases: the
+// pair has not been compared since the node started, or its shared token ranges have changed since the last comparison.
 func (c *Repairer) Run(ctx context.Context) {
 	every := c.cfg.Every
 	if every < 0 {

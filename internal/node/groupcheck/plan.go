@@ -23,7 +23,7 @@ func Plan(ctx context.Context, c Cluster, l *layout.Snapshot, q *status.GroupsRe
 		return nil, p, err
 	}
 	replicas := q.Replicas
-	if replicas == 0 && q.Bucket != "" && next != nil && !p.Running { // Other groups or a code replace a fixed number.
+	if replicas == 0 && q.Bucket != "" && next != nil && !p.Running { // Choosing groups or a code ends a fixed replica count.
 		replicas = layout.DefaultReplicas
 	}
 	if replicas != 0 {
@@ -89,7 +89,8 @@ func planMove(ctx context.Context, c Cluster, l *layout.Snapshot, q *status.Grou
 	return next, p, checkRedundancy(ctx, c, l, next, q, p, health)
 }
 
-// hasSameOutage reports whether a repeated request has found the failures that the running change already knows.
+// hasSameOutage reports whether a repeated request has found the same failures that the running change has already
+// recorded.
 func hasSameOutage(running, repeated *layout.Regroup, p *report.GroupPlan) bool {
 	return slices.Equal(running.Absent, p.Absent) && (len(running.Down) == 0 || repeated != nil && slices.Equal(running.Down, repeated.Down))
 }
@@ -120,8 +121,8 @@ func checkRedundancy(ctx context.Context, c Cluster, l *layout.Snapshot, next *l
 	}
 	if !p.Running {
 		p.LowersRedundancy = actual.lowers() || nominal.lowers() || len(p.Target) < replicas && l.SchemeOf(p.Bucket) == nil || layout.RiskOf(want.Code) != ""
-		// Only a wide code or two codes need a confirmation for machines and zones. The manual shows the other requests without
-		// a confirmation.
+		// A lower tolerance of machine or zone failures needs confirmation only for a wide code, or for a conversion
+		// between two codes. The manual shows the other requests without a confirmation.
 		isNewRequest := want.Code.IsWide() || next.SchemeOf(p.Bucket).HasTwoCodes()
 		p.LowersRedundancy = p.LowersRedundancy || isNewRequest && isLower(actual.after, actual.before)
 	}
@@ -139,7 +140,7 @@ func checkRedundancy(ctx context.Context, c Cluster, l *layout.Snapshot, next *l
 	if harm != "" {
 		return refuseUnderCompliance(ctx, c, l, lockedBuckets(l, p.Bucket), harm, fix)
 	}
-	if p.Running && !q.Cancel { // A stage ends at once if all of its workers are absent.
+	if p.Running && !q.Cancel { // A stage ends at once if all the backends that would work in it are absent.
 		return checkRemoval(ctx, c, l, next)
 	}
 	return nil
@@ -208,7 +209,7 @@ func apply(l *layout.Snapshot, q *status.GroupsRequest, want layout.Placement, p
 	next, err := convert(l, q, want, p.Absent, failed)
 	var blocked *foci.Error
 	if r != nil && errors.As(err, &blocked) && blocked.Kind == foci.NoQuorum {
-		blocked.Fix = replaceOrCancel // A running change cannot get other groups.
+		blocked.Fix = replaceOrCancel // The target groups of a running change cannot be replaced.
 	}
 	isRepeated := want.Equal(l.TargetOf(p.Bucket)) && !l.MayLeave(p.Bucket)
 	// A conversion that only shrinks copies can start while backends are down, and so can the reversal of a change of the code.

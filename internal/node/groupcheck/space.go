@@ -16,15 +16,15 @@ import (
 // recordOverhead approximates the bytes that a record needs for its header, name and index rows.
 const recordOverhead = 256
 
-// StoredBytes estimates the disk space of a bucket on one backend, from the backend's counters. The content of a
-// large object counts where its chunks are.
+// StoredBytes estimates the disk space of a bucket on one backend, from the backend's counters. The content of a large
+// object is counted on the backends that store its chunks.
 func StoredBytes(u record.Usage) uint64 {
 	return uint64(max(0, u.StoredBytes()+(u.Objects+u.Versions)*recordOverhead))
 }
 
-// CodableBytes estimates the part of [StoredBytes] that erasure coding splits into shards. The counters do not show
-// the sizes of single records, so the caller measures in a sample which share of the inline content is codable. Without
-// a sample, the estimate assumes that 256 KiB of each object's inline content stays replicated.
+// CodableBytes estimates the part of [StoredBytes] that erasure coding splits into shards. The counters do not show the
+// sizes of single records, so the caller samples the records to find the codable share of the inline content. Without a
+// sample, the estimate assumes that 256 KiB of each object's inline content stays replicated.
 func CodableBytes(u record.Usage, sampledBytes, sampledCodable uint64) uint64 {
 	inline, stored := u.InlineBytes(), u.StoredInlineBytes()
 	codable := max(0, inline-(u.Objects+u.Versions)*record.MinCoded)
@@ -85,8 +85,9 @@ func addCopies(l *layout.Snapshot, next *layout.Layout, p *report.GroupPlan, inv
 	p.Fits = fitCopies(p.Copies, inventory)
 }
 
-// RemainingGrowth returns the space that a backend of group g still needs for a bucket that is changing its code. The backend
-// has shards and stubs of the given content, and its shards take shardBytes.
+// RemainingGrowth returns the space that a backend of group g still needs for a bucket that is changing its code. The
+// arguments give the size of the content that the backend holds as shards and stubs, and the disk space of those shards
+// (shardBytes).
 func RemainingGrowth(s *erasure.Scheme, g foci.Group, content, shardBytes int64) int64 {
 	switch {
 	case !s.IsRecoding():
@@ -97,9 +98,10 @@ func RemainingGrowth(s *erasure.Scheme, g foci.Group, content, shardBytes int64)
 	return content/int64(s.Code.Data) - shardBytes
 }
 
-// addRecoding is like [addCopies] for a conversion between two codes. A disk needs the headroom of the conversion, room for
-// the manifest records, small objects and stubs of its joining groups, and room for any growth of its shards, also by other
-// running conversions. Garbage counts as used space, and history counts as data, because the conversion keeps it.
+// addRecoding is like [addCopies] for a conversion between two codes. A disk needs room for three things: the
+// conversion's headroom; the manifest records, small objects and stubs of its joining groups; and any growth of its
+// shards, including growth from other running conversions. Garbage counts as used space, and history counts as data,
+// because the conversion keeps it.
 func addRecoding(l *layout.Snapshot, next *layout.Layout, p *report.GroupPlan, inventory status.Inventory) {
 	s, want := l.SchemeOf(p.Bucket), next.TargetOf(p.Bucket)
 	if !s.IsRecoding() && want.Code == s.Code { // No record has the other code, so groups only leave.
@@ -192,7 +194,8 @@ func spaceOf(l *layout.Snapshot, next *layout.Layout, subject string, inventory 
 	return space
 }
 
-// replicaSize returns the largest sum of size for any group. It extrapolates the data of failed backends.
+// replicaSize sums the results of the size function for each group, and returns the largest sum. It extrapolates the
+// data of failed backends.
 func replicaSize(l *layout.Snapshot, groups []foci.Group, inventory status.Inventory, size func(status.BackendInventory) uint64) (largest uint64) {
 	for _, g := range groups {
 		var bytes, covered float64

@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// A forecast costs CPU time for each backend and bucket, so each of them extends the time that it is cached.
+	// A forecast costs CPU time for each backend and bucket, so the cache time of the result grows with the number of
+	// backends and buckets.
 	reusePerBackend = 50 * time.Millisecond
 	reusePerBucket  = 5 * time.Millisecond
 	// forecastEvery is the age at which a keeper renews its forecast without a request.
@@ -26,7 +27,7 @@ type forecast struct {
 
 	done    chan struct{} // done is closed when the fields below are set.
 	gaps    []status.HealingGap
-	expires time.Time // expires is the time from which a request causes another run.
+	expires time.Time // expires is the time after which a request starts a new forecast.
 }
 
 // result returns the newest result, or nil if the first run has not finished.

@@ -63,7 +63,7 @@ func (w *batchWriter) nextBatch() (n int, isFull bool) {
 	return n, n == maxBatchRecords || room <= 0
 }
 
-// write stores a batch. It repeats the records that the backend has refused because its queue was full, or because its
+// write stores a batch. It retries a record if the backend has refused it because its queue was full, or because its
 // watermark has risen; see [puller.putBelowWatermark].
 func (w *batchWriter) write(ctx context.Context, batch []fetchedRecord) error {
 	for {

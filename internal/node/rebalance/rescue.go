@@ -22,13 +22,13 @@ import (
 //  4. Leave out a chunk whose bucket is unknown because its header is damaged. A client reports an object that lacks a chunk as corrupt.
 //  5. Skip the object and fail the pull, because the source is still searching for the object's name. Each pull advances that search.
 
-// rescuer knows where to look for an intact copy of a damaged record.
+// rescuer looks for an intact copy of a damaged record on the other old owners.
 type rescuer struct {
 	fragments []ring.Fragment
 	// mayHold reports whether an old owner has to be asked about a record of the given set of groups.
 	mayHold func(o ring.Member, set uint32) bool
 	timeout func(ring.Member) time.Duration
-	failed  sync.Map // failed maps each old owner that has not responded to its error, so that one pull waits for it only once.
+	failed  sync.Map // failed holds the error of each old owner that has not responded, so that a pull waits for such an owner only once.
 }
 
 func (f *Filler) newRescuer(fragments []ring.Fragment, mayHold func(ring.Member, uint32) bool) *rescuer {

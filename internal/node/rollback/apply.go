@@ -15,7 +15,8 @@ type request struct {
 	birth  foci.Birth
 }
 
-// apply performs the decided action on a backend. It passes each action that needs the layout to the host, once.
+// apply performs the decided action on a backend. If an action needs the layout, apply passes the action to the host,
+// and does so only once.
 func (r *Detector) apply(ctx context.Context, o *localBackend) {
 	l := r.cfg.Host.Layout()
 	d, isOpen := r.decideOpen(l, o)
@@ -54,7 +55,7 @@ func (r *Detector) decideOpen(l *layout.Snapshot, o *localBackend) (d diskgen.De
 	return r.validator.Decide(o.ID(), r.placeOf(l, o)), true
 }
 
-// isOpen reports whether o is the present opening of its backend. The caller holds mu.
+// isOpen reports whether o belongs to the latest open of its backend. The caller holds mu.
 func (r *Detector) isOpen(o *localBackend) bool { return (*r.local.Load())[o.ID()] == o && !o.isClosed }
 
 // OriginOf returns the information from the layout that a directory needs for a new generation.
@@ -66,8 +67,8 @@ func OriginOf(l *layout.Snapshot, id foci.BackendID) datadir.Origin {
 	return origin
 }
 
-// renew stores the verdict on a wrong copy. Otherwise the backend would join quorums at the next start, before an observer
-// could contradict it.
+// renew durably marks a wrong copy of a disk as lost. Otherwise the backend would join quorums at the next start,
+// before an observer could report the rollback.
 func (r *Detector) renew(l *layout.Snapshot, o *localBackend, d diskgen.Decision) bool {
 	origin := OriginOf(l, o.ID())
 	if err := o.Directory().Rebirth(origin, d); err != nil {
@@ -98,8 +99,8 @@ func (r *Detector) settle(o *localBackend) {
 	}
 }
 
-// retryRun records the run of a directory that was full at its open. It tries only after the log has grown, so that it
-// wakes no idle disk.
+// retryRun calls BeginRun again for a directory whose disk was full when the directory was opened. It tries only after
+// the log has grown, so that it wakes no idle disk.
 func (r *Detector) retryRun(o *localBackend) {
 	if end := o.Directory().LogEnd(); end != o.triedAt {
 		o.triedAt = end

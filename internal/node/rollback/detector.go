@@ -29,8 +29,9 @@ type Host interface {
 	Report(context.Context, foci.NodeID, *wire.Generations) (*wire.GenerationsReply, error)
 	// Place returns what a layout says about a backend, apart from the fields that only an open directory needs.
 	Place(*layout.Snapshot, foci.BackendID) diskgen.Place
-	// Resolve starts to perform a backend's action Claim, Reinstate, Forfeit or Close, and must not block. The decision may change at any
-	// time, so the host must call [Detector.Decide] for each layout that it tries to change.
+	// Resolve starts the action that was decided for a backend: Claim, Reinstate, Forfeit or Close. It must not block.
+	// The decision may change at any time, so the host must call [Detector.Decide] for each layout that it tries to
+	// change.
 	Resolve(foci.BackendID)
 }
 
@@ -66,14 +67,14 @@ type Detector struct {
 	peers     map[foci.NodeID]chan struct{} // signals that a report to the node is due
 }
 
-// localBackend is one opening of a backend of this node.
+// localBackend describes a backend of this node from one open to the next close.
 type localBackend struct {
 	*store.Backend
 	dir          string
 	isIncomplete bool // isIncomplete reports that the log had lost records when the backend was opened.
 
 	verdict    atomic.Pointer[verdict]
-	hasWritten atomic.Bool // hasWritten reports that the validator has admitted a write.
+	hasWritten atomic.Bool // hasWritten reports that the validator has allowed a write.
 
 	// The fields below are guarded by Detector.mu.
 	place    *diskgen.Place // place is cached for the layout placedBy, because deriving it scans the whole layout.
@@ -176,7 +177,7 @@ func (r *Detector) Remove(id foci.BackendID) {
 	delete(all, id)
 	r.local.Store(&all)
 	r.validator.Remove(id)
-	r.reportToAll() // The responses to running reports will not count.
+	r.reportToAll() // Report again, because the responses to the reports in flight will be ignored.
 }
 
 // Validate decides whether a backend may take part in quorums.
@@ -252,8 +253,9 @@ func (r *Detector) placeOf(l *layout.Snapshot, o *localBackend) *diskgen.Place {
 // isMoving reports whether a backend is still taking over everything that it owns. It is false for
 // a backend that is only growing, which stays in quorum for its existing ranges.
 //
-// isMoving is also true for a new disk that waits for its first ranges. That disk may replace a dead node, so it cannot wait for
-// the node's response. Its directory stays new, and is validated if it gets ranges without a move.
+// isMoving is also true for a new disk that waits for its first ranges. That disk may be the replacement for a dead
+// node, so it cannot wait for the dead node's response. Its directory stays new, and is validated if it gets ranges
+// without a move.
 func isMoving(l *layout.Snapshot, id foci.BackendID) bool {
 	b, m := l.Backend(id), l.MoveTo(id)
 	switch {
@@ -309,7 +311,7 @@ func (r *Detector) Refusal(id foci.BackendID) error {
 	switch {
 	case v == diskgen.Undecided:
 		e.Kind, e.RetryAfter = foci.Busy, 50*time.Millisecond
-		e.Msg = "the directory is new, and too few nodes have responded to rule out that an earlier directory was lost"
+		e.Msg = "the directory is new, and may replace a lost directory; too few nodes have responded to rule that out"
 		e.Fix, e.Err = "start the other nodes", foci.Cause(health.Cause(report.RefusalUnconfirmed))
 	case v == diskgen.Returning:
 		e.Kind, e.Msg = foci.NotReady, "the earlier directory has returned during a refill, and the cluster is checking that it is complete"
@@ -335,7 +337,7 @@ func (r *Detector) Refusal(id foci.BackendID) error {
 
 // handleReply processes another node's response, and returns the reports that must follow.
 //
-// covered is the value of r.local when the reports were made.
+// The covered argument is the value of r.local when the reports were made.
 func (r *Detector) handleReply(from foci.NodeID, reply *wire.GenerationsReply, covered *map[foci.BackendID]*localBackend) []wire.Generation {
 	r.mu.Lock()
 	defer r.mu.Unlock()

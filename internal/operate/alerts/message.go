@@ -66,7 +66,8 @@ func encodeClipped(cluster string, m *alerting.Message, limit int) ([]byte, erro
 	return text.Bytes(), err
 }
 
-// textOf returns a heading and a line for each event. It omits the remedies if they do not fit, and then the last events.
+// textOf returns a heading and a line for each event. If the text is too long, it omits the remedies. If the text is
+// still too long, it omits the last events.
 func textOf(cluster string, m *alerting.Message) string {
 	heading := "Foci cluster " + cluster
 	if m.Health != "" {
@@ -75,7 +76,7 @@ func textOf(cluster string, m *alerting.Message) string {
 	if m.Node != "" {
 		heading += fmt.Sprintf(" (seen by node %s at %s)", m.Node, time.Unix(0, m.Time).UTC().Format("2006-01-02 15:04:05 MST"))
 	}
-	// Healing acts on each backend of a disk, and describes each of these actions in the same words.
+	// Drop duplicate lines. Healing acts on each backend of a disk, and all of those actions have the same text.
 	events := slices.CompactFunc(slices.Clone(m.Events), func(a, b alerting.Event) bool {
 		return a.Type == alerting.Healing && lineOf(&a) == lineOf(&b)
 	})

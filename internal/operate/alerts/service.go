@@ -27,7 +27,7 @@ import (
 const FileName = "alerts.json"
 
 const (
-	// pollInterval is the time between two checks of the jobs for which the node would stand in.
+	// pollInterval is the time between two checks of whether the node must stand in for a job.
 	pollInterval = 5 * time.Second
 	// refreshInterval is the greatest age of a node's copy of a destination or of a shared state.
 	refreshInterval = time.Minute
@@ -204,10 +204,10 @@ func (s *Service) isFirst() bool {
 	return !slices.ContainsFunc(s.Others(), func(other string) bool { return other < s.Node })
 }
 
-// standBy keeps the watch ready, and runs the job's rounds while the job is silent.
+// standBy keeps the watch's copies up to date, and runs the job's rounds while no node saves the job's state.
 func (w *watch) standBy(ctx context.Context) {
 	var refreshedAt, saved time.Time
-	aliveAt, standing := time.Now(), false // aliveAt is on this node's clock, so that a wrong clock cannot hide a silent job.
+	aliveAt, standing := time.Now(), false // aliveAt is on this node's clock, so that another node's wrong clock cannot hide a silent job.
 	for pause := time.Duration(0); wait.For(ctx, pause); {
 		j := w.recall().Job
 		pause = min(pollInterval, j.Interval)
@@ -245,8 +245,8 @@ func (w *watch) savedAt(ctx context.Context) time.Time {
 	return state.Saved
 }
 
-// refresh renews the copies of the destination and of the shared state, stores the changes that the node made while it
-// stood in for the job, and reports whether it has succeeded.
+// refresh updates the node's copies of the destination and of the shared state. It also stores the changes that the
+// node made while it stood in for the job. It reports whether it has succeeded.
 func (w *watch) refresh(ctx context.Context, j job.Job) bool {
 	if w.readDestination(ctx, j) != nil {
 		return false
@@ -256,7 +256,8 @@ func (w *watch) refresh(ctx context.Context, j job.Job) bool {
 	return w.sync(ctx) == nil
 }
 
-// standIn runs a round. Only the log can show that the webhook is down as well.
+// standIn runs a round in place of the job. If the webhook is down as well, the log is the only place to report that
+// failure.
 func (w *watch) standIn(ctx context.Context, j job.Job) {
 	err := w.round(ctx)
 	failing := err != nil && ctx.Err() == nil && len(w.recall().State.Outbox) > 0

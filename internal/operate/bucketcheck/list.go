@@ -59,7 +59,7 @@ func (l *lister) next(ctx context.Context) (*listedKey, error) {
 	}
 }
 
-// take removes the lowest key from the cursors. The result is nil if only backends that do not own the key have listed it.
+// take removes the lowest key from the cursors. The result is nil if none of the backends that listed the key owns it.
 func (l *lister) take() (k *listedKey, more bool) {
 	name := foci.Name{Bucket: l.bucket}
 	for i := range l.cursors {

@@ -28,15 +28,15 @@ type Totals struct {
 	Objects  int64 // Objects counts the objects that have changed.
 	Versions int64 // Versions counts the deleted versions and delete markers.
 	Bytes    int64 // Bytes is the size of the deleted or restored content.
-	// Removed counts the objects to which the run has added a delete marker. It also counts the objects that were already
-	// behind a delete marker, and whose newest content the run has purged.
+	// Removed counts the objects to which the run has added a delete marker. It also counts an object that was already
+	// behind a delete marker if the run has purged that object's newest content.
 	Removed int64
 
 	// The following fields count the objects that were left unchanged, completely or in part.
 
 	Locked  int64 // Locked counts the objects with a version that object lock protects.
 	Denied  int64 // Denied counts the objects for which Apply has refused a change; see [Runner.SkipDenied].
-	Unknown int64 // Unknown counts the objects whose state at the earlier time is not kept.
+	Unknown int64 // Unknown counts the objects whose history does not show their state at the earlier time.
 	Damaged int64 // Damaged counts the objects that keep their old versions because the current version is damaged.
 }
 
@@ -140,7 +140,7 @@ func (r *Runner) Run(ctx context.Context, versions iter.Seq2[client.ObjectVersio
 func (r *Runner) objects(versions iter.Seq2[client.ObjectVersion, error]) iter.Seq2[*object, error] {
 	return func(yield func(*object, error) bool) {
 		var o *object
-		var newer time.Time // newer is when the previous version of the listing was added.
+		var newer time.Time // newer is the time at which the previous version of the listing was added.
 		for v, err := range versions {
 			switch {
 			case err != nil:
@@ -187,7 +187,7 @@ func (o *object) apply(ctx context.Context, c Change) (done bool, err error) {
 		o.result.Locked, o.result.Lock = 1, err
 	case kind == foci.Denied && o.runner.SkipDenied:
 		o.result.Denied, o.result.Denial = 1, fmt.Errorf("%q: %w", o.name.Key, err)
-	case kind == foci.Corrupt && c.Action == Expire: // Every repeated run would stop here, and never reach the later keys.
+	case kind == foci.Corrupt && c.Action == Expire: // Skip the object. Otherwise every run would stop here and never reach the later keys.
 		o.result.Damaged, o.result.Damage = 1, err
 	case kind == foci.NotFound:
 	case kind == foci.PreconditionFailed && c.Action == Expire: // The version has become current, or hides other versions.

@@ -35,7 +35,9 @@ type Skipped struct {
 	Denied bool `json:"denied,omitempty"`
 }
 
-// Each check, node and disk is a scope. These constants are the other scopes. The empty scope is never blind.
+// A scope names the facts that a finding comes from. A scope is blind if its facts are incomplete, so that a problem
+// may exist without a finding. Each check, node and disk is a scope, and these constants are the other scopes. The
+// empty scope is never blind.
 const (
 	// NetworkScope is blind unless the network was probed.
 	NetworkScope    = "network"
@@ -46,7 +48,7 @@ const (
 func nodeScope(name string) string      { return "node " + name }
 func diskScope(node, dir string) string { return diskScopePrefix + node + " " + dir }
 
-// Diagnose returns the findings, with those about silent nodes first.
+// Diagnose returns the findings, with the findings about unresponsive nodes first.
 func (o *Observation) Diagnose() Diagnosis {
 	d := Diagnosis{blind: map[string]bool{NetworkScope: o.Network == nil || !o.AllUp(), allNodesScope: !o.AllUp()}}
 	found, disks := o.collect(&d), o.disks()
@@ -98,7 +100,7 @@ func (o *Observation) collect(d *Diagnosis) (all []doctor.Finding) {
 			d.skip(c.name, r.err)
 		}
 	}
-	if h := o.Records.healing; h != nil && h.Decider == "" { // The waits may be missing or outdated.
+	if h := o.Records.healing; h != nil && h.Decider == "" { // Without a decider, the waits of healing may be missing or outdated.
 		d.blind[healingCheck] = true
 	}
 	return all
@@ -147,7 +149,8 @@ func (d *Diagnosis) IsBlind(scope string) bool {
 	return d.blind[scope]
 }
 
-// networkFindings returns the findings of the probe, and a finding for each silent node that the probe does not explain.
+// networkFindings returns the findings of the probe, and a finding for each unresponsive node for which the probe has
+// no explanation.
 func (o *Observation) networkFindings() []doctor.Finding {
 	var probed, silent []doctor.Finding
 	if o.Network != nil {

@@ -108,7 +108,7 @@ func (s *Summary) repairsText() string {
 // String describes the work with its progress.
 func (r Repair) String() string {
 	text := r.What
-	if r.Fraction > 0 && r.Kind == "conversion" { // The text ends with a code, which the figure must not seem to continue.
+	if r.Fraction > 0 && r.Kind == "conversion" { // The text ends with a code such as 4+2, so separate it from the percentage.
 		text += ","
 	}
 	if r.Fraction > 0 {
@@ -127,7 +127,8 @@ func (r Repair) String() string {
 	return text
 }
 
-// healingText names the settings, the maintenance that ends last, the work, and the delay that ends first.
+// healingText describes healing's settings, the maintenance that ends last, the running work, and the delay that ends
+// first.
 func healingText(h *manage.HealingStatus) string {
 	if h == nil {
 		return "unknown"
@@ -183,8 +184,8 @@ func (s *Scrub) text() string {
 	return text
 }
 
-// WorstBackup returns an entry of Backups that needs attention, or else the regular backup that is the oldest, or else the newest
-// occasional backup. It returns nil if there are no entries.
+// WorstBackup returns an entry of Backups that needs attention. If there is none, it returns the oldest regular backup,
+// or else the newest occasional backup. It returns nil if there are no entries.
 func (s *Summary) WorstBackup() *backupplan.Report {
 	if len(s.Backups) == 0 {
 		return nil
@@ -239,7 +240,7 @@ func (s *Summary) skippedText() string {
 	return strings.Join(names, ", ")
 }
 
-// roughly rounds a duration up to one unit, so that an age never seems lower than it is.
+// roughly rounds a duration up to a whole number of a single unit, so that an age never seems lower than it is.
 func roughly(d time.Duration) string {
 	unit, name := 24*time.Hour, "day"
 	switch {

@@ -14,13 +14,14 @@ import (
 	"github.com/foci-store/foci/internal/s3/iam"
 )
 
-// barrier names a policy that denies everything and exists only during a run. It serves as the meet (see phases.go) when
-// a holder gains or loses a policy or a user group that has both an Allow and a Deny.
+// barrier names a policy that denies everything and exists only during a run. A policy or a user group can have both an
+// Allow and a Deny. When a holder gains or loses such a policy or user group, the barrier serves as the meet (see
+// phases.go).
 const barrier = "foci-apply-in-progress"
 
 const (
 	denyEverything document = `{"Version":"2012-10-17","Statement":{"Effect":"Deny","Action":"s3:*","Resource":"*"}}`
-	// allowNothing names a reserved bucket, because a policy needs a statement.
+	// allowNothing is a policy that grants nothing. A policy needs a statement, so this one names a reserved bucket.
 	allowNothing document = `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":"s3:GetObject","Resource":"arn:aws:s3:::foci.none/none"}}`
 )
 
@@ -72,13 +73,14 @@ func splitPolicy(text document) (s statements, ok bool) {
 	return s, true
 }
 
-// meetOfDocuments returns a policy with the Allow statements that both policies have, and the Deny statements of either.
-// It returns open if no statement remains, and closed if the statements cannot be combined.
+// meetOfDocuments returns a policy with the Allow statements that both policies have, and the Deny statements of
+// either. It returns the open argument if no statement remains, and the closed argument if the statements cannot be
+// combined.
 func meetOfDocuments(old, next, open, closed document) document {
 	a, okOld := splitPolicy(old)
 	b, okNext := splitPolicy(next)
 	switch {
-	case !okOld || !okNext || old != "" && next != "" && a.version != b.version: // The version decides what a variable means.
+	case !okOld || !okNext || old != "" && next != "" && a.version != b.version: // A policy's version decides how its variables are interpreted.
 		return closed
 	case len(without(b.allows, a.allows))+len(without(a.denies, b.denies)) == 0:
 		return next
@@ -99,7 +101,7 @@ func meetOfDocuments(old, next, open, closed document) document {
 	return document(text)
 }
 
-// meetOfRights returns the rights that two valid texts share.
+// meetOfRights returns the rights that two valid lists of rights have in common.
 func meetOfRights(old, next string) string {
 	a, _ := rights.Parse(old)
 	b, _ := rights.Parse(next)
@@ -141,7 +143,8 @@ func (p *Plan) meetOfAttachments(old, next []string) []string {
 	return meet
 }
 
-// versionsOf returns the old and the next text of a policy. A missing policy counts only if it was attached.
+// versionsOf returns the old and the next text of a policy. A policy that the old state lacks is included only if it
+// was attached.
 func (p *Plan) versionsOf(name string, wasAttached bool) (texts iam.Attachments) {
 	for _, s := range []*state{&p.old, &p.next} {
 		if _, exists := s.Policies[name]; exists || s == &p.old && wasAttached || isBuiltIn(name) {
@@ -151,8 +154,9 @@ func (p *Plan) versionsOf(name string, wasAttached bool) (texts iam.Attachments)
 	return texts
 }
 
-// meetOfLists returns the meet of two lists of policies or user groups, with at most limit names. It reports false if there
-// is no meet. textsOf returns every policy that a name stands for during the run.
+// meetOfLists returns the meet of two lists of policies or user groups, with no more names than the limit argument
+// allows. It reports false if there is no meet. The textsOf function returns every policy that a name stands for during
+// the run.
 func meetOfLists(old, next []string, limit int, textsOf func(name string) iam.Attachments) ([]string, bool) {
 	meet := common(old, next)
 	for _, name := range slices.Concat(without(old, next), without(next, old)) {
@@ -190,7 +194,7 @@ func (p *Plan) planBarrierRemoval() {
 	for _, holder := range p.graph.sortedIDs() {
 		if slices.ContainsFunc(p.graph[holder], func(r reference) bool { return r.to == e.id }) {
 			held = true
-			p.options.Notify(fmt.Sprintf("%v is denied everything, because an interrupted run has left the policy %s: declare its policies", holder, barrier))
+			p.options.Notify(fmt.Sprintf("%v is denied everything, because an interrupted run has left the policy %s attached: declare its policies", holder, barrier))
 		}
 	}
 	if held {

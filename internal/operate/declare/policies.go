@@ -39,7 +39,7 @@ func storedPolicy(text []byte) document {
 	return document(clean)
 }
 
-// declaredPolicy returns old if the declared policy differs from it only in white space.
+// declaredPolicy returns the old policy if the declared policy differs from it only in white space.
 func declaredPolicy(old, next document) document {
 	if compact([]byte(old)) == compact([]byte(next)) {
 		return old
@@ -169,7 +169,7 @@ func (p *Plan) warnAboutClaims(e *entry, text document) {
 		named = append(named, provider.PolicyClaims...)
 	}
 	for _, claim := range iam.LoadIdentityPolicy([]byte(text), nil).ClaimsExcept(named) {
-		e.warn("no provider lists the claim %q in policy_claims, so it matches no Allow and every Deny", claim)
+		e.warn("no provider lists the claim %q in policy_claims, so an Allow that uses the claim never matches, and a Deny that uses it always matches", claim)
 	}
 }
 

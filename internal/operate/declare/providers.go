@@ -163,7 +163,7 @@ func (k providers) plan(ctx context.Context, p *Plan, e *entry, old, next provid
 	}
 	if e.isNew() {
 		p.add(widening, e, write)
-	} else { // A provider has no meet, because a rule that is removed for a moment would end people's keys for good.
+	} else { // A provider has no meet, because removing a rule even briefly would permanently revoke people's keys.
 		p.mixed = append(p.mixed, mixedChange{entry: e, class: aProvider, direct: write})
 	}
 	return nil
@@ -223,7 +223,7 @@ func (providers) check(p *Plan, e *entry, old, next provider) error {
 	}
 	audiences := func(v provider) []string { return without(append([]string{v.ClientID}, v.Audiences...), []string{""}) }
 	for name, other := range p.next.Providers {
-		// The store compares the provider with the others as they are at that moment.
+		// The store compares the provider with the other providers as they are at that moment.
 		for _, o := range []provider{other, p.old.Providers[name]} {
 			if name != e.name && o.Issuer == next.Issuer && len(common(audiences(o), audiences(next))) > 0 {
 				return e.refuse("", "provider %s has the same issuer and audience: add rules to that provider, or use another audience", name)

@@ -95,7 +95,8 @@ func (s sectionOf[T]) merge(p *Plan) error {
 	return nil
 }
 
-// mergeResource decodes a declared resource onto its present state, stores the result in p.next, and adds the entry to p.
+// mergeResource decodes a declared resource over its current settings, stores the result in p.next, and adds the entry
+// to p.
 func (s sectionOf[T]) mergeResource(p *Plan, e *entry) error {
 	old, exists := (*s.in(&p.old))[e.name]
 	e.Action = Change
@@ -154,7 +155,8 @@ func (e *entry) refuse(setting, format string, args ...any) error {
 	return e.fail(setting, invalid(format, args...))
 }
 
-// refuseRemoval returns the error for a resource that is still in use. pronoun refers to the resource in the message.
+// refuseRemoval returns the error for a resource that is still in use. The pronoun argument is the word by which the
+// message refers to the resource.
 func (e *entry) refuseRemoval(because, pronoun, remedy string) error {
 	if e.file.isRequest {
 		return foci.Errorf(foci.PreconditionFailed, "%v cannot be removed, because %s: %s first", e.id, because, remedy)

@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/s3/accesslog"
 )
 
-// CheckedLogs is the number of access logs that are examined before they have lost a line. The limit keeps the periodic
-// checks cheap.
+// CheckedLogs limits how many of the access logs that have not lost a line yet are examined. The limit keeps the
+// periodic checks cheap.
 const CheckedLogs = 100
 
 // AccessLogs returns the findings for the results of [accesslog.Check].
@@ -41,7 +41,7 @@ func AccessLogs(problems []accesslog.Problem, more bool) (found []Finding) {
 	}
 	if more {
 		found = append(found, note(AccessLogBroken, Subject{Type: "further buckets"},
-			fmt.Sprintf("only the first %d access logs are checked before they lose lines", CheckedLogs),
+			fmt.Sprintf("only the settings of the first %d access logs are checked", CheckedLogs),
 			do("no action is needed; any other log is reported when it loses a line")))
 	}
 	return found

@@ -84,7 +84,7 @@ func (e *examination) isLoneLoopback(addr string) bool {
 	return len(e.nodes) == 1 && ip.IsLoopback()
 }
 
-// packets finds tables that drop large packets, which suggests a wrong MTU.
+// packets finds route tables that drop large packets, which suggests a wrong MTU.
 func (e *examination) packets() {
 	paths, whys := map[foci.Table][]string{}, map[foci.Table]string{}
 	for i := range e.reports {

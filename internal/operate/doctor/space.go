@@ -32,14 +32,14 @@ func (e *examination) space(n *inspect.NodeStatus, b *report.BackendReport) {
 	const rejects = "the disk rejects writes: "
 	subject := diskOf(n, b)
 	free, used := float64(b.Free), float64(b.LogBytes)
-	if b.Growth.Total > 0 { // This figure leaves out the reserve, which is a large part of a small disk.
+	if b.Growth.Total > 0 { // Growth.Free excludes the reserve, which is a large part of a small disk.
 		free = float64(max(1, b.Growth.Free))
 	}
 	switch {
 	case b.ReadOnly == "":
 		if free > 0 && free/(free+used) < minFreeFraction {
 			f := e.add(DiskNearlyFull, subject, fmt.Sprintf("only %d MiB are free", uint64(free)>>20), makeRoom(n, b)...)
-			// Each halving of the free space is a further risk.
+			// Each halving of the free space is a new risk, which must be accepted again.
 			f.Risks = gradedRisks(riskNearlyFull.of(b.ID), int(math.Log2(minFreeFraction*(free+used)/free)))
 		}
 	case b.Refusal.Cause == report.RefusalNoReserve:
@@ -69,8 +69,8 @@ func addSpace(b *report.BackendReport) (steps remedy.Steps) {
 	return steps
 }
 
-// pausedConversion reports the first disk on which a conversion lacks more space than compaction can free. A conversion
-// pauses briefly on most small disks, until compaction has removed the old shards.
+// pausedConversion reports the first disk on which a conversion is short of space, and compaction cannot free enough. A
+// conversion pauses briefly on most small disks, until compaction has removed the old shards.
 func (e *examination) pausedConversion(nodes []inspect.NodeStatus, l *manage.LayoutStatus) {
 	disks, reports := topology.DiskIDs(l), topology.ReportsByID(nodes)
 	for _, c := range l.Conversions {
@@ -135,7 +135,7 @@ func (c *Context) fitDeletion(f *Finding) {
 		return
 	}
 	var total int64
-	var oldest, largest string // oldest has the most old versions, and largest has the most data.
+	var oldest, largest string // oldest is the bucket with the most old versions, and largest is the bucket with the most data.
 	for _, name := range slices.Sorted(maps.Keys(c.Usage)) {
 		u := c.Usage[name]
 		total += u.Bytes + u.VersionBytes

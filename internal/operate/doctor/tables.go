@@ -70,8 +70,8 @@ type preference struct {
 	on     []string
 }
 
-// classes finds nodes that have no address in any table that a class prefers. Traffic to such a
-// node falls back to another table, which defeats the intended separation.
+// classes finds nodes that have no address in any of a class's preferred tables. Traffic to such a node falls back to
+// another table, which defeats the intended separation.
 func (e *examination) classes() {
 	for _, p := range e.preferences() {
 		for i := range e.nodes {

@@ -12,8 +12,9 @@ import (
 
 const helpRemove remedy.Lookup = "foci help disk remove"
 
-// problemOf returns a node's reason for refusing requests or writes. The text omits the directory, which the finding
-// names, and the node's advice, which the steps replace. The complete text stands in if the node's release reports no parts.
+// problemOf returns a node's reason for refusing requests or writes. The text omits the directory, because the finding
+// names it. The text also omits the node's advice, because the finding's steps replace that advice. If the node's
+// release does not report these parts separately, problemOf returns the complete text.
 func problemOf(b *report.BackendReport, complete string) string {
 	return cmp.Or(b.Refusal.Problem, complete)
 }
@@ -24,7 +25,8 @@ func unservedRemedy(n *inspect.NodeStatus, b *report.BackendReport) remedy.Steps
 	elsewhere := do("to use another path instead, %v", replaceDisk(n, b))
 	mount, repair := mountRemedies(n, b)
 	var advice remedy.Steps // The node knows more about some states than its report says.
-	// No other step says that a refill can keep the data of an outdated disk, which may be the only copy.
+	// Include the advice for an outdated disk too. No other step says that a refill can keep that disk's data, which
+	// may be the only copy.
 	if b.Refusal.Advice != "" && (b.Refusal.Cause == "" || isMergeable(b)) {
 		advice = remedy.Only("the node's own advice: %s", b.Refusal.Advice)
 		// For a foreign directory, the node may advise emptying the directory or giving up its data. The report does not say which.
@@ -85,7 +87,7 @@ func (e *examination) remedyFor(n *inspect.NodeStatus, b *report.BackendReport) 
 	if isMergeable(b) && e.outdatedDisks > 1 {
 		return remedy.Steps{
 			do("several disks are outdated, and the other disks may lack some of their data: mount the disks that have replaced them"),
-			do("or keep this disk's data with %v, which can make a failed write take effect", run("foci disk refill --merge %s", b.ID.Short())),
+			do("or keep this disk's data with %v, but a write that was reported as failed may then take effect", run("foci disk refill --merge %s", b.ID.Short())),
 		}
 	}
 	return unservedRemedy(n, b)

@@ -122,8 +122,8 @@ func (a applier) changeBucket(ctx context.Context, b *Bucket, last Bucket) error
 	return err
 }
 
-// changeRedundancy starts the conversion to newly declared replicas or a newly declared code. Nobody can confirm a
-// declaration, so it never lowers the redundancy of an existing bucket.
+// changeRedundancy starts the conversion to newly declared replicas or a newly declared code. Nobody is present to
+// confirm a risky change, so a declaration never lowers the redundancy of an existing bucket.
 func (b *Bucket) changeRedundancy(ctx context.Context, cl *client.Client, last Bucket) (err error) {
 	switch o := (manage.GroupOptions{Why: why}); {
 	case b.Replicas != 0 && b.Replicas != last.Replicas:
@@ -138,8 +138,9 @@ func (b *Bucket) changeRedundancy(ctx context.Context, cl *client.Client, last B
 	return err
 }
 
-// CreateBucket creates a bucket as the S3 call CreateBucket does, unless the bucket exists. If created is true, an
-// error means that the bucket may lack the default erasure code. reason is recorded in the layout's history.
+// CreateBucket creates a bucket as the S3 call CreateBucket does, unless the bucket exists. If the created result is
+// true and there is an error, the bucket may lack the default erasure code. The reason argument is recorded in the
+// layout's history.
 func CreateBucket(ctx context.Context, s *client.Session, name, reason string) (created bool, err error) {
 	switch _, err := s.RegisterBucket(ctx, name); {
 	case foci.KindOf(err) == foci.PreconditionFailed:
@@ -149,7 +150,7 @@ func CreateBucket(ctx context.Context, s *client.Session, name, reason string) (
 	}
 	inherits := peer.Of(s.Client()).Layout().InheritsPlacement(name)
 	_, err = bucketadmin.ApplyDefaults(ctx, s.Client(), name, reason)
-	if err != nil && inherits { // The bucket could be less safe than the default replicas.
+	if err != nil && inherits { // Undo the creation, because the bucket could be less safe than a bucket with the default replicas.
 		return false, bucketadmin.UndoCreation(ctx, s.Client(), name, reason, err)
 	}
 	return true, err

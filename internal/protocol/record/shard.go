@@ -44,11 +44,12 @@ func (c Code) Check() error {
 // Shards returns the number of data and parity shards.
 func (c Code) Shards() int { return int(c.Data) + int(c.Parity) }
 
-// IsWide reports whether a quorum of the code's groups has too few shards to decode. It is false for the zero code.
+// IsWide reports whether decoding needs more shards than a quorum of the bucket's groups holds. It is false for the
+// zero code.
 func (c Code) IsWide() bool { return int(c.Data) > int(c.Parity)+2 }
 
-// Needed returns how many of a bucket's groups must serve for every read and write to succeed. The zero code stands for
-// replication.
+// Needed returns how many of a bucket's groups must be available for every read and write to succeed. The zero code
+// stands for replication.
 func (c Code) Needed(groups int) int { return max(foci.Quorum.Need(groups), int(c.Data)) }
 
 // ShardLen returns the length of each shard of a payload of the given size. The last data shards are padded with zeros.
@@ -80,7 +81,8 @@ const (
 	FormShard
 	// FormMissing stands for a shard or copy that the replica's group may have acknowledged and then lost.
 	FormMissing
-	// FormUnwritten stands for a shard or copy on which no acknowledged write depends.
+	// FormUnwritten stands for an absent shard or copy. Unlike with FormMissing, no acknowledged write depends on that
+	// shard or copy.
 	FormUnwritten
 	// FormLost is a loss marker for a record whose payload was damaged on every replica; see [Record.LossMarker].
 	FormLost
@@ -151,7 +153,8 @@ func (s Shard) Span(size uint64) (from, to uint32) {
 // AnyForm is an argument of [Shard.Satisfies] that every form satisfies.
 var AnyForm = Shard{Form: FormMissing}
 
-// Satisfies reports whether a replica that holds form s may acknowledge a write of the sent form without storing anything.
+// Satisfies reports whether form s is as good as the form that a writer has sent. If so, a replica that holds the
+// record in form s may acknowledge the write without storing anything.
 func (s Shard) Satisfies(sent Shard) bool { return s.IsFull() || s == sent || sent.Form.IsStub() }
 
 // Append appends the binary encoding to b.
@@ -170,8 +173,9 @@ func (s *Shard) Decode(r *codec.Reader) {
 // a bucket's own minimum size can change.
 func (e *Entry) IsCodable() bool { return e.IsCodedAbove(MinCodable) }
 
-// IsCodedAbove reports whether a coded bucket with the given minimum size stores the record as shards. The uncompressed
-// size decides, because full copies of a compressed record in all groups could take more space than the shards of its content.
+// IsCodedAbove reports whether a coded bucket with the given minimum size stores the record as shards. The limit
+// applies to the uncompressed size. Otherwise a record that compresses to below the limit would be stored in full in
+// every group, which could take more space than the shards of the uncompressed content.
 func (e *Entry) IsCodedAbove(minSize uint32) bool {
 	return !e.Manifest && (e.Size > uint64(minSize) || e.Op == OpChunk && e.Size > MinCodedChunk)
 }

@@ -37,19 +37,21 @@ const (
 	minGrace = time.Minute
 	// maxSkew is how far a backup's time may be in the future. A later time would hide that backups have stopped.
 	maxSkew = 15 * time.Minute
-	// damageReported is how long damage is reported if the memo has no inventory. An operator cannot acknowledge such damage.
+	// damageReported is how long damage is reported if the memo has no inventory. The report must expire, because an
+	// operator cannot acknowledge such damage.
 	damageReported = 7 * 24 * time.Hour
 )
 
 // LateAfter returns the age at which the newest backup counts as late.
 func LateAfter(interval time.Duration) time.Duration {
-	return max(interval+max(interval/2, minGrace), interval) // The outer call guards against an overflow.
+	return max(interval+max(interval/2, minGrace), interval) // The outer max guards against an overflow.
 }
 
 // Report is the condition of a schedule, or of a series of manual backups, at one time. The JSON form is the output of the command line.
 type Report struct {
 	Name string `json:"name"`
-	// Manual reports that foci backups create makes the backups. Interval is then observed, or zero if the runs are irregular.
+	// Manual reports that foci backups create makes the backups. Interval is then derived from the times of the past
+	// runs, or is zero if the runs are irregular.
 	Manual bool `json:"manual,omitempty"`
 	// Encryption is "encrypted" or "plain". It is empty until a run has opened the repository.
 	Encryption string `json:"encryption,omitempty"`
@@ -119,7 +121,7 @@ func problems(s *job.Status, m *Memo, now time.Time) map[State]string {
 	cause := cmp.Or(s.Reason, s.Activity)
 	switch age := now.Sub(cmp.Or(m.Began, s.Job.Start.Time)); {
 	case age < -maxSkew:
-		all[Late] = join("the schedule's last time is in the future, so a clock is or was wrong", cause)
+		all[Late] = join("the schedule's newest backup or its start is dated in the future, so a clock is or was wrong", cause)
 	case age <= LateAfter(s.Job.Interval):
 	case m.Backup == "":
 		all[Late] = join("no backup has finished for "+display.Duration(age), cause)

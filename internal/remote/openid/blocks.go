@@ -10,8 +10,9 @@ import (
 )
 
 // A block ends a person's sessions, logins and keys for good. Sessions are not stored, so the provider remembers each
-// block that has ended, with a stamp that is higher than all earlier stamps. A login notes the highest stamp, and is
-// invalid if a block of its person has a higher one. No two clocks are compared.
+// block that has ended, with a stamp that is higher than all earlier stamps. A login records the highest stamp at that
+// moment, and is invalid once an ended block of the same person has a higher stamp. The check therefore never compares
+// two clocks.
 
 // endedBlock is a block that an administrator has removed.
 type endedBlock struct {
@@ -44,12 +45,12 @@ func (p *Provider) blockStamp() (highest int64) {
 	return highest
 }
 
-// Unblocked returns the blocks that old has and p lacks.
+// Unblocked returns the blocks that are in the old definition but not in p.
 func (p *Provider) Unblocked(old *Provider) []string {
 	return slices.DeleteFunc(slices.Clone(old.Blocked), func(value string) bool { return slices.Contains(p.Blocked, value) })
 }
 
-// endBlocks remembers the blocks that old has and p lacks.
+// endBlocks remembers the blocks that are in the old definition but not in p.
 func (p *Provider) endBlocks(old *Provider, now time.Time) error {
 	lifted := p.Unblocked(old)
 	if len(lifted) == 0 {
@@ -63,7 +64,7 @@ func (p *Provider) endBlocks(old *Provider, now time.Time) error {
 		p.ended = append(p.ended, endedBlock{value, stamp})
 	}
 	if len(p.ended) > maxEndedBlocks {
-		msg := fmt.Sprintf("more than %d people would have been unblocked within %d days", maxEndedBlocks, blockMemory/(24*time.Hour))
+		msg := fmt.Sprintf("at most %d people can be unblocked within %d days", maxEndedBlocks, blockMemory/(24*time.Hour))
 		return p.fail(foci.TooLarge, msg, "unblock fewer people, or try again later")
 	}
 	return nil

@@ -52,10 +52,10 @@ func (o *PutOptions) withCondition(to minio.PutObjectOptions) minio.PutObjectOpt
 // Put uploads an object of the given size, or of an unknown size if size is -1. The object appears only if r
 // returns io.EOF after exactly size bytes, so a reader can verify the content and fail at its end.
 //
-// Put reads r once, and holds each part in memory so that it can be resent. The store verifies the MD5 and the
-// SHA-256 of every part. Put waits while the buffers of the Store exceed [Options.Memory]. An object of more
-// than 10,000 parts gets larger parts, and a part above that limit is uploaded alone. An upload of unknown size
-// is limited to 10,000 parts.
+// Put reads r once, and holds each part in memory so that it can be resent. The store verifies the MD5 and the SHA-256
+// of every part. Put waits while the buffers of the Store exceed [Options.Memory]. An object of more than 10,000 parts
+// gets larger parts, and a part that exceeds the memory limit is uploaded alone. An upload of unknown size is limited
+// to 10,000 parts.
 func (s *Store) Put(ctx context.Context, bucket, key string, r io.Reader, size int64, o PutOptions) (info minio.UploadInfo, err error) {
 	u := &upload{Store: s, bucket: bucket, key: key, options: o, source: r, remaining: size, partSize: DefaultPartSize}
 	if o.PartSize != 0 {
@@ -118,7 +118,7 @@ func (u *upload) next(ctx context.Context) (*part, error) {
 func (u *upload) fill(p *part, size int64) (err error) {
 	buf := make([]byte, size+1)
 	n := copy(buf, u.ahead)
-	for n < len(buf) && err == nil { // io.ReadFull would confuse the end with the source's own io.ErrUnexpectedEOF.
+	for n < len(buf) && err == nil { // With io.ReadFull, the end of the source would look like the source's own io.ErrUnexpectedEOF.
 		var read int
 		read, err = u.source.Read(buf[n:])
 		n += read
@@ -162,7 +162,7 @@ func (u *upload) multipart(ctx context.Context, first *part) (info minio.UploadI
 		first.release()
 		return info, err
 	}
-	var customerKey encrypt.ServerSide // Only a customer's key is repeated in the later requests.
+	var customerKey encrypt.ServerSide // Only SSE-C needs its encryption headers repeated in the later requests.
 	if e := u.options.ServerSideEncryption; e != nil && e.Type() == encrypt.SSEC {
 		customerKey = e
 	}

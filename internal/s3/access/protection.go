@@ -22,7 +22,7 @@ import (
 // LiftsHold is the value of [Query.Weakens] for lifting a legal hold.
 const LiftsHold = "lift a legal hold"
 
-// weakeningCalls lists an operation for each action that can weaken a bucket or a lock.
+// weakeningCalls lists one representative operation for each policy action that can weaken a bucket or a lock.
 var weakeningCalls = []string{
 	bypass, "PutObjectLegalHold", "PutObjectLockConfiguration", "PutBucketVersioning", "PutBucketEncryption", "PutPublicAccessBlock",
 	"PutBucketPolicy", "DeleteBucketPolicy", "DeleteBucket",
@@ -73,15 +73,15 @@ func (q *access) refuseWeakening(r *iam.Request) error {
 	return s3err.AccessDenied.With("The write right is not enough to %s. That needs the admin right, or a policy from an administrator that allows %s.", q.weakening(), r.Action)
 }
 
-// refuseEvasion fails if an allowed access would let a client without privilege evade a Deny of the bucket's policy. Such an
-// access has the effect of removing the Deny.
+// refuseEvasion fails if an allowed access would let a client without privilege evade a Deny of the bucket's policy.
+// Such an access would be equivalent to removing the Deny.
 func (c *Checker) refuseEvasion(q *access) error {
 	passed := passedOn[q.call]
 	switch {
 	case passed == nil, q.implied, q.onNewObject, q.weakening() != "", c.IsAdmin():
 		return nil
 	case q.call != "PutBucketPolicy" && slices.Contains(weakeningCalls, q.call), q.call == "DeletePublicAccessBlock":
-		return nil // These operations pass on access only if they weaken the bucket, which their handlers check.
+		return nil // These operations delegate access only if they weaken the bucket, which their handlers check.
 	}
 	policy, err := c.catalog.Policy(c.req.Context(), q.name.Bucket)
 	if err != nil || !policy.HasDeny() {
@@ -92,7 +92,7 @@ func (c *Checker) refuseEvasion(q *access) error {
 	byGrantee := q.call != "PutBucketLifecycleConfiguration" && q.call != "PutBucketLogging"
 	r, targets := c.accessRequest(q), q.exposed(passed)
 	i := slices.IndexFunc(targets, func(t iam.Target) bool {
-		return policy.MayDeny(r, t, byGrantee && t.Action != r.Action) // The write right skips a Deny of PutBucketPolicy itself.
+		return policy.MayDeny(r, t, byGrantee && t.Action != r.Action) // A Deny of PutBucketPolicy itself does not apply to a client with the write right.
 	})
 	if i < 0 {
 		return nil

@@ -13,9 +13,9 @@ import (
 // Administrators refuses any change that would leave a node's console without a known administrator. Call the method for the
 // changed record before you store the change.
 //
-// The administrators are the users whose admin right has effect, and the person who makes the change. Other people from
-// an OpenID provider do not count, because a rule does not prove that anybody can log in. A cluster without
-// administrators accepts every change.
+// The administrators are the users whose admin right is in effect, and the person who makes the change. Other people
+// from an OpenID provider do not count, because a provider's rule for a role does not prove that anybody can log in. A
+// cluster without administrators accepts every change.
 type Administrators struct {
 	Users Users
 	// Actor is the login that makes the change. It is zero in a console without logins.
@@ -62,8 +62,9 @@ func (a Administrators) CheckUser(ctx context.Context, name string, change func(
 	case other == nil:
 		return ErrLastAdministrator
 	}
-	// Two administrators could remove each other at the same time. Each request therefore rewrites the unchanged record on
-	// which it relies, so that the other request's compare-and-set of that record fails.
+	// Two administrators could remove each other at the same time. Each request therefore rewrites the record of the
+	// administrator who is to remain, without changing it. The other request's compare-and-set of that record then
+	// fails.
 	return a.Users.write(ctx, other, other.Version)
 }
 
@@ -111,7 +112,8 @@ func (a Administrators) CheckProvider(ctx context.Context, name string, p *openi
 	return a.check(ctx, after)
 }
 
-// check fails if an administrator exists under the stored records, but not under the resolver that has the changed record.
+// check fails if a change would remove the last administrator. The resolver in the after argument sees the records as
+// they would be after the change.
 func (a Administrators) check(ctx context.Context, after resolver) error {
 	if stays, err := a.hasAdmin(ctx, after); err != nil || stays {
 		return err
@@ -130,7 +132,7 @@ func (a Administrators) hasAdmin(ctx context.Context, r resolver) (bool, error) 
 	return user != nil, err
 }
 
-// findAdmin returns a user who is an administrator and does not have the excepted name, or nil.
+// findAdmin returns a user who is an administrator and is not the excluded user, or nil.
 func (a Administrators) findAdmin(ctx context.Context, r resolver, except string) (*User, error) {
 	for user, err := range a.Users.All(ctx) {
 		if err != nil {

@@ -26,7 +26,7 @@ func FormatDuration(d time.Duration) string {
 // durations holds the two maximum durations of a role or of a grant. The zero value stands for a withdrawn grant.
 type durations struct {
 	session time.Duration // session limits sessions and logins.
-	key     time.Duration // key limits the named keys of people.
+	key     time.Duration // key limits the lifetime of the named keys of OpenID people.
 }
 
 func (r *Role) durations() durations {
@@ -39,7 +39,7 @@ func (d durations) atMost(o durations) durations {
 }
 
 // end returns the time at which an identity loses a role. A person's key can outlast the login that created the key,
-// but each session and login of that key has the same maximum duration as any other.
+// but each session and login of that key has the same maximum duration as any other session or login.
 func (d durations) end(id *Identity) time.Time {
 	since := time.Unix(id.Since, 0).UTC()
 	switch {

@@ -75,8 +75,8 @@ type Key struct {
 	Policies  []string
 	Created   time.Time
 	Expires   time.Time // Expires is the key's expiry, or the end of a person's roles if that is earlier.
-	// Revoked reports whether the person is blocked or has lost all roles of the key, or whether the key did not get its
-	// chosen access key.
+	// Revoked is true if the person is blocked, if the person has lost all roles of the key, or if the key did not get
+	// its chosen access key.
 	Revoked  bool
 	Disabled bool
 	LastUsed time.Time // LastUsed can lag by up to [UseInterval]. It is zero if no use was recorded.
@@ -125,7 +125,7 @@ func (u Users) AddOwnKey(ctx context.Context, c *Client, k KeySpec, secret strin
 	case k.AccessKey != "":
 		return Pair{}, &foci.Error{Kind: foci.Denied, Msg: "only an administrator may choose an access key", Fix: "leave out the access key, or ask an administrator"}
 	case !limit.IsZero() && limit.Before(time.Now()):
-		return Pair{}, &foci.Error{Kind: foci.Invalid, Msg: "this login is older than the maximum duration of your keys", Fix: "log out, and log in again"}
+		return Pair{}, &foci.Error{Kind: foci.Invalid, Msg: "this login is older than the maximum duration of your keys, so a new key would already have expired", Fix: "log out, and log in again"}
 	case k.Expires.IsZero():
 		k.Expires = limit
 	case !limit.IsZero() && k.Expires.After(limit):
@@ -204,8 +204,8 @@ func (u Users) SetKeyDisabled(ctx context.Context, owner, name string, isDisable
 	})
 }
 
-// SetKey gives the user's key of the name spec.Name the limit, the policies, the expiry and the disabled state of spec.
-// The key keeps its access key and its secret. SetKey fails with NotFound if there is no such key.
+// SetKey changes the user's key with the name spec.Name. It copies the limit, the policies, the expiry and the disabled
+// state from spec. The key keeps its access key and its secret. SetKey fails with NotFound if there is no such key.
 func (u Users) SetKey(ctx context.Context, user string, spec KeySpec) error {
 	if err := CheckName(user); err != nil {
 		return err
@@ -227,7 +227,7 @@ func (u Users) applySpec(ctx context.Context, k *storedKey, spec KeySpec) error 
 	return err
 }
 
-// editKey atomically changes one key. It may call change several times.
+// editKey atomically changes one key. It may call the change function several times.
 func (u Users) editKey(ctx context.Context, owner, name string, change func(*storedKey) error) error {
 	return u.changeKeys(ctx, owner, func(ring *keyring, _ *User) error {
 		i := slices.IndexFunc(ring.Keys, func(k storedKey) bool { return k.Name == name })
@@ -251,7 +251,8 @@ func (u Users) RemoveKeysOfProvider(ctx context.Context, provider string) error 
 	return u.removeHistories(ctx, provider)
 }
 
-// changeKeys atomically changes an owner's keys. It may call change several times. The user is nil for a person.
+// changeKeys atomically changes an owner's keys. It may call the change function several times. The user is nil for a
+// person.
 func (u Users) changeKeys(ctx context.Context, owner string, change func(*keyring, *User) error) error {
 	if err := auth.CheckClientName(owner); err != nil {
 		return err
@@ -288,7 +289,7 @@ func (u Users) ownedKeyring(ctx context.Context, owner string) (*keyring, error)
 }
 
 // findOwner returns the user who owns a keyring, or nil for a person. It empties the keyring of a removed user of the
-// same name. If stale is true, the caller must read the keyring again.
+// same name. If the stale result is true, the caller must read the keyring again.
 func (u Users) findOwner(ctx context.Context, owner string, ring *keyring) (user *User, stale bool, err error) {
 	if IsPerson(owner) {
 		return nil, false, nil
@@ -299,7 +300,8 @@ func (u Users) findOwner(ctx context.Context, owner string, ring *keyring) (user
 	if ring.version.IsZero() || ring.belongsTo(user) {
 		return user, false, nil
 	}
-	// If a secret was rotated between the two reads, the user looks new. The keyring has then changed too.
+	// If a secret was rotated between the two reads, the user looks like a new user of the same name. A rotation also
+	// changes the keyring, so read the keyring again.
 	switch again, err := u.readKeyring(ctx, owner); {
 	case err != nil:
 		return nil, false, err
@@ -316,7 +318,8 @@ func (u Users) Keys(ctx context.Context, owner string) ([]Key, error) {
 	return u.lister().listKeys(ctx, owner)
 }
 
-// lister returns a resolver for one listing. Its clock stands still, so it reads each role and provider only once.
+// lister returns a resolver for one listing. The resolver's time is fixed, so it reads each role and provider only
+// once.
 func (u Users) lister() resolver {
 	return resolver{Directory: &Directory{users: u, reader: u.withWitnesses(), records: newRecordCaches()}, now: time.Now()}
 }

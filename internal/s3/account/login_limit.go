@@ -10,12 +10,12 @@ import (
 
 // ResolveLogin is like [Directory.Resolve] for a console login that ends at the given time.
 //
-// A later login can take a role from this login only if the person's history lists that role. Release 0.5.0 kept no
-// history, so its login may hold a role that the person is known to have lost. The [Client] of such a login expires
-// with the login, and so do the keys, sessions and links that the client creates.
+// A later login can revoke a role of this login only if the person's history lists that role. Release 0.5.0 kept no
+// history, so a login made under that release may hold a role that the person is known to have lost. The [Client] of
+// such a login expires with the login, and so do the keys, sessions and links that the client creates.
 func (b *Directory) ResolveLogin(ctx context.Context, id Identity, ends, now time.Time) (*Client, error) {
 	c, err := b.Resolve(ctx, id, now)
-	if err != nil || id.Provider == "" || id.KeyID != "" || !ends.Before(latest(c.Expires, c.keyEnd)) { // A key needs no history to lose its roles.
+	if err != nil || id.Provider == "" || id.KeyID != "" || !ends.Before(latest(c.Expires, c.keyEnd)) { // Lost roles are removed from keys directly.
 		return c, err
 	}
 	tracked, err := resolver{Directory: b, now: now}.tracksRoles(ctx, c.Identity)
@@ -53,7 +53,7 @@ func (c *Client) errKeyTooLong() error {
 		}
 	}
 	return &foci.Error{
-		Kind: foci.Invalid, Msg: "the key cannot outlive your roles, which end for keys at " + end,
+		Kind: foci.Invalid, Msg: "the key cannot outlive your roles, and a key can hold them only until " + end,
 		Fix: "choose an earlier expiry, or ask an administrator to raise the role's maximum duration for keys",
 	}
 }

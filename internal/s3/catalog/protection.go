@@ -31,10 +31,11 @@ type Editor interface {
 	IsRestricted() bool
 	// User returns the name of the user or person behind the client, or "" for an anonymous client.
 	User() string
-	// MayWeaken fails with AccessDenied unless the admin right or an administrator's policy allows the operation. The argument
-	// change completes the phrase "A user cannot".
+	// MayWeaken fails with AccessDenied unless the admin right or an administrator's policy allows the operation. The
+	// argument named change completes the phrase "A user cannot".
 	MayWeaken(operation, change string) error
-	// MayWeakenAll reports whether the client may weaken every protection and lock of the bucket, and so may let others do so.
+	// MayWeakenAll reports whether the client may weaken every protection and lock of the bucket. Such a client may
+	// also grant that ability to others.
 	MayWeakenAll() bool
 }
 
@@ -44,9 +45,9 @@ type Administrator struct{ Editor }
 // IsAdmin implements [Editor]. No other method is called for an administrator.
 func (Administrator) IsAdmin() bool { return true }
 
-// Permit fails unless an editor may weaken a protection. The argument setBy names the user who has set the protection. The
-// argument privilege is the result of [Editor.MayWeaken]. Permit reports whether the editor may make the change only because
-// the protection is its own.
+// Permit fails unless an editor may weaken a protection. The argument setBy names the user who has set the protection.
+// The argument privilege is the result of [Editor.MayWeaken]. The boolean result is true if the only reason for
+// allowing the change is that the editor set the protection itself.
 func (c *Catalog) Permit(ctx context.Context, e Editor, bucket, setBy string, privilege error) (isOwn bool, err error) {
 	if !errors.Is(privilege, s3err.AccessDenied) || !owns(e, setBy) {
 		return false, privilege
@@ -115,7 +116,7 @@ func (c *Catalog) CheckSettings(ctx context.Context, e Editor, bucket string, s 
 	return o, nil
 }
 
-// settingChange is the part of a change that one S3 operation stands for.
+// settingChange is the part of a change that corresponds to one S3 operation.
 type settingChange struct {
 	operation string
 	layout.BucketChange
@@ -155,7 +156,7 @@ func (c *Catalog) Apply(ctx context.Context, e Edit) error {
 	if e.By.IsAdmin() || e.Document.weakening == nil {
 		return c.write(ctx, e, iam.Author{}, e.Was)
 	}
-	for { // Each repetition means that another client's write has succeeded.
+	for { // Each retry means that another client's write has succeeded.
 		author, checked, err := c.check(ctx, e)
 		if err != nil {
 			return err
@@ -176,7 +177,7 @@ func (c *Catalog) Check(ctx context.Context, e Edit) error {
 	return err
 }
 
-var errGrantsBypass = s3err.AccessDenied.With("A policy cannot allow s3:BypassGovernanceRetention unless its author may weaken the bucket. " +
+var errGrantsBypass = s3err.AccessDenied.With("A policy cannot allow s3:BypassGovernanceRetention unless its author has the right to weaken the bucket's protection. " +
 	"Remove the action, or ask a user with the admin right to store the policy.")
 
 // check returns the author of the edited setting, and the version of the setting that it has checked the edit against.
@@ -232,7 +233,7 @@ func (c *Catalog) readProtection(ctx context.Context, bucket string, d *Document
 	return p, err
 }
 
-// write performs an edit. Unless was is nil, the setting must have that version.
+// write performs an edit. Unless the was argument is nil, the setting must have that version.
 func (c *Catalog) write(ctx context.Context, e Edit, author iam.Author, was *foci.Version) error {
 	switch {
 	case e.Text == nil && was == nil:

@@ -10,7 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// A transfer under a limit on bytes runs in the first of these ways that is possible:
+// A transfer under a limit on bytes per second uses the first of these options that applies. An account's debt is the
+// time that the account needs, at its rate, to pay off the bytes that it has been charged.
 //
 //  1. If the content fits the burst, it is charged in advance and moves at full speed.
 //  2. If the pool of paced transfers has room, the transfer pauses after each portion.
@@ -20,7 +21,8 @@ import (
 //
 // These invariants follow:
 //
-//   - A request never pauses while it holds memory of a [Gate], so a limit cannot delay requests without limits.
+//   - A request never pauses while it holds memory of a [Gate], so a rate-limited request cannot delay requests that
+//     have no limit.
 //   - A transfer that has begun is never refused, whatever its size.
 //   - A pause lasts about maxDebt at most, which is below the timeouts of clients. The stall timeouts do not count pauses.
 const (
@@ -31,8 +33,8 @@ const (
 	maxPortion = 64 << 10
 )
 
-// pacedMemory returns the size of the pool of paced transfers. An account may hold no more memory than remains free in
-// the pool, so one account takes at most half.
+// pacedMemory returns the size of the pool of paced transfers. An account's share may not exceed the memory that
+// remains free in the pool, so one account gets at most half of the pool.
 func pacedMemory() int64 { return memory.Size(64<<20, 512<<20) }
 
 // portionOf returns the bytes that the strictest rule allows in a tenth of a second, up to maxPortion.
@@ -93,8 +95,8 @@ func (p *Pass) hasRoom(memory int64) bool {
 	return true
 }
 
-// Await waits until the earlier transfers are paid off, or fails with SlowDown if that would take too long. Call it
-// before a request that transfers content reserves memory.
+// Await waits until the debt of the earlier transfers is paid off, or fails with SlowDown if that would take too long.
+// Call it before a request that transfers content reserves memory.
 func (p *Pass) Await() error {
 	if !p.limitsBytes() {
 		return nil
@@ -116,7 +118,7 @@ func (p *Pass) pause(debt time.Duration) error {
 }
 
 // begin starts a transfer, or fails with SlowDown. A negative size is unknown. If the transfer is paced, begin moves
-// the memory of the ticket, which may be nil, to the pool of paced transfers.
+// the ticket's memory to the pool of paced transfers. The ticket may be nil.
 func (p *Pass) begin(size int64, t *Ticket) error {
 	memory := int64(MaxRequest)
 	if t != nil {
@@ -145,7 +147,7 @@ func (p *Pass) choose(size, memory int64) (paced bool, err error) {
 		p.prepay(now, size)
 	case afterFirst <= maxDebt && p.hasRoom(memory):
 		p.hold(memory)
-		p.prepay(now, first) // This bounds the number of paced transfers, and thereby their pauses.
+		p.prepay(now, first) // Charging the first portion in advance bounds the number of paced transfers, and thereby their pauses.
 	case known && afterAll <= maxDebt:
 		p.prepay(now, size)
 	default:

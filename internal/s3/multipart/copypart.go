@@ -130,15 +130,15 @@ func (h Handlers) sharePart(u *upload.Upload, number int, from *objwrite.Source,
 		objwrite.Free(h.Req.Context(), one)
 		return nil, err
 	}
-	if !p.FitsRecord(u.ID) { // The range spans too many parts of the source. Another part may need the hold, so let the hold expire.
+	if !p.FitsRecord(u.ID) { // The range spans too many parts of the source. Another part may need the hold on the shared chunks, so let the hold expire instead of ending it.
 		return h.streamPart(u, number, from, at, length)
 	}
 	return p, nil
 }
 
-// describeRange sets the ETag and the checksum of a part that is a range of the source. required is
-// the upload's checksum algorithm, or "". The range is read only if the upload requires a checksum
-// that the source's attributes do not have.
+// describeRange sets the ETag and the checksum of a part that is a range of the source. The required argument is the
+// upload's checksum algorithm, or "". The range is read only if the upload requires a checksum that the source's
+// attributes do not have.
 func describeRange(s *objwrite.Source, p *upload.Part, required checksum.Algorithm, at, length int64) error {
 	if length == s.Info.Size {
 		p.MD5 = s.Attributes.MD5

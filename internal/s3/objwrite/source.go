@@ -46,7 +46,7 @@ type Source struct {
 	pass   *limit.Pass
 }
 
-// ReadRange reads a part of the source within the request's limits on bytes.
+// ReadRange reads a part of the source within the request's limits on bytes per second.
 func (s *Source) ReadRange(at, length int64) (io.ReadCloser, error) {
 	r, err := s.Readable.ReadRange(at, length)
 	if err != nil {
@@ -162,7 +162,7 @@ func SourceError(err error) error {
 	if errors.Is(err, foci.Gone) && foci.KindOf(err) != foci.OutcomeUnknown {
 		return s3err.SlowDown.With("The source was deleted or replaced during the copy. Nothing was copied. Send the request again.").Because(err)
 	}
-	if errors.Is(err, foci.Corrupt) { // A put would report the corrupt source as an invalid request.
+	if errors.Is(err, foci.Corrupt) { // The usual translation for a put would report the corrupt source as an invalid request.
 		return s3err.Internal.Because(err)
 	}
 	return err

@@ -44,7 +44,7 @@ type Site struct {
 	path string
 	// config is nil until Load has succeeded.
 	config *s3xml.Website
-	// serving reports whether Serve has run. Only its errors select a routing rule or the error document.
+	// serving reports whether Serve has run. Only errors from Serve select a routing rule or the error document.
 	serving bool
 }
 
@@ -107,8 +107,9 @@ func (s *Site) Serve() error {
 		s.Req.Key = s.path + s.config.IndexSuffix
 	}
 	if status, location := s.configuredRedirect(0); status != 0 {
-		// As in AWS, the configuration's redirects need no Allow, because they depend on no object. A Deny still applies.
-		// A site that redirects everything has no index suffix, and its root needs a key that "bucket/*" matches.
+		// As in AWS, the configuration's redirects need no Allow, because they depend on no object. A Deny still
+		// applies. A site that redirects everything has no index suffix. A request for its root still needs a key, so
+		// that a Deny on "bucket/*" matches the request.
 		name := foci.Name{Bucket: s.Req.Bucket, Key: cmp.Or(s.Req.Key, "index.html")}
 		if err := s.Access.NotDeniedOn("GetObject", "", name, new(objmeta.Attributes)); err != nil {
 			return err

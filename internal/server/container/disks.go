@@ -160,7 +160,7 @@ func checkWritable(fsys vfs.FS, dir string) error {
 	return pin.CheckWritable()
 }
 
-// describeRivals sets the logs of the directories that have the same label as another directory.
+// describeRivals fills in the field Logs of the directories that have the same label as another directory.
 func describeRivals(fsys vfs.FS, dirs []*startup.Dir) {
 	rivals := slices.DeleteFunc(slices.Clone(dirs), func(d *startup.Dir) bool {
 		return d.Label.Disk.IsZero() || !slices.ContainsFunc(dirs, func(o *startup.Dir) bool { return o != d && o.Label.Disk == d.Label.Disk })
@@ -197,7 +197,7 @@ func readLogs(fsys vfs.FS, disk string, numbers []uint64) (logs []startup.Log) {
 		}
 		log := startup.Log{Backend: label.Backend, Birth: label.Birth, Last: startup.Extent(last)}
 		if numbers != nil {
-			synced, _ := segment.SyncedExtents(fsys, segments, label.Backend, numbers) // An incomplete log contains no other log.
+			synced, _ := segment.SyncedExtents(fsys, segments, label.Backend, numbers) // After an error, Synced is nil, so this log never counts as containing a rival's log.
 			for _, e := range synced {
 				log.Synced = append(log.Synced, startup.Extent(e))
 			}

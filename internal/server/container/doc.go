@@ -5,7 +5,7 @@
 // The caller does the following, in order:
 //
 //  1. Call [PrepareDisks], [PrepareSingle] or [PreparePod]. They carry out the decision of package startup, and put the
-//     cluster key and the layout on the volume. The last two also write [Node.ConfigFile].
+//     cluster key and the layout on the volume. PrepareSingle and PreparePod also write [Node.ConfigFile].
 //  2. Pass the node's settings to [Node.Complete] and its configuration to [Node.Apply], start the node, and call [Node.Check].
 //     Except for a pod, do all this between [Node.Begin] and [Node.End].
 //     Call [Node.Started] before the node's listeners open. The node then adds itself and its new disks to the
@@ -15,8 +15,9 @@
 // [PrepareUpgrade] runs apart from these steps, in the chart's pre-upgrade hook.
 //
 // The settings choose the placement only for a new cluster. A node that joins or restarts follows the layout, because
-// an administrator can switch the placement at any time. Nobody can confirm a node's request, so a node never accepts
-// a lower tolerance from the planner. A node switches the placement only if it joins a forming cluster with FOCI_GROUP.
+// an administrator can switch the placement at any time. No operator is present to confirm a node's request, so a node
+// never accepts a lower tolerance from the planner. A node switches the placement only if it joins a forming cluster
+// with FOCI_GROUP.
 //
 // # Goroutines
 //

@@ -219,7 +219,7 @@ func (m *machine) updateLayout(ctx context.Context) {
 			m.log.Warn("cannot record the node's addresses", "why", err)
 		}
 	}
-	// The removal is refused until the replacement disks serve, so only the node's stop ends the attempts.
+	// The removal is refused until the replacement disks serve, so keep trying until the node stops.
 	_ = retry(ctx, m.log, "cannot remove the lost disks yet", func() error {
 		l := m.served.Layout()
 		lost := slices.DeleteFunc(slices.Clone(m.plan.Surplus), func(id foci.BackendID) bool { return l.Backend(id) == nil })

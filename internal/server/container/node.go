@@ -108,15 +108,15 @@ func (n *Node) stop() {
 	n.tasks.Wait()
 }
 
-// provision applies the declared users and buckets, unless this node has already applied the same declaration. A node that
-// restarts with an outdated declaration therefore does not revert the changes of a newer one.
+// provision applies the declared users and buckets, unless this node has already applied the same declaration. A node
+// that restarts with an outdated declaration therefore does not revert the changes of a newer declaration.
 func (n *Node) provision(ctx context.Context) {
 	d, err := n.declared()
 	if err != nil {
 		n.log.Error("a declared user is skipped until its secret is valid", "err", err)
 	}
 	if err := n.disableUnlisted(ctx, d.Roster); err != nil && ctx.Err() == nil {
-		n.log.Error("the users that have left the values cannot be disabled; the node tries again in a minute", "err", err)
+		n.log.Error("the users that have left the Helm values cannot be disabled; the node tries again in a minute", "err", err)
 	}
 	digest := d.Digest()
 	if digest == n.vol.state().Applied {
@@ -141,9 +141,9 @@ func (n *Node) provision(ctx context.Context) {
 	}
 }
 
-// disableUnlisted disables the users that have left a pod's values, unless this node has already applied the same roster.
-// A changed Secret does not change the roster. During a rollout, a pod with the former values therefore does not disable
-// the users that the new values add.
+// disableUnlisted disables the users that were removed from a pod's values, unless this node has already applied the
+// same roster. A changed Secret does not change the roster. During a rollout, a pod with the former values therefore
+// does not disable the users that the new values add.
 func (n *Node) disableUnlisted(ctx context.Context, r *provision.Roster) error {
 	if r == nil {
 		return nil
@@ -152,7 +152,7 @@ func (n *Node) disableUnlisted(ctx context.Context, r *provision.Roster) error {
 	if listed == n.vol.state().Roster {
 		return nil
 	}
-	err := retry(ctx, n.log, "the users that have left the values cannot be disabled yet", func() error {
+	err := retry(ctx, n.log, "the users that have left the Helm values cannot be disabled yet", func() error {
 		err := provision.DisableUnlisted(ctx, client.Hosted(n.served.Peer()), r, n.log)
 		if provision.IsRefusal(err) {
 			return fatal{err}
@@ -162,8 +162,8 @@ func (n *Node) disableUnlisted(ctx context.Context, r *provision.Roster) error {
 	if err != nil {
 		return err
 	}
-	// Only Apply enables a user that returns, so Apply must run even if the declaration has not changed since Apply last
-	// completed.
+	// Only Apply enables a user that is declared again, so Apply must run even if the declaration has not changed since
+	// Apply last completed.
 	return n.vol.update(func(s *volumeState) { s.Roster, s.Applied = listed, "" })
 }
 

@@ -83,8 +83,8 @@ func PreparePod(ctx context.Context, h hostenv.Host, dir string, log *slog.Logge
 	p.limit = diskLimit{int64(spec.DiskLimit), "the value diskLimit"}
 	p.pickGroup, p.upkeep = p.group, p.keepUp
 	p.declared = func() (*provision.Declaration, error) { return spec.declaration(vol.state()) }
-	// The pod needs its name and addresses before it knows whether the automatic endpoints apply. The value settings
-	// may be valid only with those endpoints, or only without them.
+	// The pod needs its name and addresses before it knows whether the automatic endpoints apply. The chart's value
+	// "settings" may be valid only with those endpoints, or only without them, so try both.
 	if _, p.config, err = spec.config(getenv(envPodName), false); err != nil {
 		_, p.config, err = spec.config(getenv(envPodName), true)
 	}
@@ -112,7 +112,8 @@ func PreparePod(ctx context.Context, h hostenv.Host, dir string, log *slog.Logge
 	return p, vol.write(settings.File, text)
 }
 
-// config returns a pod's configuration file. The argument generated reports whether the pods have created the cluster.
+// config returns a pod's configuration file. The "generated" argument reports whether the pods have created the
+// cluster.
 func (s *podSpec) config(pod string, generated bool) ([]byte, *settings.Node, error) {
 	template, err := files.ReadTextFile(files.OS(), s.Config, maxFile)
 	if err != nil {
@@ -188,7 +189,7 @@ func (p *Pod) fillVolume(ctx context.Context, c *cluster) error {
 	return err
 }
 
-// podKind adds nothing to a start, because the chart supplies the settings, and the pods found their cluster together.
+// podKind adds nothing to a start, because the chart supplies the settings, and the pods create their cluster together.
 type podKind struct{}
 
 func (podKind) configure(*startup.Plan) error { return nil }
@@ -198,8 +199,8 @@ func (podKind) describe(*startup.Plan) (*layout.Plan, error) {
 }
 
 // group returns the pod's group, or 0 in an automatic cluster. The pod's zone determines the group if the release has
-// zones, and otherwise the pod's machine does.
-// For the empty layout of a new cluster, the result is only a preference; see [Pod.plan].
+// zones. Otherwise the pod's machine determines the group. For the empty layout of a new cluster, the result is only a
+// preference; see [Pod.plan].
 func (p *Pod) group(ctx context.Context, l *layout.Layout) (foci.Group, error) {
 	if l.IsAutomatic() {
 		return 0, nil

@@ -29,7 +29,8 @@ type waiting string
 
 func (w waiting) Error() string { return string(w) }
 
-// retry calls step until it returns nil or a fatal error, or ctx ends. It logs the other errors with the given message.
+// retry calls the step function until it returns nil or a fatal error, or ctx ends. It logs the other errors with the
+// given message.
 func retry(ctx context.Context, log *slog.Logger, msg string, step func() error) error {
 	var logged waiting
 	remindAt := time.Now().Add(quietFor)

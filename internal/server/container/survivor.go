@@ -20,11 +20,13 @@ import (
 )
 
 // This file implements foci survive. The command runs the node itself, because a node without a majority of its disks
-// accepts no layout change, and no request can lift that rule. Lowering the number of replicas is an administrator's
-// ordinary change, which compliance retention refuses. After an interruption, the command continues where it has stopped.
+// accepts no layout change, and no request can lift that rule. The command lowers the number of replicas through an
+// ordinary administrator's change, so compliance retention can refuse that step. After an interruption, the command
+// continues where it has stopped.
 
 const (
-	// silenceFor is how long the other machine must stay silent. A node that has just started needs time to connect.
+	// silenceFor is how long the other machine must fail to respond. A node that has just started needs time to
+	// connect.
 	silenceFor = 5 * time.Second
 	survivalBy = "foci survive"
 )
@@ -61,7 +63,7 @@ func (n *Node) Survive(ctx context.Context, served *node.Node, log *slog.Logger)
 	}
 	defer cl.Close()
 	steps := []func(context.Context, *client.Client) error{
-		m.checkSilence, m.checkRemoval, // Only these steps may refuse, because the others change the layout.
+		m.checkSilence, m.checkRemoval, // All checks come first, because the later steps change the layout.
 		m.takeOverKeepers, m.resumeHealing, m.addReplacements, m.removeLost, m.awaitRemoval,
 	}
 	for _, step := range steps {
@@ -96,7 +98,8 @@ func (m *machine) checkSilence(ctx context.Context, _ *client.Client) error {
 	return nil
 }
 
-// checkRemoval checks what the start could not know: that the disks have opened, and that no version has compliance retention.
+// checkRemoval checks two facts that the start could not know: that the disks have opened, and that no version has
+// compliance retention.
 func (m *machine) checkRemoval(ctx context.Context, cl *client.Client) error {
 	l := m.served.Layout()
 	for _, b := range m.served.Status().Backends {

@@ -11,12 +11,13 @@ import (
 // This file lets an operator accept one directory on the system disk, or on temporary storage, at a prompt. The mount point
 // of an absent disk looks like any other such directory, so the answer covers only the directory that the prompt has named.
 
-// settleSystemDisk passes the accepted directory to the guard. It first prompts the operator if only the
-// guard prevents the creation of a cluster.
+// settleSystemDisk passes the accepted directory to the guard. It first prompts the operator if the guard is the only
+// thing that prevents the creation of a cluster.
 func (m *machine) settleSystemDisk() error {
 	guard, accepted := &m.facts.Request.Guard, m.vol.state().SystemDisk
 	for _, dir := range m.facts.Dirs {
-		// The answer lapses when the operator gives the directory a disk of its own, which may be unmounted at a later start.
+		// The acceptance ends when the operator gives the directory a disk of its own. Otherwise it would cover a later
+		// start at which that disk is not mounted.
 		if dir.Path == accepted && m.env.isOnSystemDisk(dir) {
 			guard.AcceptedDir = accepted
 		}
@@ -40,8 +41,8 @@ func (m *machine) isFoundedOn(dir *startup.Dir) bool {
 	return startup.Decide(&accepting).Action == startup.Found
 }
 
-// isOnSystemDisk reports whether a directory is temporary or on the disk of the root directory or of the keys, and whether
-// /etc/fstab agrees that the directory belongs there.
+// isOnSystemDisk reports whether a directory is temporary, or shares a disk with the root directory or with the keys.
+// It reports false if /etc/fstab expects another file system to be mounted there.
 func (e *environment) isOnSystemDisk(dir *startup.Dir) bool {
 	p := dir.Place
 	if dir.IsUnreadable || p.IsOwnTmpfs() || p.Temporary() == "" && !p.IsOnRoot && !p.IsWithKeys && !p.SharesKeyDevice {

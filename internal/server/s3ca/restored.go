@@ -13,9 +13,9 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// The S3 clients of a lost cluster trust that cluster's authority, so a confirmed restore brings the authority back. No request
-// of a client may carry an authority. The command therefore leaves a file beside the cluster key, and a node commits the
-// file's content and deletes the file.
+// The S3 clients of a lost cluster trust that cluster's authority, so a confirmed restore brings the authority back. A
+// client must never be able to supply an authority in a request. The command therefore leaves a file beside the cluster
+// key, and a node commits the file's content and deletes the file.
 
 // maxRestored limits the size of [RestoredFile], in bytes.
 const maxRestored = 1 << 20
@@ -26,7 +26,8 @@ func RestoredFile(keyFile string) string {
 	return filepath.Join(filepath.Dir(auth.SuccessionFile(keyFile)), "restored-s3-ca.json")
 }
 
-// Reseal decrypts an authority with the former cluster keys, and returns its stored form for the key next, as JSON.
+// Reseal decrypts an authority with the former cluster keys, encrypts it again with the key in the next argument, and
+// returns the stored form as JSON.
 func Reseal(stored *layout.Authority, former []auth.Key, next auth.Key) ([]byte, error) {
 	opening, err := auth.FixedKeys(former...).SealingKeys(time.Now())
 	if err != nil {

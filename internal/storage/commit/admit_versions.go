@@ -25,10 +25,11 @@ func (c *committer) admitVersions(s *wire.Store, state *record.ReplicaState) (ex
 	return versionset.Admit(s, state, buckets.VersioningOf(s.Record.Name.Bucket))
 }
 
-var errFloorBlocked = foci.Errorf(foci.PreconditionFailed, "the floor would erase an inserted version")
+var errFloorBlocked = foci.Errorf(foci.PreconditionFailed, "deleting all older versions would erase an inserted version")
 
-// limitFloor makes a write erase only its own ID, if a version blocks the floor that the write proposes; see [versionset.Blocks].
-// A step towards that floor fails with errFloorBlocked instead.
+// limitFloor checks a write that proposes a floor, which erases all versions up to a given ID. A version may block that
+// floor; see [versionset.Blocks]. The write then erases only the version with the given ID, and no older versions. If
+// the write is an intermediate erasure, which raises the floor by one step, it fails with errFloorBlocked instead.
 func (c *committer) limitFloor(o *plan.Object, it *Item) error {
 	if it.proposedFloor.IsZero() || it.limited != nil {
 		return nil
@@ -46,7 +47,7 @@ func (c *committer) limitFloor(o *plan.Object, it *Item) error {
 	return nil
 }
 
-// dropFloor makes a write that proposes a floor erase only the floor's own ID.
+// dropFloor changes a write that proposes a floor, so that the write erases that one version ID and no older versions.
 func (i *Item) dropFloor() {
 	limited := record.Erasure{ID: i.proposedFloor}.Record(i.Store.Record.ID, i.Store.Record.Name)
 	i.limited = &limited

@@ -28,7 +28,7 @@ type commitBatch struct {
 	live       []index.SegmentLive // new live counts of the segments that the batch changes
 	changes    []digest.Change     // changes to the digest sums
 	erases     bool                // the batch has a Noop record; see [committer.advanceLog]
-	erasesData bool                // the batch erases at least one object that is more than a tombstone covered by the watermark
+	erasesData bool                // the batch erases at least one object other than a tombstone that the watermark covers
 	watermarks index.Watermarks    // the watermarks after this batch
 	epoch      foci.Epoch
 
@@ -86,9 +86,9 @@ func (batch *commitBatch) release() {
 	batch.items, batch.taken, batch.duplicates = batch.items[:0], batch.taken[:0], batch.duplicates[:0]
 }
 
-// awaitMoreRecords waits until the callers of the previous batch have received their results, unless the
-// queue already holds at least as many records as that batch had. Without this wait, sequential writers split
-// into two alternating groups, which halves the records per fsync.
+// awaitMoreRecords waits until the callers of the previous batch have received their results, unless the queue already
+// holds at least as many records as that batch had. Without this wait, writers that each send one record at a time
+// would split into two groups that use alternate batches. That would halve the records per fsync.
 func (c *committer) awaitMoreRecords() {
 	for c.pendingCount() > 0 && c.queue.ready() < c.lastBatchLen {
 		c.reclaim(<-c.returned)

@@ -9,12 +9,13 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// replaceForm adds a write to the batch. The write replaces old, which is the record's stored form. The new form is
-// written as a compaction copy, and the record's row moves to it. These invariants make that crash-safe:
+// replaceForm adds a write to the batch that stores an existing record in another form, such as a shard instead of a
+// full copy. The old argument is the form that is stored now. The new form is written as a compaction copy, and the
+// record's row moves to it. These invariants make that crash-safe:
 //
 //  1. The row always points to the last form in the log, during a replay too.
-//  2. Compaction copies a record only if the row points to it in log order, so an older form never
-//     overtakes a newer form.
+//  2. The committer admits a compaction copy only if the row still points to the source record at that point in the
+//     log. An older form therefore never follows a newer form.
 //  3. Compaction treats the old form as garbage only after the row has moved, and thus after the new
 //     form was synced.
 func (c *committer) replaceForm(batch *commitBatch, o *plan.Object, it *Item, old *index.Placed) {

@@ -12,11 +12,13 @@ import (
 //
 //  1. Notes in [Originals] that the segment holds records without index rows.
 //  2. Copies the needed records of the segment's last part to the end of the log.
-//  3. Records the horizon, deletes the rows of that part's other records, and flushes the index.
-//  4. Shortens the segment, which returns the space that the copies took.
+//  3. Stores the horizon of the dropped history, deletes the index rows of the records in that part that were not
+//     copied, and flushes the index.
+//  4. Shortens the segment, which makes up for the space that the copies took.
 //
-// A crash before step 4 leaves records without rows, as an abandoned compaction does. An index rebuild
-// restores them as expired history, and step 1 keeps the tombstones above them.
+// A crash before step 4 leaves records without rows, as an abandoned compaction does. An index rebuild restores those
+// records as expired history. Step 1 ensures that the tombstones which supersede those records are not destroyed while
+// the records remain in the log.
 
 const (
 	maxStepBytes = 16 << 20
@@ -32,8 +34,8 @@ const (
 func (w *sweep) shrinkToFit() (*sweep, error) {
 	k := w.k
 	space := k.space()
-	// Steps may keep more records than one sweep would. To ensure that a round ends, the round does not shorten the
-	// segments that it has written itself.
+	// Compacting in steps may keep more records than a single sweep would. A round of compaction therefore never
+	// shortens a segment that the same round has written, or the round might never end.
 	switch mayStep := space.Steps && w.number <= k.newestAtStart; {
 	case w.keepBytes <= space.Free/2, !mayStep && w.keepBytes <= space.Free:
 		return w, nil

@@ -45,15 +45,16 @@ type List struct {
 	over    uint64
 }
 
-// Add adds a record and reports whether it is new. A listed record keeps its Seen time, and
-// gains an id and version if it had none. If the list is full, the record is only counted.
+// Add adds a record and reports whether it is new. If the record is already listed, its entry keeps the time in the
+// Seen field, and gains an id and version if it had none. If the list is full, the record is only counted.
 func (l *List) Add(r Record) (added bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.add(r)
 }
 
-// Report is like [List.Add] for a record that a read has met. Reads repeat, so Report does not count each record that does not fit.
+// Report is like [List.Add] for damage that a read has found. Reads may find the same record many times, so Report
+// stops counting once the list has overflowed.
 func (l *List) Report(r Record) (added bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -81,8 +82,9 @@ func (l *List) add(r Record) bool {
 	return true
 }
 
-// merge combines two findings at one location. If one is a record and the other is a longer damaged range, the rest of the range gets
-// its own entry. The rest may hold more records, so it must stay listed when the first record is repaired.
+// merge combines two findings at one location. If one finding is a record and the other is a longer damaged range, the
+// rest of the range gets its own entry. The rest may hold more records, so it must stay listed when the first record is
+// repaired.
 func (l *List) merge(old *Record, r Record) {
 	if old.ID == (foci.ID{}) {
 		old.ID, old.Version = r.ID, r.Version
@@ -96,9 +98,9 @@ func (l *List) merge(old *Record, r Record) {
 
 func isDismissed(r Record) bool { return r.dismissed }
 
-// Dismiss stops reporting the record at a location, because the record belongs to deleted data and cannot be repaired. The list
-// still knows the record, so that the scrub neither reports it again nor takes it for a fault of the index. The encoding of the list
-// omits the dismissal.
+// Dismiss stops reporting the record at a location, because the record belongs to deleted data and cannot be repaired.
+// The list still knows the record, so that the scrub neither reports it again nor mistakes it for index damage. The
+// encoding of the list omits the dismissal.
 func (l *List) Dismiss(segment uint64, offset uint32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -152,9 +154,9 @@ func (l *List) Repaired(segment uint64, offset uint32) {
 	}
 }
 
-// ForgetNameless removes the damaged ranges that have no known transaction. Call it after all index
-// rows have been checked, because that check lists the transaction of every row that points into
-// such a range. If the list has overflowed, the ranges stay, because they are the only trace of the unlisted records.
+// ForgetNameless removes the damaged ranges that have no known transaction. Call it after all index rows have been
+// checked. For each row that points into such a range, that check adds the row's transaction to the list. If the list
+// has overflowed, the ranges stay, because they are the only trace of the unlisted records.
 func (l *List) ForgetNameless() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

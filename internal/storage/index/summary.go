@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// Summary is the row of an object: its replica state without the watermark and, if its content
-// is one record, that record's location.
+// Summary is the index row of an object. It holds the object's replica state without the watermark. If the content is a
+// single record, it also holds that record's location.
 type Summary struct {
 	ReplicaState record.ReplicaState
 	Total        uint64 // transactions held, including history; if there are several, each has a version row
@@ -192,8 +192,8 @@ const (
 
 // appendPlaced encodes a version row: an entry without its version, and the entry's location.
 //
-// The fields that neighbouring rows tend to share come first, and the random ones last: Snappy
-// shortens only runs of four repeated bytes or more.
+// The fields that neighboring rows tend to share come first, and the random ones last: Snappy shortens only runs of
+// four repeated bytes or more.
 func appendPlaced(b []byte, p *Placed) []byte {
 	e, l := &p.Entry, &p.Loc
 	b = binary.AppendUvarint(binary.AppendUvarint(appendShape(b, e), uint64(l.HeaderLen)), l.Segment)

@@ -12,9 +12,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// headersPerRow limits the header rows that are read for a page of a version set, as a multiple of the page's row limit.
-// A version normally has two header rows: one for itself and one for its fact. For a larger set, lookups by ID cost
-// less.
+// headersPerRow limits how many header rows are read for one page of a version set. The maximum is headersPerRow times
+// the page's row limit. A version normally has two header rows: one for itself and one for its fact. For a larger set,
+// lookups by ID cost less.
 const headersPerRow = 8
 
 // versionHeaders serves a page of a version set from rows that lie in name order. A listing of versions requests the sets
@@ -52,8 +52,8 @@ func (v *versionHeaders) close() {
 	}
 }
 
-// setRows is like [API.setRows]. It derives the set from the header rows, and succeeds only if that set has the digest
-// that the listing row states. A missing or outdated header row therefore cannot change the response.
+// setRows is like [API.setRows]. It derives the set from the header rows, and succeeds only if the digest of that set
+// matches the digest in the listing row. A missing or outdated header row therefore cannot change the response.
 func (v *versionHeaders) setRows() (rep wire.VersionSetReply, ok bool) {
 	if v == nil {
 		return rep, false

@@ -8,9 +8,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// class is a subset of a segment's records that has its own sum. Tombstones, erasures and emptied chunks lose their rows
-// when they are destroyed, so their sums differ in many segments. With separate sums, the other records of those segments
-// need no further comparison.
+// class is a subset of a segment's records that has its own sum. Tombstones, erasures and emptied chunks lose their
+// rows when they are destroyed, so their log sums and index sums differ in many segments. With separate sums, the other
+// records of those segments need no further comparison.
 type class int
 
 const (
@@ -31,7 +31,7 @@ type segmentSums struct {
 	next uint32 // next is the offset up to which the log has been summed.
 
 	log      [numClasses]uint64 // log covers all records.
-	retained [numClasses]uint64 // retained omits the records that the backend has forgotten.
+	retained [numClasses]uint64 // retained covers the records that the backend has not forgotten.
 	rows     [numClasses]uint64 // rows covers the index rows that point into the segment.
 }
 

@@ -2,9 +2,9 @@ package segment
 
 import "slices"
 
-// Horizon describes the history that compaction may have dropped. For each object, take the
-// newest base whose time is at most Until and that has at least Keep newer bases. Everything
-// below that base may be gone.
+// Horizon describes the history that compaction may have dropped. For each object, find the newest base that meets two
+// conditions: its time is at most Until, and the object has at least Keep newer bases. All records below that base may
+// be gone.
 type Horizon struct {
 	Until int64 // nanoseconds since 1970
 	Keep  int   // bases; at most MaxKeep
@@ -19,9 +19,9 @@ const (
 // follows reports whether h may follow g in a list: both Keep and Until must be larger.
 func (h Horizon) follows(g Horizon) bool { return g.Keep < h.Keep && g.Until < h.Until }
 
-// addHorizon returns a copy of the list with h added. A horizon is omitted if another horizon covers
-// it, that is, has an equal or lower Keep and an equal or later Until. Beyond MaxHorizons, the two
-// horizons with the lowest Keep are merged into one that covers both.
+// addHorizon returns a copy of the list with h added. A horizon is omitted if another horizon covers it, that is, has
+// an equal or lower Keep and an equal or later Until. If the list would exceed MaxHorizons, the two horizons with the
+// lowest Keep are merged into one that covers both.
 func addHorizon(all []Horizon, h Horizon) []Horizon {
 	out := append(slices.Clone(all), h)
 	slices.SortFunc(out, func(a, b Horizon) int { return a.Keep - b.Keep })

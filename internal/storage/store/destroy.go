@@ -34,10 +34,12 @@ type Garbage struct {
 	manifests  *history.ManifestTracker
 	listings   *manifestListings
 	destroyed  *destroyed.List
-	// settled is the end of the log at which a [LeftoverScan] has last found nothing to do. Only the collector's sweep uses it.
+	// settled is the position of the log's end at the last [LeftoverScan] that found nothing to do. Only the
+	// collector's sweep uses it.
 	settled segment.Pos
-	// leftoverBytes is the size of the tombstones, emptied chunks and erasures that the last scan has counted, less those that were
-	// destroyed since. The value can be negative, because the scan has not counted the newer records.
+	// leftoverBytes is the size of the tombstones, emptied chunks and erasures that the last scan has counted, less
+	// those that were destroyed since. The value can be negative, because records that arrived after the scan are
+	// subtracted when they are destroyed, but were never counted.
 	leftoverBytes atomic.Int64
 	isCounted     bool // isCounted reports that leftoverBytes includes a scan. Only the collector's sweep uses it.
 }
@@ -45,8 +47,8 @@ type Garbage struct {
 // isDestroyable reports whether the index has only a tombstone or an emptied chunk.
 func isDestroyable(s *index.Summary) bool { return index.OnlyTombstone(s) || index.OnlyEmptied(s) }
 
-// OnlyTombstone reports whether the object consists of only the tombstone or emptied chunk with version v, or is
-// absent and covered by a watermark of at least v.
+// OnlyTombstone reports whether the object's only record is the tombstone or emptied chunk with version v. It also
+// reports true if the object is absent and its watermark is at least v.
 //
 // Kinds of errors: NotReady, Corrupt (damaged index), Closed.
 func (g *Garbage) OnlyTombstone(id foci.ID, v foci.Version) (bool, error) {
@@ -84,10 +86,10 @@ func (g *Garbage) replacedIn(id *foci.ID) ([]uint64, error) {
 // commit writes all ranges to the index.
 const maxWatermarkRanges = 16
 
-// rangeToRaise returns the prefix range whose watermark must rise before the tombstones are destroyed. A
-// raise restarts the repairs of old records in its range, so the range normally spans only the
-// given ids, which the garbage collector picks close together. Once there are maxWatermarkRanges watermark
-// ranges, the result spans all ids, which merges the ranges that have older watermarks.
+// rangeToRaise returns the prefix range whose watermark must rise before the tombstones are destroyed. Raising a
+// watermark makes the running repairs of old records in its range start over. The range therefore normally spans only
+// the given ids, which the garbage collector picks close together. Once there are maxWatermarkRanges watermark ranges,
+// the result spans all ids instead. That raise merges the ranges that have older watermarks.
 func (g *Garbage) rangeToRaise(ids []foci.ID) (from, to uint64) {
 	if len(g.reader.Visible().Watermarks().Ranges()) >= maxWatermarkRanges {
 		return 0, math.MaxUint64
@@ -99,8 +101,9 @@ func (g *Garbage) rangeToRaise(ids []foci.ID) (from, to uint64) {
 	return from, to
 }
 
-// raiseAbove raises the watermark of some objects to the given version, before their records with the given versions are
-// destroyed. The watermark's origin tells the change feed which readers have missed those records.
+// raiseAbove raises the watermark of some objects to the given version, before their records with the given versions
+// are destroyed. The change feed uses the Origin of the watermark's record to detect readers that have missed the
+// destroyed records.
 func (g *Garbage) raiseAbove(ids []foci.ID, versions []foci.Version, watermark foci.Version) error {
 	arrival, err := changelog.LatestArrival(g.reader, ids, versions)
 	if err != nil {
@@ -111,9 +114,9 @@ func (g *Garbage) raiseAbove(ids []foci.ID, versions []foci.Version, watermark f
 }
 
 // Destroy deletes tombstones and emptied chunks. It first raises the watermark of their id range to the version of the
-// newest tombstone, so that a late repair cannot bring back deleted data. gone reports which
-// objects no longer exist; an object that has received another record is kept. If the index is
-// rebuilt, a destroyed tombstone reappears until compaction removes its segment, unless it is in the [destroyed.List].
+// newest tombstone, so that a late repair cannot bring back deleted data. The gone result reports which objects no
+// longer exist; an object that has received another record is kept. If the index is rebuilt, a destroyed tombstone
+// reappears until compaction removes its segment, unless it is in the [destroyed.List].
 //
 // Kinds of errors: Busy, ReadOnly, NotReady, Closed.
 func (g *Garbage) Destroy(ids []foci.ID, versions []foci.Version) (gone []bool, err error) {
@@ -140,7 +143,8 @@ func (g *Garbage) Destroy(ids []foci.ID, versions []foci.Version) (gone []bool, 
 	return gone, g.commitDestruction(items, ended)
 }
 
-// commitDestruction adds the entries of the items to the [destroyed.List], and then commits the items. Each item sends its result to ended.
+// commitDestruction adds the entries of the items to the [destroyed.List], and then commits the items. Each item sends
+// its result to the ended channel.
 func (g *Garbage) commitDestruction(items []commit.Item, ended <-chan error) (err error) {
 	var listed []destroyed.Entry
 	for i := range items {
@@ -150,7 +154,7 @@ func (g *Garbage) commitDestruction(items []commit.Item, ended <-chan error) (er
 	if len(listed) > 0 {
 		listErr = g.withCompactor(func() error { return g.destroyed.Add(listed, g.compaction.Manifest()) })
 	}
-	if listErr != nil { // The tombstones that need no entries can still free a full disk.
+	if listErr != nil { // Still destroy the tombstones that need no entries, which may free space on a full disk.
 		listErr = foci.Errorf(foci.ReadOnly, "list the destroyed records: %w", listErr)
 		items = slices.DeleteFunc(items, func(it commit.Item) bool { return len(it.Listed) > 0 })
 	}
@@ -181,8 +185,8 @@ func (g *Garbage) withCompactor(f func() error) error {
 	return f()
 }
 
-// destroyItem returns the item that destroys an object whose tombstone has version v, or nil if there is nothing to do. The
-// item sets gone, and then sends its result to ended.
+// destroyItem returns the item that destroys an object whose tombstone has version v, or nil if there is nothing to do.
+// The item's callback sets *gone, and then sends its result to the ended channel.
 func (g *Garbage) destroyItem(id *foci.ID, v foci.Version, gone *bool, ended chan<- error) (*commit.Item, error) {
 	r, seen, err := g.reader.AnyRecord(id)
 	switch {
@@ -210,7 +214,7 @@ func (g *Garbage) destroyItem(id *foci.ID, v foci.Version, gone *bool, ended cha
 		hasOriginal = slices.ContainsFunc(it.Listed, func(e destroyed.Entry) bool { return g.compaction.Originals().MayBeCopiedTo(e.Segment()) })
 		return err
 	})
-	if err != nil || hasOriginal { // The entries would not name the original, which stays if its compaction is abandoned.
+	if err != nil || hasOriginal { // The entries would name only the copy, but an abandoned compaction leaves the original in the log.
 		return nil, err
 	}
 	return &it, nil
@@ -229,7 +233,8 @@ func destroyedEntries(x *index.Index, id *foci.ID, s *index.Summary) (all []dest
 	return all, err
 }
 
-// confirmDestroyed succeeds only if none of the erasures that have left the index can return.
+// confirmDestroyed succeeds only if no destroyed erasure can reappear in the index, for example after a crash or an
+// index rebuild.
 func (g *Garbage) confirmDestroyed() error {
 	if g.destroyed.MayBeUnflushed() {
 		if err := g.destroyed.Flush(g.health.FlushIndex); err != nil {

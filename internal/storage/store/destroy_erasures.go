@@ -20,8 +20,9 @@ type erasures struct {
 	spent map[foci.Version]index.Placed // spent holds the erasures that no record needs, by version ID.
 }
 
-// erasuresOf finds an object's spent erasures; see [versionset.Mentions]. It reads the log only if some erased version has
-// no record left. An object with an unreadable header has no spent erasures. The caller must have entered the reader.
+// erasuresOf finds an object's spent erasures, which are the erasures that no record needs; see [versionset.Mentions].
+// It reads the log only if some erased version has no record left. An object with an unreadable header has no spent
+// erasures. The caller must have called Enter on the reader.
 func (g *Garbage) erasuresOf(id *foci.ID) (e erasures, err error) {
 	err = reader.RetryIfMoved(func() error {
 		var headers []index.Placed
@@ -50,7 +51,8 @@ func (g *Garbage) erasuresOf(id *foci.ID) (e erasures, err error) {
 	return e, err
 }
 
-// erasuresWithoutRecords returns the erasures whose versions have neither a record nor a Keep fact, and the object's versioned records.
+// erasuresWithoutRecords returns the erasures whose versions have neither a record nor a Keep fact. It also returns the
+// object's versioned records.
 func (g *Garbage) erasuresWithoutRecords(id *foci.ID) (all map[foci.Version]index.Placed, versioned []index.Placed, err error) {
 	s, _, err := g.reader.Index().Object(id)
 	if err != nil || s.Versions.Erased == 0 || !s.ReplicaState.BaseOp.IsVersioned() {
@@ -88,7 +90,8 @@ func (g *Garbage) eachSpent(all []wire.Tombstone, yield func(i int, n foci.Name,
 					return err
 				}
 			}
-			// The list of destroyed records would not name the original of a copy, which stays if its compaction is abandoned.
+			// Skip an erasure that may be a compaction copy. The list of destroyed records would name only the copy,
+			// but an abandoned compaction leaves the original in the log.
 			if at, ok := e.spent[all[i].Version]; ok && !g.compaction.Originals().MayBeCopiedTo(at.Loc.Segment) {
 				yield(i, e.name, at)
 			}
@@ -97,7 +100,8 @@ func (g *Garbage) eachSpent(all []wire.Tombstone, yield func(i int, n foci.Name,
 	})
 }
 
-// SpentErasures reports for each version ID whether the backend has its erasure, and no record that needs the erasure.
+// SpentErasures reports for each version ID whether its erasure is spent: the backend has the erasure, but has no
+// record that needs the erasure.
 //
 // Kinds of errors: NotReady, Corrupt (damaged index), Closed.
 func (g *Garbage) SpentErasures(all []wire.Tombstone) ([]bool, error) {
@@ -108,8 +112,9 @@ func (g *Garbage) SpentErasures(all []wire.Tombstone) ([]bool, error) {
 	})
 }
 
-// DestroyErasures destroys the erasures that are spent, and reports which are gone. It raises the watermark before it checks, because
-// the backend then stores nothing more about the erased versions; see [versionset.AdmitLate].
+// DestroyErasures destroys the erasures that are spent, and reports which are gone. It raises the watermark before it
+// checks which erasures are spent, so that the backend accepts no further records about the erased versions; see
+// [versionset.AdmitLate].
 //
 // Kinds of errors: Busy, ReadOnly, NotReady, Corrupt (damaged index), Closed.
 func (g *Garbage) DestroyErasures(all []wire.Tombstone) (gone []bool, err error) {
@@ -139,7 +144,8 @@ func (g *Garbage) DestroyErasures(all []wire.Tombstone) (gone []bool, err error)
 	return gone, g.commitDestruction(items, ended)
 }
 
-// dropItem returns the item that destroys one record below an object's base. The item sets gone, and then sends its result to ended.
+// dropItem returns the item that destroys one record below an object's base. The item's callback sets *gone, and then
+// sends its result to the ended channel.
 func dropItem(id foci.ID, n foci.Name, at *index.Placed, gone *bool, ended chan<- error) commit.Item {
 	rec := &segment.Record{Kind: segment.Object}
 	rec.ID, rec.Name, rec.Entry = id, n, at.Entry
@@ -152,8 +158,8 @@ func dropItem(id foci.ID, n foci.Name, at *index.Placed, gone *bool, ended chan<
 	}
 }
 
-// ForgetErasure destroys an erasure that the other replicas have already destroyed. The backend then looks like a replica that
-// has missed the erased versions, because it first destroys their remaining records.
+// ForgetErasure destroys an erasure that the other replicas have already destroyed. It first destroys the remaining
+// records of the erased versions, so the backend then looks like a replica that never received those versions.
 //
 // Kinds of errors: Busy (try again), ReadOnly, NotReady, Corrupt (damaged index), Closed.
 func (g *Garbage) ForgetErasure(n foci.Name, e record.Erasure) error {
@@ -170,8 +176,8 @@ func (g *Garbage) ForgetErasure(n foci.Name, e record.Erasure) error {
 	return g.dropHistory(id, n, func(at *index.Placed) bool { return at.Entry.Version == fact })
 }
 
-// ImpliedKeeps returns the Keep facts that an object's readable headers imply for the versions that e covers. Each replica that
-// receives such a header stores its fact.
+// ImpliedKeeps returns the Keep facts that an object's readable record headers imply. It returns only the facts about
+// the versions that e erases. Each replica that receives such a header also stores the implied fact.
 //
 // Kinds of errors: NotReady, Corrupt (damaged index), Closed.
 func (g *Garbage) ImpliedKeeps(id foci.ID, e record.Erasure) (all []record.Keep, err error) {

@@ -11,9 +11,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/index"
 )
 
-// LacksVersions reports for each version ID whether the version is erased or unknown on this backend. It reads only the index.
-// The second half of each object's ID is ignored. If refuse is set, LacksVersions first raises the watermark, so that
-// a missing version cannot arrive later.
+// LacksVersions reports for each version ID whether the version is erased or unknown on this backend. It reads only the
+// index. The second half of each object's ID is ignored. If the refuse argument is true, LacksVersions first raises the
+// watermark, so that a missing version cannot arrive later.
 //
 // Kinds of errors: Busy, ReadOnly, NotReady, Corrupt (damaged index), Closed.
 func (g *Garbage) LacksVersions(all []wire.Tombstone, refuse bool) ([]bool, error) {
@@ -42,7 +42,7 @@ func (g *Garbage) LacksVersions(all []wire.Tombstone, refuse bool) ([]bool, erro
 
 // hasVersion reports whether a version is listed, is current, or may be a version whose Keep fact the backend has missed.
 func (g *Garbage) hasVersion(prefix foci.ID, v foci.Version) (has bool, err error) {
-	row, err := g.reader.Index().SetRow(&prefix, v) // The keys of the index have less than half of an ID.
+	row, err := g.reader.Index().SetRow(&prefix, v) // The first half of the ID is enough, because index keys hold an even shorter prefix.
 	if err != nil || row != (versionset.Row{}) {
 		return !row.Erased, err
 	}

@@ -14,9 +14,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// Repairable returns the damaged records whose id and version are known, which a repair requires.
-// [Integrity.NewSearch] finds the others. more reports that the list overflowed; a scrub lists the
-// remaining records once some have been repaired.
+// Repairable returns the damaged records whose id and version are known, because a repair needs both.
+// [Integrity.NewSearch] identifies the remaining damaged records. The more result reports that the damage list has
+// overflowed. A scrub then lists the omitted records once some listed records have been repaired.
 func (g *Integrity) Repairable() (known []damage.Record, more bool) {
 	listed, over := g.bad.All()
 	known = listed[:0]
@@ -28,8 +28,8 @@ func (g *Integrity) Repairable() (known []damage.Record, more bool) {
 	return known, over > 0
 }
 
-// Triage returns the need of a damaged record. It stops reporting the damage if the record is [reads.Absent] or [reads.Expired].
-// A record counts as absent if the index refers to another copy of it.
+// Triage returns the Need of a damaged record. It stops reporting the damage if the record is [reads.Absent] or
+// [reads.Expired]. A record counts as absent if the index refers to another copy of it.
 //
 // Kinds of errors: NotReady, Corrupt (damaged index), Closed.
 func (g *Integrity) Triage(bad *damage.Record) (reads.Need, error) {
@@ -49,8 +49,9 @@ func (g *Integrity) Triage(bad *damage.Record) (reads.Need, error) {
 // Dismiss stops reporting a damaged record that belongs to deleted data. Reads of the record still fail with Corrupt.
 func (g *Integrity) Dismiss(bad *damage.Record) { g.bad.Dismiss(bad.Segment, bad.Offset) }
 
-// Verify reads a record, and reports whether it is intact. It adds a damaged record or a loss marker to the damage list, and removes
-// an intact record from the list, because a read can also fail for a transient reason.
+// Verify reads a record, and reports whether it is intact. It adds a damaged record or a loss marker to the damage
+// list. It removes an intact record from that list, because the record may have been listed after a transient read
+// error.
 func (g *Integrity) Verify(id foci.ID, v foci.Version) (intact bool) {
 	_, at, err := g.reads.NeedOf(id, v)
 	if err != nil {
@@ -118,7 +119,7 @@ func (g *Integrity) replace(r *record.Record, from segment.Loc) error {
 		return err
 	}
 	defer ciphertext.Free()
-	// A sweep may have been unable to read the record's bucket.
+	// Also correct the row's set number, because a sweep may have been unable to read the record's bucket.
 	send := func(it commit.Item) error { return g.queue.Put(it) }
 	return commit.All(send, commit.Item{Rec: rec, From: from}, commit.RenumberItem(r.ID, foci.Name{}, r.Name.Bucket))
 }
@@ -141,7 +142,7 @@ func (g *Integrity) findDamaged(r *record.Record) (at segment.Loc, err error) {
 		return at, err
 	}
 	file, err := g.reader.Files().Acquire(p.Loc.Segment)
-	if reader.ShowsDamage(err) && p.Loc.Segment < g.reader.Visible().Segment() { // A copy in the open segment would be unreadable too.
+	if reader.ShowsDamage(err) && p.Loc.Segment < g.reader.Visible().Segment() { // If the open segment cannot be opened, a copy written there would be unreadable too.
 		return p.Loc, nil
 	}
 	if err != nil {

@@ -24,10 +24,10 @@ var modelErrnos = map[error]error{
 	mount.EOPNOTSUPP: fsmodel.EOPNOTSUPP, mount.EPERM: fsmodel.EPERM, mount.ESTALE: fsmodel.ESTALE,
 }
 
-// errDiffers means that a call succeeds in the model, but with another value.
+// errDiffers means that a call succeeds in the model, but returns a different value there.
 var errDiffers = errors.New("another value")
 
-// same returns errDiffers unless equal is true.
+// same returns errDiffers unless its argument is true.
 func same(equal bool) error {
 	if equal {
 		return nil
@@ -35,16 +35,16 @@ func same(equal bool) error {
 	return errDiffers
 }
 
-// zombie reports whether the host still uses a session that has ended, because its clock stood
-// still. The results of such a host are not checked, but its changes must never reach the store. The
-// results of a reordered host are not checked either.
+// zombie reports whether the host still uses a session that has ended, because its clock stood still. The results of
+// such a host are not checked, but its changes must never reach the store. zombie also returns true if host.reordered
+// is set, because the results of such a host cannot be checked either.
 func (c *call) zombie() bool {
 	c.session, _ = c.host.machine.Position()
 	return c.host.reordered || c.host.unnoticed > 0 && c.history.session(c.session).ended
 }
 
-// changed checks the result of a changing call, and returns it. If the call succeeded, changed
-// applies it to the model. The items are what the call names.
+// changed checks and returns the result of a call that modifies the file system. If the call succeeded, changed applies
+// the call to the model. The items are the inodes and names on which the call operates.
 func (c *call) changed(err error, apply func(*fsmodel.FS) error, items ...item) error {
 	if err == mount.ErrWait {
 		return err
@@ -110,9 +110,9 @@ func withoutChange(fs *fsmodel.FS, apply func(*fsmodel.FS) error) error {
 	return same(after.Changed(fs) == nil)
 }
 
-// saw checks the result of a reading call, and returns it. The callback named result repeats the call in a
-// state of the model, and returns errDiffers if that gives another value. The first item is what the
-// call reads.
+// saw checks and returns the result of a read-only call. The result callback repeats the call on one state of the
+// model, and returns errDiffers if the model gives a different value. The first item is the inode or name that the call
+// reads.
 func (c *call) saw(err error, result func(*fsmodel.FS) error, items ...item) error {
 	if err == mount.ErrWait {
 		return err
@@ -158,7 +158,8 @@ func (c *call) sawSince(first int, err error, result func(*fsmodel.FS) error, it
 	return err
 }
 
-// explains reports whether some state, from the index first on, gives the result want.
+// explains reports whether the result callback returns the wanted error for some state of the model. The argument named
+// first is the index of the oldest state to try.
 func (c *call) explains(first int, want error, result func(*fsmodel.FS) error) bool {
 	for _, s := range slices.Backward(c.history.states[first:]) {
 		if result(s.fs) == want || slices.ContainsFunc(s.stored, func(fs *fsmodel.FS) bool { return result(fs) == want }) {
@@ -168,7 +169,8 @@ func (c *call) explains(first int, want error, result func(*fsmodel.FS) error) b
 	return false
 }
 
-// excused reports whether an error has a cause that the model does not know.
+// excused reports whether an error has a legitimate cause that the model does not represent, such as a full store or a
+// lost session.
 func (c *call) excused(err error, items []item) bool {
 	switch err {
 	case mount.ENOSPC, mount.EDQUOT:
@@ -178,7 +180,8 @@ func (c *call) excused(err error, items []item) bool {
 	case mount.ESTALE, mount.ENOENT:
 		return slices.ContainsFunc(items, func(it item) bool { return c.mayBeGone(it.ino) })
 	case mount.EPERM:
-		// The number of a directory is enough to refuse a link, even if the directory was lost.
+		// The inode number alone shows that a link's target is a directory, so the mount refuses the link even if the
+		// directory was lost.
 		return items[1].ino.IsDir()
 	}
 	return false
@@ -222,7 +225,8 @@ func (c *call) sawAttr(err error, i ino, got mount.Attr) error {
 	return c.saw(err, func(fs *fsmodel.FS) error { return compareAttr(fs, i, got, err != nil) }, item{ino: i})
 }
 
-// compareAttr compares attributes with an inode of the model. If failed is true, the call returned none.
+// compareAttr compares attributes with an inode of the model. If the failed argument is true, the call returned no
+// attributes.
 func compareAttr(fs *fsmodel.FS, i ino, got mount.Attr, failed bool) error {
 	n := fs.Inode(fsmodel.Ino(i))
 	if n == nil {

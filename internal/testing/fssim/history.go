@@ -12,12 +12,13 @@ import (
 	"github.com/foci-store/foci/internal/testing/fsmodel"
 )
 
-// state is the model from some moment on.
+// state is one state of the model, with the time at which it became current.
 type state struct {
 	at time.Duration
 	fs *fsmodel.FS
-	// stored holds the states that overtaking unlinks have produced in the store meanwhile. A read that began
-	// before the stalled mount took its lease may see them.
+	// stored holds further states that the store had while this state was current. They arise when unlinks are
+	// committed ahead of stalled changes. A read that began before the stalled mount took its lease may see those
+	// states.
 	stored []*fsmodel.FS
 }
 
@@ -38,9 +39,9 @@ type change struct {
 
 func (c *change) pending() bool { return !c.committed && !c.lost }
 
-// session is what the store has shown about a session.
+// session is the state of a mount's session, as derived from the objects in the store.
 type session struct {
-	committed uint64 // committed is the highest slot that was stored before the end.
+	committed uint64 // committed is the highest slot that was stored before the session ended.
 	ended     bool   // ended reports that the journal was sealed, or that the session became void.
 	void      bool   // void reports that the session was recovered or closed.
 }
@@ -64,7 +65,7 @@ func (h *history) stateAt(t time.Duration) int {
 	return max(0, sort.Search(len(h.states), func(i int) bool { return h.states[i].at >= t })-1)
 }
 
-// committedAt returns the index of the last state in which all changes were settled before a time.
+// committedAt returns the index of the last state whose changes were all committed or lost before a time.
 func (h *history) committedAt(t time.Duration) int {
 	for _, c := range h.changes {
 		if c.pending() || c.settledAt >= t {
@@ -94,7 +95,7 @@ func (h *history) add(c *change, after *fsmodel.FS) {
 	h.states = append(h.states, state{at: h.sim.Now, fs: after})
 }
 
-// stored follows the journals and the sessions in the store.
+// stored updates the history after a change of a journal or a session in the store.
 func (h *history) stored(key string, o *object) {
 	if key == fsformat.CatalogKey {
 		h.noteCatalog(o.data)

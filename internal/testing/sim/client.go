@@ -201,7 +201,7 @@ func (c *client) next() {
 	if c.faultsEnded || c.journal {
 		return
 	}
-	if c.regroups && c.Chance(0.1) { // a layout whose quorums need a dead group would never be reported as stale
+	if c.regroups && c.Chance(0.1) { // if the quorums of the client's layout need a dead group, no replica would tell the client that its layout is stale
 		c.adoptNewest()
 	}
 	if c.shares {

@@ -25,7 +25,8 @@ type chunk struct {
 	freed bool // freed reports that a collector has begun to free the chunk.
 	// flipped is the position whose shard a writer may get wrong, or -1.
 	flipped int
-	// flawed reports that the chunk was acknowledged with a wrong shard. switches is Counts.Switches before the first write.
+	// flawed reports that the chunk was acknowledged with a wrong shard. The switches field is the value of
+	// Counts.Switches before the first write.
 	flawed   bool
 	switches int
 	losses   int // losses is the number of lost disks before the first write.
@@ -49,7 +50,7 @@ func (c *client) actOnChunks() bool {
 		switch ch := all[c.Rand.IntN(len(all))]; {
 		case k == 13 && c.Chance(0.7) && c.layouts[c.cluster.epoch].regroup == nil:
 			c.freeChunk(ch)
-		case k == 14 && !ch.freed: // The client repeats a write whose response it has missed.
+		case k == 14 && !ch.freed: // The client repeats a write because it did not get the response.
 			c.writeChunk(ch)
 		case ch.acked:
 			c.running = 1

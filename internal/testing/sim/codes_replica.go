@@ -161,8 +161,9 @@ func (n *node) tryDecode(r *record.Record, w coded.Want, a quorum.Answer, reply 
 	})
 }
 
-// forPull converts pulled records to the forms that the receiver needs, as coder.Coder.ForPull does on the source. The source's
-// group is from, and the receiver's group is to. The callback then runs afterwards, unless the node crashes.
+// forPull converts pulled records to the forms that the receiver needs, as coder.Coder.ForPull does on the source. The
+// arguments from and to are the groups of the source and the receiver. The callback runs after the conversion, unless
+// the node crashes.
 func (n *node) forPull(records []record.Record, from, to foci.Group, then func()) {
 	if !n.codes || len(records) == 0 {
 		then()
@@ -187,7 +188,7 @@ func (n *node) forPull(records []record.Record, from, to foci.Group, then func()
 	}
 }
 
-// skipEqualChunks removes the chunks from a pull that a comparison of digests would leave out.
+// skipEqualChunks removes a chunk from a pull if a comparison of digests would not transfer that chunk.
 func (p *pull) skipEqualChunks() {
 	source := p.nodes[nodeOf(foci.NodeID(p.from.Backend))]
 	if !p.codes || source.directoryLost() || !source.inSync[p.move.tokenRange] {

@@ -14,7 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/testing/check"
 )
 
-// feedOracle holds what the checks of a mirror need to know.
+// feedOracle holds the facts against which a mirror is checked.
 type feedOracle struct {
 	startedAt time.Duration // startedAt is when the feed started.
 	acks      map[ackKey][]foci.Group
@@ -76,8 +76,9 @@ func (c *cluster) noteAck(m *wire.Store) {
 	}
 }
 
-// noteStart notes that the feed has started. For a write that is in progress, only the groups that receive it later count towards
-// its quorum. The lag may omit such a write until then, as TestWriteInProgressAtTheStart in package feed shows.
+// noteStart notes that the feed has started. For a write that is in progress, only the groups that receive it later
+// count towards its quorum. Until those groups form a quorum, the reported lag need not cover the write, as
+// TestWriteInProgressAtTheStart in package feed shows.
 func (o *feedOracle) noteStart(now time.Duration) {
 	o.startedAt = now
 	for key, groups := range o.acks {
@@ -156,7 +157,7 @@ func (r *mirrorRunner) checkLag(through time.Time) {
 	r.Feed.Vouchsafed = max(r.Feed.Vouchsafed, len(covered))
 }
 
-// noteBatch checks that the feed reports every version by itself, unless compaction has dropped the version.
+// noteBatch checks that the feed reports each version as a separate change, unless compaction has dropped the version.
 func (r *mirrorRunner) noteBatch(b *feed.Batch) {
 	for _, c := range b.Changes {
 		r.reported[recordKey{objectID(c.Key), c.Record}] = true
@@ -219,7 +220,7 @@ func (c *cluster) logLength() (sum wire.LogPosition) {
 	return sum
 }
 
-// catchUp runs the mirror until its lag has passed the present.
+// catchUp runs the mirror until it reports that it has delivered all changes up to the time of this call.
 func (c *cluster) catchUp() error {
 	m := c.following
 	m.catchingUp = true

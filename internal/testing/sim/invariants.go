@@ -109,8 +109,8 @@ func (l *layout) checkMoves() {
 	}
 }
 
-// checkReadyToServe checks that a node that responds to a client has every record an owner must have,
-// and that its watermark has not fallen since it became the owner.
+// checkReadyToServe checks a node that responds to a client. The node must have every record that an owner needs, and
+// its watermark must not have fallen since it became the owner.
 func (n *node) checkReadyToServe(tokenRange int) {
 	if !invariant.On {
 		return
@@ -145,8 +145,8 @@ func (n *node) checkNoResurrection(batch []*pending) {
 	}
 }
 
-// checkEpochOrder checks a batch that is about to become durable. No record after an epoch record
-// may come from a client that addressed the earlier owners.
+// checkEpochOrder checks a batch that is about to become durable. A record that follows an epoch record must not come
+// from a client whose layout still had the earlier owners.
 func (n *node) checkEpochOrder(batch []*pending) {
 	if !invariant.On {
 		return

@@ -145,14 +145,14 @@ func (l *layout) isPreviousOwner(at engine.Endpoint, tokenRange int) bool {
 	return slices.ContainsFunc(l.moves, func(m move) bool { return m.tokenRange == tokenRange && m.from == at && m.to != at && m.switched != 0 })
 }
 
-// othersSwitched reports whether another node already owns the token range and is still
-// merging it. Only one node at a time may be in that state.
+// othersSwitched reports whether another node already owns the token range and is still merging it. At most one node at
+// a time is allowed to be in that state.
 func (l *layout) othersSwitched(at engine.Endpoint, tokenRange int) bool {
 	return slices.ContainsFunc(l.moves, func(m move) bool { return m.tokenRange == tokenRange && m.to != at && m.switched != 0 })
 }
 
-// change is an edit of a layout. The function modifies next, which becomes the layout of epoch e.
-// It returns false if the edit is not allowed in the current state.
+// change is an edit of a layout. The function modifies the layout named next, which becomes the layout of epoch e. It
+// returns false if the edit is not allowed in the current state.
 type change func(next *layout, e foci.Epoch) bool
 
 // apply changes the newest layout. Most nodes are notified, each at a different time. The other
@@ -169,7 +169,8 @@ func (c *cluster) applyTo(from foci.Epoch, f change) bool {
 	c.layouts[c.epoch] = next
 	next.checkMoves()
 	c.checkDecodable(foci.ID{})
-	// Most layouts of a change of groups only record progress, which concerns only the workers.
+	// Most layouts of a change of groups only record progress, which matters only to the nodes that have work in the
+	// stage.
 	progress := next.regroup != nil && next.regrouped < c.epoch && next.changedAt == c.layouts[from].changedAt && slices.Equal(next.moves, c.layouts[from].moves)
 	if c.regroups {
 		c.notifyWorkers()
@@ -278,7 +279,7 @@ func (c *cluster) rebalance() {
 // range is already being copied, beginMove starts nothing, and cancels that transfer if
 // cancelIfCopying is set.
 func (c *cluster) beginMove(tokenRange int, group foci.Group, first int, cancelIfCopying bool) {
-	if c.healing != nil { // The operator of these runs begins the moves.
+	if c.healing != nil { // In a run with healing, the simulated operator begins the moves.
 		return
 	}
 	c.apply(func(next *layout, e foci.Epoch) bool {

@@ -73,8 +73,8 @@ func (e *Endpoint) sendHello(conn net.Conn, hello *Hello) (*Welcome, error) {
 	return w, codec.Unmarshal(contents, w)
 }
 
-// refusal decodes the reason why a peer has refused the hello. A node up to release 0.8.0 refuses another protocol
-// without [wire.CauseProtocol], and without naming the side to upgrade.
+// refusal decodes the reason why a peer has refused the hello. A node of release 0.8.0 or earlier refuses a different
+// protocol without [wire.CauseProtocol], and without naming the side to upgrade.
 func (e *Endpoint) refusal(contents []byte) error {
 	err := frame.DecodeError(foci.NodeID{}, contents)
 	_, isDecoded := errors.AsType[*frame.PeerError](err)
@@ -93,7 +93,7 @@ func (e *Endpoint) refusal(contents []byte) error {
 func (e *Endpoint) checkWelcome(w *Welcome, hello *Hello, certName auth.Name) error {
 	switch {
 	case w.Protocol != hello.Protocol:
-		return foci.Errorf(foci.Protocol, "the peer has welcomed protocol %d, but this program speaks protocol %d", w.Protocol, hello.Protocol)
+		return foci.Errorf(foci.Protocol, "the peer has responded with protocol %d, but this program speaks protocol %d", w.Protocol, hello.Protocol)
 	case w.Auth != hello.Auth:
 		return foci.Errorf(foci.Denied, "the peer uses authentication step %d, but this process requested step %d", w.Auth, hello.Auth)
 	case w.Node.IsZero():

@@ -41,10 +41,9 @@ type incarnationRecord struct {
 	at            int64 // nanoseconds since 1970
 }
 
-// expired returns the incarnation that is recorded for a node. The second result is true if
-// that incarnation is newer than inc, but is unauthenticated and older than
-// unauthenticatedTTL. The caller must then forget the record, unless a channel of that
-// incarnation is still open.
+// expired returns the incarnation that is recorded for a node. The second result is true if that incarnation is newer
+// than inc, is unauthenticated, and was last seen more than unauthenticatedTTL ago. The caller must then forget the
+// record, unless a channel of that incarnation is still open.
 func (n *incarnations) expired(node foci.NodeID, inc foci.Incarnation, now int64) (foci.Incarnation, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -99,7 +98,8 @@ func (n *incarnations) record(node foci.NodeID, inc foci.Incarnation, authentica
 
 // IsClockRefusal reports whether a handshake has failed because two clocks differ by a day or more.
 func IsClockRefusal(err error) bool {
-	// Package auth reports a certificate that has really expired with an error of its own, so this certificate is not valid yet.
+	// Package auth has its own error for a certificate that has really expired. This error therefore means that the
+	// certificate is not valid yet.
 	invalid, isInvalid := errors.AsType[x509.CertificateInvalidError](err)
 	return errors.Is(err, frame.ErrClock) || isInvalid && invalid.Reason == x509.Expired
 }

@@ -24,7 +24,8 @@ type CopyTo struct {
 	Ended func(error)
 }
 
-// bodyCopy is a copy request. It is also the Source of the request to the target.
+// bodyCopy is a copy request, which asks the forwarder to send an uploaded body to one target. It is also the Source of
+// the request to the target.
 type bodyCopy struct {
 	forwarder *forwarder
 	in        *Incoming // in is the copy request.
@@ -132,7 +133,7 @@ func (c *bodyCopy) done(reply *Reply, err error) {
 // target that has queued the copy grants single bytes of credit, which count as progress.
 func (c *bodyCopy) watch(now time.Duration) {
 	own, others := c.q.Moved()
-	if c.available() < c.size { // the copy may be waiting for the body, and not for its turn on the channel
+	if c.available() < c.size { // the copy may be waiting for the body, so other traffic on the channel is not progress
 		others = 0
 	}
 	f, ch := c.forwarder, c.in.ch
@@ -205,9 +206,9 @@ func (b *Body) collected() int64 {
 	return b.read
 }
 
-// shrinkCollected moves a retained body into memory of its own length, if its buffer is more than a
-// quarter larger. A pooled buffer can be four times as large as the body, and the limits count only
-// the body. The body's request must already have its response.
+// shrinkCollected copies a retained body into a buffer of exactly its length, if the present buffer is more than a
+// quarter larger than the body. A pooled buffer can be four times as large as the body, and the limits count only the
+// body. The body's request must already have its response.
 func (b *Body) shrinkCollected() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
