@@ -71,7 +71,9 @@ func (e *examination) addresses() {
 		}
 		f := e.add(AddressUnreachable, Subject{Type: "address", Name: t.Addr, Node: name},
 			fmt.Sprintf("%s advertises this address, which cannot be reached from %s%s: %s", name, strings.Join(t.failed, ", "), others, t.firstError),
-			do("correct the address or its route table in the foci.toml of %s, or open port %s in the firewall or NAT in front of that node", name, port(t.Addr)))
+			do("check that the network of route table %d works, and that %s is connected to it", t.Table, name),
+			do("or open port %s in the firewall or NAT in front of that node", port(t.Addr)),
+			do("or correct the address or its route table, in --addr or in the foci.toml of %s", name))
 		f.Thing = t.Addr
 	}
 }
