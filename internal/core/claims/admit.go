@@ -59,7 +59,8 @@ type admission struct {
 // claim exists. It also writes nothing for an unshared manifest record whose upload has no reference record. It takes
 // these steps:
 //
-//  1. Read the reference record. Succeed if that record has never existed and the manifest record is not shared.
+//  1. Read the reference record. Succeed if that record has provably never existed and the manifest record is not
+//     shared.
 //  2. If the upload is behind the fence, ask whether the origin references the upload. Skip this step if a manifest
 //     record has already made a claim.
 //  3. Make the claim.

@@ -70,8 +70,8 @@ func (q *Request) check(depth int) error {
 	return nil
 }
 
-// Count computes, directly from the objects, the sums that a tree of the given depth would return. The callback named
-// "each" must call add for every object in the compared ranges, in any order.
+// Count computes, directly from the objects, the sums that a tree of the given depth would return. The scan callback
+// must call add for every object in the compared ranges, in any order.
 func (q *Request) Count(depth int, scan func(add func(prefix uint64, s record.Sum)) error) ([]record.Sum, error) {
 	if err := q.check(depth); err != nil {
 		return nil, err

@@ -9,7 +9,7 @@
 // In an automatic cluster, the machine also decides when the placement of the data may advance. Each disk then has a
 // "main" backend, which represents the disk, and an "extra" backend for each further group. The backends of such a disk
 // are called "planned". In any cluster, a move first copies data, and then "switches": the layout makes the target the
-// owner of the ranges. A "held" move may not switch. A "vacant" backend has lost all its ranges, and healing "takes it
+// owner of the ranges. A "held" move must not switch. A "vacant" backend has lost all its ranges, and healing "takes it
 // back" by giving it ranges again.
 //
 // The package has no goroutines, locks or clock. The caller does the following, in order:

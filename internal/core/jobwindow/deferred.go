@@ -28,8 +28,8 @@ func (w *Window[C]) releaseDeferred(now time.Time) {
 // schedules a comparison instead, and reports whether it did so. Such entries would otherwise fill the window and stop
 // the feed.
 //
-// An entry with a full check is never replaced. Such entries pause the running comparison, which would otherwise find
-// the same keys again and again.
+// An entry with a full check is never dropped in this way. Such entries pause the running comparison, which would
+// otherwise find the same keys again and again.
 func (w *Window[C]) leaveToComparison(e *entry[C], now time.Time) bool {
 	if !w.isMirror() || e.recorded > 0 || e.changed || slices.ContainsFunc(e.items, func(it item[C]) bool { return it.full }) {
 		return false

@@ -133,8 +133,8 @@ func (m *Machine) flushSome(out []Effect, class foci.Class, n int) []Effect {
 	return out
 }
 
-// waitsExpire reports whether waiting requests expire after Patience. They do not expire while no channel is open. The
-// link's state then decides when they fail.
+// waitsExpire reports whether waiting requests expire after Patience. If the peer has an address but no open channel,
+// they do not expire. The link's state then decides when they fail.
 func (m *Machine) waitsExpire() bool { return m.open > 0 || m.addrs.Len() == 0 }
 
 // expire fails the requests that have waited too long for a channel of their class

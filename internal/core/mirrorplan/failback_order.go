@@ -15,7 +15,8 @@ type scan struct {
 	high foci.Version // high is the highest [Remote.High] so far.
 	// diverged reports that a client has written content since the copy of the version that the top field names.
 	diverged bool
-	// stray reports that the newest content is a copy that the mirror has either kept or added out of order.
+	// stray reports that the newest content is the mirror's copy of a deleted version, or a copy that the mirror has
+	// added out of order.
 	stray bool
 	// frontier is the index of the newest content that needs no fetch. Clients only append, so the markers below it need
 	// no fetch either.

@@ -245,7 +245,7 @@ func (c *Call) runJob(body func(*task)) {
 	}
 }
 
-// read returns a page that includes all operations that completed before the time c.since. The page may be missing.
+// read returns a page that includes all operations that completed before the given time. The page may be missing.
 func (c *Call) read(id fsformat.PageID, since time.Duration) *page {
 	m := c.m
 	p := m.cache.page(id)

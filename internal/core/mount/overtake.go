@@ -28,8 +28,8 @@ type unlink struct {
 	after fsformat.Inode // after is the file's inode after the removal.
 }
 
-// noteUnlink lets the removal of a name overtake a stalled batch. Two kinds of removal never overtake: a removal that
-// was made before space became low, and the removal of one of the [originals].
+// noteUnlink lets the removal of a name overtake a stalled batch. A removal stays in order if it was made before space
+// became low, or if it removes a directory, an uncommitted name or one of the [originals].
 func (c *Call) noteUnlink(l Link, at place, n *node) {
 	m := c.m
 	if !m.space.isLow() || l.Ino.IsDir() || m.originals.mayBeReplaced(l.Ino, c.start) {

@@ -119,7 +119,7 @@ func (a *Addresses) Failed(addr route.Address, now time.Duration) {
 // maxStall is the longest time for which a stalled channel counts against an address.
 const maxStall = 5 * time.Minute
 
-// Stalled records that a channel went silent while pings in its route table still succeed. The argument named "born" is
+// Stalled records that a channel went silent while pings in its route table still succeed. The openedAt argument is
 // when the channel was opened. If the channel was opened recently, the path probably drops large packets, so the
 // address is avoided for a while. The penalty doubles each time the stall recurs soon after the previous penalty ended.
 func (a *Addresses) Stalled(addr route.Address, openedAt, now time.Duration) {

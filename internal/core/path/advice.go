@@ -44,8 +44,8 @@ type Advice struct {
 	Hedge time.Duration
 	// Escape is how much longer to wait if the budget refuses the hedge. A replica that takes this long is probably hung.
 	Escape time.Duration
-	// Measured reports that a healthy replica completes its response within Hedge. Otherwise Hedge is a default, or was
-	// capped at its maximum.
+	// Measured reports that a healthy replica completes its response within Hedge. It is false if Hedge is a default or
+	// was capped at its maximum, and for a lookup.
 	Measured bool
 	// Slow lists the groups whose disks are much slower than the others.
 	Slow []foci.Group

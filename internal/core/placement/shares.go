@@ -20,9 +20,9 @@ type layer struct {
 	needs       []int // needs lists the quorum and the numbers of data shards.
 	rules       []*rule
 	load, share []float64
-	// isTight means that the goals leave no spare place for a slot. Every domain is at its limit for each range, so no
-	// domain can take one more slot. Once the goals are reached, two domains cannot exchange their slots of a range
-	// without lowering a tolerance.
+	// isTight means that the goals leave no spare place for a slot. Within the goals' limits, the disks have room for
+	// no more slots of a range than the layer has groups. Once the goals are reached, two domains cannot exchange their
+	// slots of a range without lowering a tolerance.
 	isTight bool
 	walls   []*level // walls lists the levels at which tight goals keep every slot in its domain. The planner does not search for moves between those domains.
 	// isAlmostTight means that the loss of one domain makes the layer tight, so [round.takePrecautions] may move slots.

@@ -19,7 +19,7 @@ import (
 // acknowledged it. The record is thus ordered after every write that completed earlier. The
 // version is chosen once and never changes, so the transaction cannot be applied twice.
 //
-// If some replicas store the record and others refuse it because of a quota, the write is completed on all of them; see
+// If some replicas store the record and others refuse it because of a quota, the write overrides those refusals; see
 // refusals.go.
 type Write struct {
 	op

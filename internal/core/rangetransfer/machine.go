@@ -13,7 +13,7 @@ import (
 // These limits decide when copying is complete.
 const (
 	smallPassObjects = 1000 // a pass that copies at most this many objects is the last
-	smallPassDivisor = 100  // a pass is also the last if it copies at most 1/share of all objects copied so far
+	smallPassDivisor = 100  // a pass is also the last if it copies at most 1/smallPassDivisor of all objects copied so far
 	maxPasses        = 10   // limit on copying passes
 	maxPassAge       = time.Minute
 

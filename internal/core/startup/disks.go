@@ -115,7 +115,8 @@ func (d *decision) isLost(disk Disk) bool {
 }
 
 // separate returns the blank directories that share no physical disk with each other or with the used directories. A
-// directory that replaces a lost disk is exempt, because the lost directory may also have shared a physical disk.
+// directory that replaces a lost disk needs only its own file system, because the lost directory may also have shared a
+// physical disk.
 func (d *decision) separate(blank, used []*Dir, lost int) (fresh []*Dir) {
 	for _, dir := range blank {
 		same := slices.IndexFunc(used, func(other *Dir) bool {

@@ -50,7 +50,8 @@ type insertion struct {
 	emptied foci.Version
 	// old reports that a group outside the quorum may have a watermark above the ID.
 	old bool
-	// belowBase reports that the object had a base at or above the ID while the inserted version was not current.
+	// belowBase reports that the object had a base at or above the ID while the inserted version was not current. Only
+	// then can a deletion's floor cover the ID.
 	belowBase bool
 	// contested reports that a deletion may be stating a floor above the ID.
 	contested bool
