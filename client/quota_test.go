@@ -238,3 +238,25 @@ func TestQuotaCountersWaitForDeletes(t *testing.T) {
 		b.wantUsage(client.Usage{})
 	})
 }
+
+// TestQuotaRefusalDoesNotWaitForAStoppedNode checks that a replica refuses a write before the writer resends it. After a
+// resend, the writer might have to report an unknown outcome instead of the refusal.
+func TestQuotaRefusalDoesNotWaitForAStoppedNode(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newManual(t, 6, 3, nil)
+		newUsageBucket(t, c, client.BucketSettings{Quota: &client.Quota{Bytes: 10}})
+		c.stop(5)
+		majority := usageBucket{c.dial(client.SessionOptions{}), t}
+		for i := range 20 {
+			err := majority.put(fmt.Sprint("key-", i), 11, client.PutOptions{})
+			if !errors.Is(err, foci.ErrQuotaExceeded) {
+				t.Fatalf("put %d: %v", i, err)
+			}
+			time.Sleep(time.Second) // The relays to the stopped node leave their backoff at different times.
+		}
+		if stalls := peer.Of(majority.Client()).Txns().Counters.Stalls; stalls > 0 {
+			t.Errorf("%d requests got no response in time", stalls)
+		}
+	})
+}

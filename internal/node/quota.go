@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/bucketusage"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/quota"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -26,6 +27,9 @@ const (
 	quotaRefresh = time.Second
 	// quotaTimeout is how long a refresh waits for a backend.
 	quotaTimeout = 2 * time.Second
+	// quotaOutage is how long a node may have been unreachable before a refresh stops waiting for it. Refusals wait for
+	// the refresh. If they came late, the writer would resend the record, and could then no longer be sure of the refusal.
+	quotaOutage = 100 * time.Millisecond
 )
 
 // quotaGuard refuses the writes that would take a bucket above its quota. Each backend estimates the
@@ -279,7 +283,8 @@ func sharedGroups(l *layout.Snapshot, node foci.NodeID) map[foci.Group][]foci.Ba
 }
 
 func (g *quotaGuard) call(ctx context.Context, q *wire.Usage) (codec.Message, error) {
-	m, _, err := g.callReplica(ctx, q, quotaTimeout)
+	p := g.peer.Load()
+	m, _, err := p.CallWith(ctx, q, peer.Op{Class: foci.Recovery, Deadline: p.Now() + quotaTimeout, MaxOutage: quotaOutage})
 	return m, err
 }
 
