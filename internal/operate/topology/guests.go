@@ -1,17 +1,25 @@
 package topology
 
 import (
-	"slices"
-
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/inspect"
+	"github.com/foci-store/foci/internal/core/route"
 )
 
-// PresentGuests returns a copy of the members outside the layout, without the machines that have been removed. The nodes
-// remember a removed machine for a while, but only by its ID, which means nothing to a user. A gateway that is down stays
-// in the list, because a gateway is never in the layout.
-func PresentGuests(guests []inspect.NodeStatus) []inspect.NodeStatus {
-	return slices.DeleteFunc(slices.Clone(guests), func(n inspect.NodeStatus) bool {
-		return n.Role == foci.RoleData && !n.Up && !n.ClockRefused
-	})
+// PresentGuests returns the members outside the layout, as the lists of an automatic cluster show them. It omits the removed
+// machines that have stopped, which the nodes remember for a while. A gateway that is down stays in the list, because a
+// gateway is never in the layout. A member without a name is named after its host, because an ID means nothing to a user.
+func PresentGuests(guests []inspect.NodeStatus) (present []inspect.NodeStatus) {
+	for _, n := range guests {
+		if n.Role == foci.RoleData && !n.Up && !n.ClockRefused {
+			continue
+		}
+		if n.Name == n.ID.Short() && len(n.Addrs) > 0 {
+			if addr, err := route.ParseAddress(n.Addrs[0]); err == nil {
+				n.Name = addr.Host
+			}
+		}
+		present = append(present, n)
+	}
+	return present
 }
