@@ -42,7 +42,7 @@ type PutOptions struct {
 	// interpret. It is called once, after the content is read and before the object is written, so
 	// the metadata may include a checksum of the content. If Meta returns an error, the object is
 	// not written. If Meta is nil, the object has no metadata. For fixed bytes, use the function
-	// [Meta].
+	// [Meta]. Metadata that ends with the reserved bytes "\x00wrtr\xf7" may be refused.
 	Meta func() ([]byte, error)
 
 	// IfAbsent makes the put succeed only if the object does not exist.
@@ -299,8 +299,13 @@ func metadata(meta func() ([]byte, error)) ([]byte, error) {
 	case len(b) > foci.MaxMetaLen:
 		return nil, foci.Errorf(foci.TooLarge, "the metadata has %d bytes, the limit is %d: nothing was stored", len(b), foci.MaxMetaLen)
 	}
-	if _, tag := record.CutWriter(b); len(tag) > 0 { // The content hash would omit these bytes, so replicas would refuse the record.
-		return nil, foci.Errorf(foci.Invalid, "the metadata ends with bytes that Foci reserves for the writer's name: nothing was stored")
+	// A put hashes its record before it adds the real writer tag, and replicas hash the record afterwards. Each hash omits
+	// one tag, so the hashes would differ if the metadata ended with a tag of its own.
+	if _, tag := record.CutWriter(b); len(tag) > 0 {
+		return nil, &foci.Error{
+			Kind: foci.Invalid, Msg: "the metadata ends with bytes that Foci reserves for the writer's name, nothing was stored",
+			Fix: "append a byte to the metadata",
+		}
 	}
 	// Resends to a slow replica may need the bytes after the call has returned.
 	return bytes.Clone(b), nil

@@ -58,7 +58,7 @@ var changeOps = map[string]changeTexts{
 	},
 	opRemoveNode: {
 		"Remove %s", "Remove node", "The node's objects move to other disks, and then the node leaves the layout. If the node is down, the objects are copied from the other replicas.",
-		"Started to remove %s. You can stop the node once it has left the table of nodes.",
+		"Started to remove %s. You can stop the node once it is no longer listed under Nodes.",
 	},
 	opRemoveDisk: {
 		"Remove %s", "Remove disk", "The disk's objects move to other disks. If the disk has failed, the objects are copied from the other replicas.",

@@ -27,8 +27,8 @@ const (
 	quotaRefresh = time.Second
 	// quotaTimeout is how long a refresh waits for a backend.
 	quotaTimeout = 2 * time.Second
-	// quotaOutage is how long a node may have been unreachable before a refresh stops waiting for it. Refusals wait for
-	// the refresh. If they came late, the writer would resend the record, and could then no longer be sure of the refusal.
+	// quotaOutage is how long a node may have been unreachable before a refresh stops waiting for it. A refusal waits for
+	// the refresh. If the refusal is late, the writer resends the record, and may have to report an unknown outcome.
 	quotaOutage = 100 * time.Millisecond
 )
 

@@ -6,9 +6,9 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 )
 
-// PresentGuests returns the members outside the layout, as the lists of an automatic cluster show them. It omits the removed
-// machines that have stopped, which the nodes remember for a while. A gateway that is down stays in the list, because a
-// gateway is never in the layout. A member without a name is named after its host, because an ID means nothing to a user.
+// PresentGuests returns the members outside the layout, as the lists of an automatic cluster show them. It omits data nodes
+// that are down, because the mesh remembers a removed machine for a while. A gateway that is down stays in the list, because
+// no other list shows gateways. A member without a name is named after its host, because an ID means nothing to a user.
 func PresentGuests(guests []inspect.NodeStatus) (present []inspect.NodeStatus) {
 	for _, n := range guests {
 		if n.Role == foci.RoleData && !n.Up && !n.ClockRefused {
