@@ -29,6 +29,8 @@ const (
 	spinUp = 20 * time.Second
 	// minSleep exceeds the intervals of the probes, and of the writes of a job on a cluster.
 	minSleep = 20 * time.Second
+	// firstCollection is the time from a server's start to its first garbage collection, which uses the disks.
+	firstCollection = 10 * time.Minute
 )
 
 // spindles tracks the use of the data disks, and stalls those that have spun down. It sees reads and writes, but no flushes,
@@ -137,7 +139,7 @@ func TestIdleDisksSleep(t *testing.T) {
 // awaitIdle scrapes the metrics until the data disks have had no request for the given time.
 func (c *cluster) awaitIdle(idle time.Duration) {
 	c.t.Helper()
-	testwait.Until(c.t, 2*patience+idle, "the data disks are idle", func() error {
+	testwait.Until(c.t, 2*patience+min(idle, firstCollection)+idle, "the data disks are idle", func() error {
 		c.scrape()
 		if got := c.spindles.idleTime(); got < idle {
 			return fmt.Errorf("the last request was %v ago", got)
