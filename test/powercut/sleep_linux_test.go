@@ -103,6 +103,7 @@ func TestIdleDisksSleep(t *testing.T) {
 	s.HasDefaults = true
 	c := powerOn(t, s, blank)
 	c.create()
+	collection := time.Now().Add(firstCollection)
 	c.createBuckets()
 	c.run("quota set co --bytes 1TiB --buckets 10")
 	alerts, events := c.addJobs()
@@ -110,6 +111,9 @@ func TestIdleDisksSleep(t *testing.T) {
 	_, err = c.call(t.Context(), http.MethodPut, "coded/film", film)
 	must(t, err)
 
+	if idle > firstCollection/2 { // The first collection could otherwise interrupt the idle time.
+		<-time.After(time.Until(collection) + minSleep)
+	}
 	c.awaitIdle(minSleep)
 	// The kernel may delay writing the metadata that the last writes have changed, on some machines by ten minutes.
 	for i := range serverDisks {
@@ -139,7 +143,7 @@ func TestIdleDisksSleep(t *testing.T) {
 // awaitIdle scrapes the metrics until the data disks have had no request for the given time.
 func (c *cluster) awaitIdle(idle time.Duration) {
 	c.t.Helper()
-	testwait.Until(c.t, 2*patience+min(idle, firstCollection)+idle, "the data disks are idle", func() error {
+	testwait.Until(c.t, 2*patience+idle, "the data disks are idle", func() error {
 		c.scrape()
 		if got := c.spindles.idleTime(); got < idle {
 			return fmt.Errorf("the last request was %v ago", got)
