@@ -30,7 +30,7 @@ func TestReplicasAndCodesWithoutGroups(t *testing.T) {
 		c.prints("bucket set docs --replicas 5 --dry-run", "bucket docs would change to 5 replicas")
 		c.prints("layout erasure 4+2 --dry-run", "would change to 5 default replicas")
 		c.refuses("layout erasure 4+2", "pass --yes")
-		c.refuses("layout erasure 4+2", "passes through 4 replicas")
+		c.refuses("layout erasure 4+2", "temporarily has 4 replicas")
 		c.refuses("bucket set docs --replicas 1", "pass --yes")
 		c.refuses("bucket create many --replicas 7", "need 7 disks")
 		if l := c.Nodes[0].Peer().Layout(); l.IsPlannedGroup(4) || l.Automatic.Replicas != 3 {

@@ -277,7 +277,7 @@ func testRoleLimits(t *testing.T, s *site) {
 		return b.post("/buckets/share?bucket=first&key=a", "expires", expires, "endpoint", "https://s3.example").want(http.StatusOK)
 	}
 	brief, lasting := s.browser(t).loginAt(p, "timed", "bea", "brief"), s.browser(t).loginAt(p, "timed", "lars", "lasting")
-	seconds := share(brief, "1h").want(http.StatusOK, "your own access ends then").find(`X-Amz-Expires=(\d+)`)
+	seconds := share(brief, "1h").want(http.StatusOK, "your own access ends at that earlier time").find(`X-Amz-Expires=(\d+)`)
 	if must(time.ParseDuration(seconds+"s")) > 30*time.Minute {
 		t.Errorf("the link lasts %s seconds", seconds)
 	}

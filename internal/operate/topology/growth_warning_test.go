@@ -13,7 +13,7 @@ func TestPreviewWarnsOfEvenReplicasOnTheWay(t *testing.T) {
 	} {
 		impact := &report.LayoutImpact{Planned: &report.PlannedImpact{ReplicasBefore: replicas[0], ReplicasAfter: replicas[1]}}
 		got := strings.Join(ImpactWarnings(impact), "\n")
-		if strings.Contains(got, "passes through "+want) != (want != "") {
+		if strings.Contains(got, "temporarily has "+want) != (want != "") {
 			t.Errorf("the change %v has the warnings %q", replicas, got)
 		}
 	}
