@@ -26,49 +26,7 @@ const (
 
 // breaks lists the names of the last release that this tree lacks on purpose. An entry also covers the members, subcommands
 // and flags of its name. The changelog must quote each entry. Empty the list after a release.
-var breaks = []string{
-	"foci upgrade", "foci fs upgrade", "foci fs create --format", "foci_mesh_link_protocol",
-	"client.Client.Process", "client.Of", "focifs.CreateOptions.Format",
-
-	// Package client has no calls for administration.
-	"client.Client.Admin", "client.Client.BucketGroupChange", "client.Client.CancelGroupChange", "client.Client.ChangeGroups",
-	"client.Client.ChangeLayout", "client.Client.Collect", "client.Client.Compactions", "client.Client.Comparisons",
-	"client.Client.DefaultErasure", "client.Client.EncryptionKeys", "client.Client.Events", "client.Client.GuestMesh",
-	"client.Client.GuestTrace", "client.Client.GuestTxns", "client.Client.Guests", "client.Client.Layout",
-	"client.Client.MasterKeys", "client.Client.Measure", "client.Client.Mesh", "client.Client.Owners",
-	"client.Client.PlanLayout", "client.Client.PrefixQuotas", "client.Client.ProbePaths", "client.Client.RecoverLayout",
-	"client.Client.RemovePrefixQuota", "client.Client.RotateMasterKey", "client.Client.Routes", "client.Client.Scrubs",
-	"client.Client.SetBucketHistory", "client.Client.SetDefaultCompression", "client.Client.SetDefaultErasure",
-	"client.Client.SetErasure", "client.Client.SetPrefixQuota", "client.Client.SetReplicas", "client.Client.Txns",
-	"client.Client.WaitForGroups", "client.NodeStatus.ClockRefused", "client.NodeStatus.CurrentAddrs", "client.NodeStatus.Node",
-	"client.NodeStatus.Vacant", "client.Session.PrefixUsages", "client.Session.Redundancies", "client.Session.Redundancy",
-	"client.SessionOptions.CustomerSealed", "client.SessionOptions.FileSystem", "client.Admin", "client.BackendDraining",
-	"client.BackendReport", "client.BackendReturning", "client.BackendVacant", "client.BadRecord", "client.ChannelStatus",
-	"client.ClassTable", "client.CodingTotals", "client.CollectOptions", "client.CollectionReport", "client.CompactionReport",
-	"client.ComparisonReport", "client.DefaultErasure", "client.DefaultReplicas", "client.Device", "client.DirectoryReport",
-	"client.DiskBlank", "client.DiskDamaged", "client.DiskEmptied", "client.DiskEmpty", "client.DiskFailed",
-	"client.DiskForeign", "client.DiskKept", "client.DiskMissing", "client.DiskReturned", "client.Event",
-	"client.ExpiringAuthority", "client.ExpiringCertificateFile", "client.ExpiringConsoleCertificate",
-	"client.ExpiringCredential", "client.ExpiringDestinationCA", "client.ExpiringDestinationSecret",
-	"client.ExpiringProviderCA", "client.ExpiringProviderToken", "client.ExpiringS3Certificate", "client.Expiry",
-	"client.FeatureLevel", "client.FileSystemAccepted", "client.FileSystemAccess", "client.FileSystemData",
-	"client.FileSystemMetadata", "client.FinalizeOptions", "client.ForwarderStatus", "client.GroupChange", "client.GroupCopy",
-	"client.GroupOptions", "client.GroupPlan", "client.GroupSpace", "client.GroupWork", "client.GrowthReport",
-	"client.HardwareReport", "client.HealingAction", "client.HealingBackend", "client.HealingChange", "client.HealingGap",
-	"client.HealingPolicy", "client.HealingStatus", "client.HealingWait", "client.HistoryChange", "client.HistoryPlan",
-	"client.KeeperStatus", "client.KeyFingerprint", "client.KeyInUse", "client.KeyNext", "client.KeyOld", "client.KeyState",
-	"client.KeyUnused", "client.Latencies", "client.LayoutBackend", "client.LayoutChange", "client.LayoutEvent",
-	"client.LayoutImpact", "client.LayoutNode", "client.LayoutPlan", "client.LayoutStatus", "client.LinkStatus",
-	"client.Maintenance", "client.MaintenanceOptions", "client.MasterKey", "client.MeshStatus", "client.MoveReport",
-	"client.NewBackend", "client.NewNode", "client.NodeReport", "client.OldestSync", "client.OwnerPath", "client.PathProbe",
-	"client.PathsStatus", "client.Peer", "client.PendingTxn", "client.PlacementAutomatic", "client.PlacementImpact",
-	"client.PlacementManual", "client.PlacementProgress", "client.PlannedImpact", "client.PrefixQuota",
-	"client.PrefixQuotaOptions", "client.PrefixUsage", "client.ProcessStatus", "client.Protocols", "client.Recovery",
-	"client.Redundancy", "client.RelayPath", "client.RelayStatus", "client.Room", "client.Route", "client.RouteAddr",
-	"client.ScrubReport", "client.ServedClass", "client.ServedStatus", "client.ShareHolder", "client.ShareStatus",
-	"client.SharesStatus", "client.TableStatus", "client.Tolerance", "client.TrafficTotals", "client.Transfer",
-	"client.TxnCounters", "client.TxnStatus", "client.UpgradeNode", "client.UpgradeStatus",
-}
+var breaks []string
 
 func TestLastManual(t *testing.T) {
 	testmain.Slow(t)

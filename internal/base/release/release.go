@@ -3,7 +3,7 @@
 package release
 
 // Version is the version of this source tree. deploy/release.sh reads this line.
-const Version = "0.9.0"
+const Version = "0.10.0"
 
 // Release is an earlier release.
 type Release struct {
@@ -23,6 +23,7 @@ var Earlier = []Release{
 	{"0.6.0", "72c3ba985fe4eef7f73da56a3fe387dad2706372"},
 	{"0.7.0", "a743978aff2ea222a533d0ee7d89f8445aa577d5"},
 	{"0.8.0", "01b94baf2f25161f14588ccfeb6af1808e6c3b44"},
+	{"0.9.0", "b210626c1ee982f15111c7cd5443fece204abe64"},
 }
 
 // Since returns the rows of Earlier that start at the given version, or nil if the version has no row.

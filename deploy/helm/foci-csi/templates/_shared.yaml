@@ -37,4 +37,4 @@ memory. The defaults are not in values.yaml, where --reuse-values would skip the
 {{- end }}
 
 {{- /* The protocol of this release. The Job in keep.yaml fails if the image speaks another protocol. */ -}}
-{{- define "foci-csi.protocol" }}11{{ end }}
+{{- define "foci-csi.protocol" }}12{{ end }}

@@ -134,7 +134,7 @@ the values of the installed chart, which may lack the values below. Keep them eq
 {{- end -}}
 
 {{/* foci.protocol returns the protocol of this release. If an upgrade changes it, all pods restart together. */}}
-{{- define "foci.protocol" }}11{{ end -}}
+{{- define "foci.protocol" }}12{{ end -}}
 
 {{/* foci.podNames returns the names of the pods as JSON. The list is never empty, because a Role would then cover all pods. */}}
 {{- define "foci.podNames" -}}

@@ -1,4 +1,4 @@
-image: registry.example.org/foci:0.9.0
+image: registry.example.org/foci:0.10.0
 imagePullPolicy: IfNotPresent
 imagePullSecrets: [{name: registry}]
 replicas: 6

@@ -1,5 +1,5 @@
 # This file sets every value of the first released chart. The metrics port is the default port of S3.
-image: registry.example.org/foci:0.9.0
+image: registry.example.org/foci:0.10.0
 replicas: 5
 cluster: prod
 secret: my-keys
