@@ -1,9 +1,11 @@
 package container
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 func TestCompressionIsDeclared(t *testing.T) {
@@ -12,7 +14,7 @@ func TestCompressionIsDeclared(t *testing.T) {
 	if e.declared.Compress != client.CompressionOn {
 		t.Errorf("%s=True declares %q, want on", envCompress, e.declared.Compress)
 	}
-	spec, err := parsePodSpec(`{"release": "foci", "protocol": 11, "secret": "s", "config": "c", "disks": 1, "compress": "all", "buckets": [{"name": "docs", "compress": "off"}]}`)
+	spec, err := parsePodSpec(`{"release": "foci", "protocol": ` + fmt.Sprint(wire.Protocol) + `, "secret": "s", "config": "c", "disks": 1, "compress": "all", "buckets": [{"name": "docs", "compress": "off"}]}`)
 	must(t, err)
 	d, err := spec.declaration(volumeState{})
 	must(t, err)

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
@@ -81,7 +82,7 @@ func TestPlacementOfFounders(t *testing.T) {
 			{`"zones": ["a", "b", "c"]`, true, 3},
 			{`"zones": ["a", "b", "c", "d"]`, true, 4},
 		} {
-			spec, err := parsePodSpec(`{"release": "foci", "protocol": 11, "secret": "s", "config": "c", "disks": 1, ` + c.values + "}")
+			spec, err := parsePodSpec(`{"release": "foci", "protocol": ` + fmt.Sprint(wire.Protocol) + `, "secret": "s", "config": "c", "disks": 1, ` + c.values + "}")
 			must(t, err)
 			p.spec, p.groups = spec, spec.copies()
 			founders := map[string]founder{}

@@ -250,7 +250,7 @@ func TestChangedCertificateIsReloaded(t *testing.T) {
 }
 
 func FuzzPodSpec(f *testing.F) {
-	f.Add(`{"release": "foci", "protocol": 11, "secret": "s", "config": "c", "disks": 1, "zones": ["a"], "buckets": [{"name": "docs", "quota": "1GiB"}]}`)
+	f.Add(`{"release": "foci", "protocol": ` + fmt.Sprint(wire.Protocol) + `, "secret": "s", "config": "c", "disks": 1, "zones": ["a"], "buckets": [{"name": "docs", "quota": "1GiB"}]}`)
 	f.Fuzz(func(t *testing.T, text string) {
 		if s, err := parsePodSpec(text); err == nil && (s.copies() < 1 || s.Disks > MaxDisks || s.ordinal(s.Release+"-7") != 7) {
 			t.Errorf("accepted %+v", s)
