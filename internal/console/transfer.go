@@ -62,7 +62,7 @@ func (p *policy) beginTransfer(r *http.Request, operation string, ref objectRef)
 		t.req.Client = v.Client()
 	} else {
 		t.req = request.Request{HTTP: r.WithContext(r.Context()), Sent: r, Client: &account.Client{Name: p.viewer.principal}}
-		_ = t.req.FindOrigin(nil) // Only the headers of a trusted proxy can be malformed.
+		_ = t.req.FindOrigin(nil, nil) // Only the headers of a trusted proxy can be malformed.
 	}
 	q := &t.req
 	q.Sent = r.Clone(r.Context())

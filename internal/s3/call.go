@@ -82,7 +82,7 @@ func (c *call) serveS3() error {
 		}
 		return errPlainHTTP
 	}
-	if err := c.req.FindOrigin(c.server.cfg.TrustedProxies); err != nil {
+	if err := c.req.FindOrigin(c.server.cfg.TrustedProxies, c.server.cfg.NoteHidingProxy); err != nil {
 		return err
 	}
 	if bucket, ok := c.server.cfg.sites().Bucket(c.req.HTTP.Host); ok {

@@ -72,6 +72,8 @@ type Config struct {
 
 	// TrustedProxies lists the peers whose X-Forwarded-For and X-Forwarded-Proto headers count.
 	TrustedProxies []netip.Prefix
+	// NoteHidingProxy, unless it is nil, is called for each request whose client's address a proxy hides.
+	NoteHidingProxy func(proxy netip.Addr)
 	// DisableSignatureV2 makes the server refuse signature version 2.
 	DisableSignatureV2 bool
 	// KeepWarm is how long after a request the server keeps refreshing the cached records that the request needed.

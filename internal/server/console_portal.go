@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/base/sharelink"
 	"github.com/foci-store/foci/internal/console/portal"
+	"github.com/foci-store/foci/internal/s3/request"
 	"github.com/foci-store/foci/internal/server/settings"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -96,7 +97,7 @@ func consoleFinder(c *settings.Console) func(*http.Request) string {
 			return public.String()
 		}
 		local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
-		if !ok || port == "" || port == "0" || r.Header.Get("X-Forwarded-For") != "" {
+		if !ok || port == "" || port == "0" || request.IsForwarded(r.Header) {
 			return ""
 		}
 		openedHost, openedPort, _ := net.SplitHostPort(r.Host)

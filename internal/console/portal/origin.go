@@ -18,7 +18,7 @@ import (
 func (s *Server) admit(w http.ResponseWriter, r *http.Request) *visit {
 	r, prefix := cutPrefix(r)
 	v := &visit{Server: s, r: r, prefix: prefix, from: s.sender(r)}
-	if err := v.from.FindOrigin(s.cfg.TrustedProxies); err != nil {
+	if err := v.from.FindOrigin(s.cfg.TrustedProxies, s.cfg.NoteHidingProxy); err != nil {
 		v.refuse(w, http.StatusBadRequest, err.Error())
 		return nil
 	}
@@ -55,8 +55,7 @@ func (s *Server) allowsHost(host string) bool {
 // requireHTTPS redirects a plain request to the same port with TLS, or explains the refusal. A request that has passed
 // a proxy is not redirected, because a proxy that terminates TLS would cause a redirect loop.
 func (v *visit) requireHTTPS(w http.ResponseWriter) {
-	proxied := v.r.Header.Get("X-Forwarded-For") != "" || v.r.Header.Get("X-Forwarded-Proto") != ""
-	if v.cfg.Certificate != nil && console.IsSafe(v.r) && !proxied && v.allowsHost(console.HostName(v.r.Host)) {
+	if v.cfg.Certificate != nil && console.IsSafe(v.r) && !request.IsForwarded(v.r.Header) && v.allowsHost(console.HostName(v.r.Host)) {
 		http.Redirect(w, v.r, "https://"+v.r.Host+v.prefix+v.r.URL.RequestURI(), http.StatusTemporaryRedirect)
 		return
 	}

@@ -56,6 +56,8 @@ type Config struct {
 	Sites sitehost.Sites
 	// TrustedProxies lists the peers whose X-Forwarded-For and X-Forwarded-Proto headers are trusted.
 	TrustedProxies []netip.Prefix
+	// NoteHidingProxy, unless it is nil, is called for each request whose client's address a proxy hides.
+	NoteHidingProxy func(proxy netip.Addr)
 	// Lifetime is the time from a login to the end of its session.
 	Lifetime time.Duration
 	// S3 returns the default address for share links. It may be nil. A wildcard host stands for the host that the

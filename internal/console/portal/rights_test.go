@@ -150,6 +150,7 @@ func testBucketPolicy(t *testing.T, s *site) {
 	upload("open").want(http.StatusOK, "Uploaded")
 	b.get("/buckets/upload?bucket=guarded&name=tagged").want(http.StatusOK, "An object of this name exists. ")
 	b.get("/buckets/download"+object+"open", "X-Forwarded-For", "198.51.100.7").want(http.StatusForbidden, denied)
+	b.get("/buckets/download"+object+"open", "X-Forwarded-For", "198.51.100.7, 192.0.2.7").want(http.StatusForbidden, "trusted_proxies")
 	b.post("/buckets/delete"+object+"open", "confirmed", "yes").want(http.StatusSeeOther)
 	s.awaitAudit(t, `"event":"denied"`, `"principal":"client/paul"`, `"key":"private/plan"`)
 	s.awaitAudit(t, `"console.object"`, `"principal":"client/paul"`, "Deleted", `"key":"open"`)

@@ -23,7 +23,7 @@ var (
 	errNoToken    = foci.Errorf(foci.Denied, "the request has no well-formed token; send the header Authorization: Bearer TOKEN, with a token from foci token add")
 	errWrongToken = foci.Errorf(foci.Denied, "the token is wrong, or was revoked; create another with foci token add")
 	errExpired    = foci.Errorf(foci.Denied, "the token has expired; create another with foci token add")
-	errPlainHTTP  = errors.New("the API accepts plain HTTP only from a loopback address to localhost; use HTTPS, and revoke any token that has crossed a network unencrypted")
+	errPlainHTTP  = errors.New("the API accepts plain HTTP only from a loopback address to localhost; use HTTPS, list any proxy in trusted_proxies under [console], and revoke any token that has crossed a network unencrypted")
 	errUnchecked  = errors.New("the node cannot read the cluster's tokens; try again later, or run foci doctor and foci token ls")
 )
 
@@ -46,7 +46,7 @@ func (s *Server) serveAPI(w http.ResponseWriter, r *http.Request) {
 	if values := r.Header.Values("Authorization"); len(values) == 1 {
 		c.secret, _ = apitoken.ParseHeader(values[0])
 	}
-	originErr := c.from.FindOrigin(s.cfg.TrustedProxies)
+	originErr := c.from.FindOrigin(s.cfg.TrustedProxies, s.cfg.NoteHidingProxy)
 	var err error
 	c.token, err = s.checkToken(r.Context(), c.secret)
 	switch {
@@ -71,7 +71,7 @@ func (s *Server) serveAPI(w http.ResponseWriter, r *http.Request) {
 // loopback address. The host name must be local too, because an untrusted proxy on this machine would make
 // remote clients look local.
 func (c *apiCall) isPrivate() bool {
-	return c.from.Secure() || c.from.ClientAddr().IsLoopback() && console.IsLoopback(console.HostName(c.r.Host))
+	return c.from.Secure() || !c.from.IsAddrHidden() && c.from.ClientAddr().IsLoopback() && console.IsLoopback(console.HostName(c.r.Host))
 }
 
 // checkToken returns the token of a secret. It fails with errAPIOff, with errUnchecked, or with Denied. A token that has

@@ -155,6 +155,7 @@ func testAPITransport(t *testing.T, s *site) {
 		c.Certificate, c.TrustedProxies = func() *tls.Certificate { return &lender.TLS.Certificates[0] }, nil
 	})
 	s.browser(t).direct(both, "https://example.com").call(secret, "GET", usersPath, "").want(http.StatusOK)
+	s.browser(t).direct(both, "http://localhost").call(secret, "GET", usersPath, "", "X-Forwarded-For", "192.0.2.1").want(http.StatusForbidden, "trusted_proxies")
 	s.browser(t).direct(both, "http://example.com").call(secret, "GET", usersPath, "").want(http.StatusForbidden, "HTTPS")
 }
 

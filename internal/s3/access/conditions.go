@@ -34,6 +34,10 @@ func (c *Checker) value(q *access, key string) (string, bool) {
 	}
 	switch key {
 	case "aws:sourceip":
+		if c.req.IsAddrHidden() {
+			q.lacksAddress = true
+			return iam.UnknownAddress, true
+		}
 		addr := c.req.ClientAddr()
 		return addr.String(), addr.IsValid()
 	case "aws:securetransport":

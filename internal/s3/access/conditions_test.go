@@ -13,7 +13,7 @@ func TestTLSVersionKey(t *testing.T) {
 	for want, state := range map[string]*tls.ConnectionState{"": nil, "1.2": {Version: tls.VersionTLS12}, "1.3": {Version: tls.VersionTLS13}} {
 		r := &http.Request{TLS: state, RemoteAddr: "127.0.0.1:1"}
 		c := NewChecker(&request.Request{HTTP: r, Sent: r}, nil, nil)
-		if err := c.req.FindOrigin(nil); err != nil {
+		if err := c.req.FindOrigin(nil, nil); err != nil {
 			t.Fatal(err)
 		}
 		if got := c.extendedValue(new(access), "s3:tlsversion"); got != want {

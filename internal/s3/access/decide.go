@@ -65,10 +65,17 @@ func (c *Checker) NotDeniedOn(call, version string, n foci.Name, a *objmeta.Attr
 //     wildcards do not count. An access that weakens a bucket needs a grant from an administrator.
 //  6. A check that the access would not let the client evade a Deny statement of the bucket policy.
 func (c *Checker) decide(q *access) error {
-	if err := c.decideGrant(q); err != nil {
-		return err
+	err := c.decideGrant(q)
+	if err == nil {
+		err = c.refuseEvasion(q)
 	}
-	return c.refuseEvasion(q)
+	if err != nil && q.lacksAddress {
+		if denial := q.denialIn(err); denial != nil {
+			return denial.With("%s (A policy depends on the client's address, which is unknown, because the request has passed a proxy. "+
+				"The server must list each proxy in its setting trusted_proxies, and the proxy must set X-Forwarded-For.)", denial.Msg)
+		}
+	}
+	return err
 }
 
 // decideGrant performs the first five steps of [Checker.decide].

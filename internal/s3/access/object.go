@@ -37,6 +37,8 @@ type access struct {
 	upload *upload.Upload
 	// provisional reports whether the decision used an object that the handler has not read.
 	provisional bool
+	// lacksAddress reports whether a policy has needed the client's address, which a proxy hides.
+	lacksAddress bool
 	// why records the rule that has decided the access.
 	why cause
 	// err is the error of a failed lookup. It fails the request.

@@ -16,6 +16,8 @@ type condition struct {
 	text    string // text is the same for two conditions with the same operator, key and values.
 	// hasVariables reports whether a value has a variable. The same text is literal in a policy of an older Version.
 	hasVariables bool
+	// usesAddress reports whether the key or a variable stands for the client's address.
+	usesAddress bool
 	// tests has one test for each value. The condition matches if any test passes.
 	tests []test
 	// restricts is true if the condition limits a statement to known users or networks.
@@ -31,7 +33,7 @@ type condition struct {
 func (c *condition) holds(r *Request, deny bool) bool {
 	values, pending := r.values(c.key)
 	switch {
-	case c.lacksValue(r):
+	case c.lacksValue(r), c.usesAddress && r.hidesAddress():
 		return deny
 	case pending:
 		return !deny
@@ -148,8 +150,10 @@ func (p *parser) condition(op operator, m member, actions []string) (condition, 
 		}
 		c.tests = append(c.tests, t)
 		c.hasVariables = c.hasVariables || p.variables != variablesOff && strings.Contains(want, "${")
+		variables := variablesIn(want, p.variables)
+		c.usesAddress = c.usesAddress || c.key == sourceIP || pattern(variables).usesAddress()
 		if p.identity {
-			c.variables = append(c.variables, variablesIn(want, p.variables)...)
+			c.variables = append(c.variables, variables...)
 		}
 	}
 	slices.Sort(wanted)

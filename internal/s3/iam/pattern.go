@@ -124,6 +124,11 @@ func (p pattern) resolve(r *Request) (pattern, bool) {
 	return p, true
 }
 
+// usesAddress reports whether the pattern has the variable for the client's address.
+func (p pattern) usesAddress() bool {
+	return slices.ContainsFunc(p, func(t token) bool { return t.key == sourceIP })
+}
+
 // value returns the value of a variable, or else its default. In an identity policy, a name or a claim counts as having
 // no value if it could make the pattern match another user's folder. The default is not used in that case.
 func (t token) value(r *Request) (string, bool) {

@@ -66,6 +66,15 @@ type Request struct {
 	RestrictPublic bool
 }
 
+// UnknownAddress is the value of aws:SourceIp for a client whose address a proxy hides. The client could have any
+// address, so no Allow that depends on the address matches, and every such Deny does.
+const UnknownAddress = "unknown"
+
+func (r *Request) hidesAddress() bool {
+	value, _ := r.Value(sourceIP)
+	return value == UnknownAddress
+}
+
 // isFrom reports whether a name refers to the request's principal.
 func (r *Request) isFrom(name string) bool {
 	return name != "" && (name == r.Principal || slices.Contains(r.Aliases, name))
@@ -167,12 +176,13 @@ func (s *statement) coversAction(action string) bool {
 // resolve replaces the variables in one of the statement's resources. It reports false if the resource matches nothing.
 func (s *statement) resolve(p pattern, r *Request) (pattern, bool) {
 	resolved, ok := p.resolve(r)
+	isHidden := p.usesAddress() && r.hidesAddress()
 	switch {
-	case ok:
+	case ok && !isHidden:
 		return resolved, true
 	case s.notResource && !s.deny: // A NotResource entry with an unresolved variable must not widen an Allow.
 		return anything, true
-	case s.strict && s.deny && !s.notResource:
+	case (s.strict || isHidden) && s.deny && !s.notResource:
 		return p.withWildcards(), true
 	}
 	return nil, false
