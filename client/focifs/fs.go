@@ -77,7 +77,7 @@ func Create(ctx context.Context, c *client.Client, name string, o CreateOptions)
 // Options configure an [FS]. The zero value of each field selects its default.
 type Options struct {
 	// ReadOnly makes every change fail with EROFS. It is required if the credential may only read
-	// the bucket. A read-only FS cannot take locks, and reports ENOLCK.
+	// the bucket. See [Lock] for the locks of a read-only FS.
 	ReadOnly bool
 	// Snapshot is the name of a snapshot to open instead of the current files. It implies ReadOnly. If the
 	// snapshot is removed, operations start to fail with ESTALE.

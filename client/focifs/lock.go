@@ -3,6 +3,7 @@ package focifs
 import (
 	"math"
 	"os"
+	"path"
 
 	"github.com/foci-store/foci/internal/core/mount"
 )
@@ -12,6 +13,9 @@ import (
 // A lock belongs to the [File] that took it, and conflicts with the locks of all other Files and
 // mounts. Taking a lock makes the changes of earlier holders visible. If a mount dies, its locks are
 // released after the lease TTL.
+//
+// The locks of a read-only [FS] hold other mounts back only if its credential may write. Otherwise
+// they only wait for the locks of other mounts.
 type Lock struct {
 	// Shared allows other shared locks on the same bytes.
 	Shared bool
@@ -52,6 +56,7 @@ func (f *File) setLock(l Lock, lockType mount.LockType, wait bool) error {
 		return mount.EINVAL
 	}
 	lock := mount.Lock{Owner: f.lockOwner, Start: uint64(l.Start), End: math.MaxInt64, PID: uint32(os.Getpid()), Type: lockType, Flock: l.Flock}
+	lock.Name = path.Base(f.name)
 	if l.Length > 0 {
 		lock.End = uint64(l.Start + l.Length - 1)
 	}

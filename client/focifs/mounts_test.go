@@ -183,6 +183,14 @@ func TestReadOnlyCredential(t *testing.T) {
 		wantContent(t, reader, "file", content)
 		wantError(t, "mkdir", reader.Mkdir("dir", 0o755), syscall.EROFS)
 		wantError(t, "open for writing", errorOf(reader.OpenFile("file", os.O_RDWR, 0)), syscall.EROFS)
+
+		held, waiting := openFile(t, writer, "file", os.O_RDWR), openFile(t, reader, "file", os.O_RDONLY)
+		must(t, errors.Join(held.Lock(focifs.Lock{}), held.Sync()))
+		if granted, err := waiting.TryLock(focifs.Lock{Shared: true}); granted || err != nil {
+			t.Errorf("a shared lock during the exclusive lock: got %v, %v", granted, err)
+		}
+		must(t, errors.Join(held.Close(), waiting.Lock(focifs.Lock{Shared: true})))
+
 		if space, err := reader.Space(); err != nil || space.Free <= 0 || space.Total != space.Used+space.Free {
 			t.Errorf("the space is %+v, %v", space, err)
 		}

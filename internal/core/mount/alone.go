@@ -77,10 +77,10 @@ func (c *Call) awaitNameLeases() {
 }
 
 // Alone reports whether the mount has the name lease, and tries to take or extend the lease in the background.
-// A read-only mount never has the lease, because other mounts cannot see it.
+// A read-only mount never has the lease, because other mounts can see it only after it has taken a lock.
 func (c *Call) Alone() bool {
 	m := c.m
-	if m.cfg.ReadOnly || !m.session.ready || !m.working() {
+	if m.cfg.ReadOnly || m.cfg.onlyLocks || !m.session.ready || !m.working() {
 		return false
 	}
 	if m.now >= m.nameLease.listSessionsAt {

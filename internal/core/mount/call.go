@@ -28,6 +28,7 @@ type Call struct {
 	unprivileged bool
 	deleting     bool // deleting reports that the call deletes a file, which must work during a stall.
 	locking      bool // locking reports that the call changes a lock, which must work beyond the quota.
+	internal     bool // internal reports that one of the mount's tasks makes the call.
 	// beyondClose reports that the call has changed an inode, and that no later close will wait for that change.
 	beyondClose bool
 	// ignoresContent reports that the attempt neither reads nor changes inline rows of the pages that it leases.
@@ -65,6 +66,8 @@ type progress struct {
 	doubting  bool
 	doubtedAt time.Duration
 	holeCheck holeCheck
+	// heartbeatAwaited reports that the call has begun to wait for a sign of life from a lock's holder.
+	heartbeatAwaited bool
 	// roomDeadline is when the call stops waiting for a better report of the free space, or 0 before it has waited.
 	roomDeadline time.Duration
 }
@@ -79,6 +82,13 @@ func (m *Machine) Begin() *Call {
 		m: m, start: m.now, since: m.now - m.cfg.AttrTimeout, namesSince: longAgo,
 		losses: m.files.loss.count, staleLink: -1, progress: progress{restarts: m.session.restarts},
 	}
+}
+
+// beginInternal implements [callSource].
+func (m *Machine) beginInternal() *Call {
+	c := m.Begin()
+	c.internal = true
+	return c
 }
 
 // Fresh makes the call see every operation that completed before Begin, regardless of the attribute timeout
@@ -188,6 +198,7 @@ func (c *Call) enter() {
 func (c *Call) enterWritable() {
 	c.enter()
 	c.require(!c.m.cfg.ReadOnly, EROFS)
+	c.require(!c.m.cfg.onlyLocks || c.locking || c.unlocking || c.internal, EROFS)
 }
 
 // enterToChange starts an attempt that changes rows. It waits during a freeze and while too much data is not

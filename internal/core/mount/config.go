@@ -17,8 +17,10 @@ type Config struct {
 	SuperVersion foci.Version
 	// Origin is the [Origin.Name] of that object, if known.
 	Origin string
-	// ReadOnly makes the mount write nothing, so that it has no session and needs only the right to read.
-	ReadOnly bool
+	// ReadOnly makes the mount write nothing, so that it has no session and needs only the right to read. If the
+	// mount opens a session for its locks, it clears ReadOnly in its own copy and sets onlyLocks; see readonly_locks.go.
+	ReadOnly  bool
+	onlyLocks bool
 	// Snapshot, if not 0, makes the mount show that snapshot. It implies ReadOnly.
 	Snapshot fsformat.Generation
 	Nonce    uint64 // Nonce must be random.

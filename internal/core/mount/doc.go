@@ -50,7 +50,7 @@
 //	incarnation * the last proof that the file system has not been removed or restored
 //	space *       the estimate of the store's free and pending space, and the copies saved beyond it
 //	trash         the flag that wakes the janitor early; it also stores lists of garbage
-//	retrier       whether the store denies access; it repeats failed requests
+//	retrier       whether the store denies access, and when it last had trouble; it repeats failed requests
 //	peerTable *   the known state of other sessions
 //	pageStore     no state; it reads stored pages and saves their copies for snapshots
 //	recoverer     no state; it replays the journals of dead sessions
@@ -65,7 +65,7 @@
 //	openFiles *   the open files, their locks, and the reports of lost changes
 //	originals     the recently closed files whose deletion must stay in order
 //	allocator     the next page and inode numbers
-//	follower      a read-only mount's copies of other sessions' journals, and its proof of access
+//	follower      a read-only mount's copies of other sessions' journals, its proof of access, and whether it may write
 //	loader        the tasks that read pages and take leases, and the counts of expired pages
 //	nameLease     the right to trust cached names while the session is alone
 //	treeLease     the right to trust the cached names of directories

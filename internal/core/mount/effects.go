@@ -130,6 +130,8 @@ const (
 	UnlinkOvertook                        // the removal of Event.Link moves into Event.Slot
 	SnapshotRemoved                       // the mount has stopped, because the snapshot that it shows has been removed
 	SnapshotsExceedQuota                  // a change has failed, because the quota has no room to save a copy of the page for a snapshot
+	OpenOnOtherHost                       // the mount has refused a lock on the shared memory file Event.Key, which Event.Session uses on Event.Host
+	LocksNotStored                        // a read-only mount keeps its locks in memory, because a write has ended with Event.Status
 )
 
 // Event is something that an operator should see in the log.
@@ -140,6 +142,8 @@ type Event struct {
 	Err     Errno
 	Slot    uint64
 	Link    Link
+	Host    string
+	Status  Status
 }
 
 func (e Event) String() string {
@@ -157,6 +161,12 @@ func (e Event) String() string {
 	case e.Kind == SnapshotsExceedQuota:
 		return "changes fail, because the quota has no room for the old metadata that snapshots keep; " +
 			"remove snapshots with foci fs snapshot rm, or raise the quota with foci bucket set --quota-bytes"
+	case e.Kind == OpenOnOtherHost:
+		return fmt.Sprintf("refused a lock on %q, because its database is open in session %d on %s, and hosts cannot share its memory; "+
+			"close the database there first", e.Key, e.Session, e.Host)
+	case e.Kind == LocksNotStored:
+		return fmt.Sprintf("this mount cannot store its locks (%v), so they wait for other hosts but do not hold other hosts back; "+
+			"to store them, mount again when the credential may write and the disks have space", e.Status)
 	case e.Kind == StallBegan:
 		return fmt.Sprintf("written data cannot be stored and stays in memory: %v; keep this mount running, and delete files through it or add space", e.Err)
 	case e.Kind == StallEnded:

@@ -12,8 +12,8 @@ type env struct {
 // callSource lets the tasks of a part run file system operations. A [Call] can reach every part, so a part that has a
 // callSource may cause changes in parts for which it has no field.
 type callSource interface {
-	// Begin starts a call.
-	Begin() *Call
+	// beginInternal starts a call.
+	beginInternal() *Call
 }
 
 // working reports whether the mount still accepts calls.

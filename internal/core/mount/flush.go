@@ -108,7 +108,7 @@ func (f *flusher) awaitBlocks(t *task, b *batch) bool {
 func (f *flusher) reapUnstored(b *batch) {
 	for _, block := range slices.Concat(b.blocks, f.journal.batch.blocks) {
 		if !block.done && !block.dropped {
-			c := f.calls.Begin()
+			c := f.calls.beginInternal()
 			_, _ = c.reap(block.stripe.ino, new(fsformat.Garbage)) // The next round tries again.
 			c.End()
 		}

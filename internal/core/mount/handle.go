@@ -19,6 +19,8 @@ type Handle struct {
 	hold    *Call // hold pins the lease between the parts of an append.
 	wrote   bool
 	changed bool // changed reports that a close of the handle must store the file's changes.
+	// sawOtherHost reports that the handle has found its shared memory file in use on another host; see shm.go.
+	sawOtherHost bool
 	// closeSlot-1 is the last slot that a close has to wait for. closeSlot is 0 unless the caller uses MarkClose.
 	closeSlot uint64
 }
@@ -52,6 +54,7 @@ type openFile struct {
 	closeDue  bool  // closeDue reports that a handle has changed the file since the last close that stored the file's changes.
 	original  bool  // original reports that the file counts among the [originals].
 	kept      bool  // kept reports that Inode.Keeper names this session.
+	fenced    bool  // fenced reports that the file is lost with the session; see [Call.Fence].
 	lost      Errno // lost is the error of every operation after the file has lost changes or locks.
 }
 
@@ -103,7 +106,7 @@ func (fs *openFiles) loseSession() (errno Errno) {
 // failHandles disables the handles whose changes or locks end with the session.
 func (fs *openFiles) failHandles() {
 	for ino, f := range fs.open {
-		if f.changedIn > fs.journal.committed || len(f.locks) > 0 {
+		if f.changedIn > fs.journal.committed || len(f.locks) > 0 || f.fenced {
 			f.lost = fs.lost
 			delete(fs.open, ino)
 		}

@@ -12,7 +12,13 @@ func (m *Machine) startSession(t *task, previous fsformat.SessionID) {
 	}
 	m.session.open(t)
 	m.incarnation.confirm(t, m.tick()) // The new session must be in the file system of the previous session.
+	if m.cfg.onlyLocks && previous == 0 && !m.incarnation.hasSuperblock(t) {
+		t.failRemoved()
+	}
 	m.incarnation.adopt()
+	if m.cfg.opensFromCache() {
+		m.spawn(m.follower.proveAccess)
+	}
 	m.nameLease.join()
 	m.spawn(m.treeLease.run)
 	// The session object exists before this read. A freeze that the read misses therefore waits for this session.
@@ -80,8 +86,12 @@ func (c *Call) Shutdown() error {
 	} else if !m.closing {
 		m.beginClosing()
 	}
-	if m.cfg.ReadOnly {
+	// A mount that has stored only locks loses nothing if it leaves its session to expire.
+	giveUp := c.start + m.cfg.Super.TTL
+	if m.cfg.ReadOnly || m.cfg.onlyLocks && m.now >= giveUp {
 		m.fail(EBADF)
+	} else if m.cfg.onlyLocks {
+		m.wakeCallsAt(giveUp)
 	}
 	switch {
 	case m.fatal == 0 && c.refusal() != 0 && m.originals.closedIn <= m.journal.committed &&

@@ -69,6 +69,10 @@ func (l *loader) load(t *task, p *page) {
 		}
 		tickets := l.readTickets(p)
 		s = l.pages.fetch(t, p.ID, &s)
+		if s.state == pageMissing && l.recallJournaled(t, p, polls) {
+			polls++
+			continue
+		}
 		holder := l.peers.settle(&s)
 		if holder == nil {
 			if l.cache.install(p, s); s.state != pageLoaded {

@@ -26,6 +26,8 @@ type Lock struct {
 	PID        uint32 // PID is 0 in a conflicting lock of another mount.
 	Type       LockType
 	Flock      bool // Flock selects flock instead of fcntl locks. The two kinds never conflict.
+	// Name is the last element of the file's path, by which the mount recognizes shared memory; see shm.go.
+	Name string
 }
 
 // maxLocks is the number of locks that one file may have.
@@ -80,11 +82,22 @@ func (n *node) locks() []fsformat.Lock {
 	return fsformat.DecodeLocks(n.page.Get(n.ino.RowKey(fsformat.LocksRow)))
 }
 
+// locksOf returns a copy of the locks on the handle's file, including those that a read-only mount keeps in memory.
+func (c *Call) locksOf(h *Handle, n *node) []fsformat.Lock {
+	switch {
+	case c.m.cfg.Snapshot != 0:
+		return slices.Clone(h.file.locks)
+	case c.m.cfg.ReadOnly:
+		return append(n.locks(), h.file.locks...)
+	}
+	return n.locks()
+}
+
 // conflict returns the first lock of a live session that is incompatible with want.
-func (c *Call) conflict(locks []fsformat.Lock, want fsformat.Lock) (fsformat.Lock, bool) {
+func (c *Call) conflict(n *node, locks []fsformat.Lock, want fsformat.Lock) (fsformat.Lock, bool) {
 	for _, l := range locks {
 		if l.Flock == want.Flock && !sameOwner(l, want) && l.Start <= want.End && want.Start <= l.End && (l.Exclusive || want.Exclusive) &&
-			(l.Session == c.m.session.id || c.sessionAlive(l.Session)) {
+			(l.Session == c.m.session.id || c.holdsLocks(l.Session, n)) {
 			return l, true
 		}
 	}
@@ -127,31 +140,42 @@ func withLock(locks []fsformat.Lock, want fsformat.Lock) []fsformat.Lock {
 	return locks
 }
 
-// saveLocks stores a file's locks, without those of sessions that are known to have ended.
+// saveLocks stores a file's locks, without those of sessions that are known to have ended. A read-only mount
+// only remembers its own locks, and n may then be nil.
 func (c *Call) saveLocks(h *Handle, n *node, locks []fsformat.Lock) {
 	m := c.m
 	locks = slices.DeleteFunc(locks, func(l fsformat.Lock) bool {
 		return l.Session != m.session.id && m.peers.get(l.Session).ended
 	})
-	key := n.ino.RowKey(fsformat.LocksRow)
-	if value := fsformat.EncodeLocks(locks); value != n.page.Get(key) {
-		m.journal.setRow(n.page, key, value)
+	if key := h.ino.RowKey(fsformat.LocksRow); !m.cfg.ReadOnly {
+		if value := fsformat.EncodeLocks(locks); value != n.page.Get(key) {
+			m.journal.setRow(n.page, key, value)
+			m.files.noteLockChange()
+		}
+	}
+	own := slices.DeleteFunc(locks, func(l fsformat.Lock) bool { return l.Session != m.session.id })
+	if m.cfg.ReadOnly && !slices.Equal(own, h.file.locks) {
 		m.files.noteLockChange()
 	}
-	h.file.locks = slices.DeleteFunc(locks, func(l fsformat.Lock) bool { return l.Session != m.session.id })
+	h.file.locks = own
 }
 
 // SetLock takes or releases a lock. On a conflict it waits if the wait argument is true, and otherwise fails with
 // EAGAIN. As on Linux, a flock that conflicts first releases the owner's existing flock.
 //
 // Locks are rows of the inode's page. A mount can therefore take a lock only after the previous holder has stored
-// all its changes, and the returned attributes are current.
+// all its changes, and the returned attributes are current. An unlock returns no attributes.
+//
+// readonly_locks.go describes the locks of read-only mounts.
 func (c *Call) SetLock(h *Handle, l Lock, wait bool) (a Attr, err error) {
 	defer c.finish(&err)
 	m := c.m
-	c.require(!m.cfg.ReadOnly, ENOLCK)
 	c.locking, c.unlocking = true, l.Type == Unlock
-	c.enterToChange()
+	if m.cfg.ReadOnly {
+		c.enter()
+	} else {
+		c.enterToChange()
+	}
 	c.useHandle(h)
 	want := c.storedLock(l)
 	if w := &c.lockWait; w.attempts > 0 && w.until != longAgo {
@@ -161,13 +185,14 @@ func (c *Call) SetLock(h *Handle, l Lock, wait bool) (a Attr, err error) {
 		}
 		w.until, c.start = longAgo, m.now // sessionAlive must check the holder again
 	}
-	n := c.leaseNode(h.ino)
-	locks := n.locks()
 	if l.Type == Unlock {
-		c.unlock(h, n, locks, want)
-		return c.attr(n), nil
+		c.dropLocks(h, want)
+		return Attr{}, nil
 	}
-	if held, found := c.conflict(locks, want); found {
+	n := c.nodeToLock(h.ino)
+	c.keepOnOneHost(h, n, l)
+	locks := c.locksOf(h, n)
+	if held, found := c.conflict(n, locks, want); found {
 		if l.Flock {
 			c.unlock(h, n, locks, want)
 		}
@@ -185,16 +210,33 @@ func (c *Call) SetLock(h *Handle, l Lock, wait bool) (a Attr, err error) {
 	return c.attr(n), nil
 }
 
+// nodeToLock returns the current state of an inode. A mount with a session also takes the lease.
+func (c *Call) nodeToLock(ino Ino) *node {
+	if !c.m.cfg.ReadOnly {
+		return c.leaseNode(ino)
+	}
+	c.awaitLockSession()
+	return c.nodeWithLocks(ino)
+}
+
+// nodeWithLocks reads an inode with its current locks.
+func (c *Call) nodeWithLocks(ino Ino) *node {
+	if c.m.cfg.Snapshot == 0 {
+		c.Fresh()
+	}
+	return c.readNode(ino)
+}
+
 // GetLock returns a lock that would keep SetLock from granting l, if there is one.
 func (c *Call) GetLock(h *Handle, l Lock) (conflict Lock, found bool, err error) {
 	defer c.finish(&err)
 	c.enter()
 	c.useHandle(h)
-	if c.m.cfg.Snapshot != 0 {
-		return Lock{}, false, nil // The stored locks belonged to the live file.
+	n := c.nodeWithLocks(h.ino)
+	held, found := c.userOnOtherHost(h, n, l)
+	if !found {
+		held, found = c.conflict(n, c.locksOf(h, n), c.storedLock(l))
 	}
-	c.Fresh()
-	held, found := c.conflict(c.readNode(h.ino).locks(), c.storedLock(l))
 	if !found {
 		return Lock{}, false, nil
 	}
@@ -225,9 +267,13 @@ func (c *Call) dropOwnerLocks(h *Handle, owner uint64) {
 	}
 }
 
-// dropLocks releases locked ranges of the handle's file for a close. It needs no lease if there are none.
+// dropLocks releases locked ranges of the handle's file. It needs no lease if there are none.
 func (c *Call) dropLocks(h *Handle, ranges ...fsformat.Lock) {
 	if !c.m.working() || len(ranges) == 0 || len(h.file.locks) == 0 {
+		return
+	}
+	if c.m.cfg.ReadOnly {
+		c.unlock(h, nil, slices.Clone(h.file.locks), ranges...)
 		return
 	}
 	c.unlocking = true

@@ -109,6 +109,8 @@ func (m *Machine) Run() Output {
 			m.stopTasks()
 		case m.lost != 0:
 			m.restart()
+		case m.follower.writeAccess == accessGranted:
+			m.openLockSession()
 		}
 	}
 	m.cache.evict()

@@ -13,6 +13,8 @@ type peerTable struct {
 	session *session
 
 	byID map[fsformat.SessionID]*peer
+	// journaled holds the new pages that a read-only mount had seen in journals when it opened its session.
+	journaled map[fsformat.PageID]creation
 }
 
 // peer holds the mount's knowledge of another session.
@@ -29,6 +31,8 @@ type peer struct {
 	quietSince time.Duration // quietSince is when the mount first saw the current heartbeat.
 	beatTime   int64         // beatTime is the timestamp of the session object, in Unix nanoseconds.
 	inspecting bool
+
+	reportedUntil time.Duration // reportedUntil is when the mount may next log [OpenOnOtherHost] for the session.
 }
 
 func (pt *peerTable) get(id fsformat.SessionID) *peer {

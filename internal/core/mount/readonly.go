@@ -19,6 +19,7 @@ type follower struct {
 
 	tails       map[fsformat.SessionID]*tail
 	accessUntil time.Duration // accessUntil is when the last proof of access expires; see stale.go.
+	writeAccess writeAccess
 }
 
 // tail is a read-only mount's copy of the slots that another session has not checkpointed yet.

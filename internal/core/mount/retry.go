@@ -16,6 +16,8 @@ type retrier struct {
 
 	// denied is set once the store has denied a request for a whole TTL. Calls then fail instead of waiting.
 	denied bool
+	// troubledAt is when a request last failed or was slow.
+	troubledAt time.Duration
 }
 
 const firstRetryDelay = 5 * time.Millisecond
@@ -32,6 +34,7 @@ func (rt *retrier) do(t *task, r Request) (Response, time.Duration) {
 		rt.incarnation.beforeRequest(t, &r)
 		asked := rt.now
 		response := t.send(r)
+		rt.noteTrouble(&r, response.Status, asked)
 		if response.Status != Denied && deniedSince != never {
 			deniedSince, rt.denied = never, false
 		}
@@ -76,4 +79,11 @@ func (rt *retrier) noteDenial(t *task, since time.Duration) {
 		t.failMount(EACCES)
 	}
 	rt.denied = rt.denied || rt.now-since >= rt.cfg.Super.TTL
+}
+
+// noteTrouble records a response that suggests an outage of the store.
+func (rt *retrier) noteTrouble(r *Request, status Status, asked time.Duration) {
+	if status == Unavailable || r.Kind != Await && rt.now-asked > rt.cfg.heartbeatInterval() {
+		rt.troubledAt = rt.now
+	}
 }

@@ -44,16 +44,21 @@ func (s *session) close() { s.ending = true }
 func (s *session) takeID(t *task) fsformat.SessionID {
 	for {
 		obj := t.get(fsformat.CounterKey)
-		counter, err := fsformat.DecodeCounter(obj.data)
-		if err != nil || counter.Last == fsformat.MaxSession {
+		next, ok := nextCounter(&obj, s.cfg.Nonce)
+		if !ok {
 			s.reportDamage(fsformat.CounterKey)
 			t.failMount(EIO)
 		}
-		next := fsformat.Counter{Last: counter.Last + 1, Nonce: s.cfg.Nonce}
 		if _, ok := t.swap(fsformat.CounterKey, obj.revision, next.Encode()); ok {
 			return next.Last
 		}
 	}
+}
+
+// nextCounter returns the counter that hands out the next ID. It returns false if the stored counter is unusable.
+func nextCounter(stored *object, nonce uint64) (fsformat.Counter, bool) {
+	counter, err := fsformat.DecodeCounter(stored.data)
+	return fsformat.Counter{Last: counter.Last + 1, Nonce: nonce}, err == nil && counter.Last != fsformat.MaxSession
 }
 
 // heartbeat is the only task that writes the session object after its creation.

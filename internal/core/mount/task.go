@@ -113,7 +113,7 @@ func inParallel[T any](t *task, items []T, f func(*task, T)) {
 
 // call runs a file system operation from within a task.
 func (t *task) call(calls callSource, attempt func(*Call) error) error {
-	c := calls.Begin()
+	c := calls.beginInternal()
 	defer c.End()
 	var err error
 	t.until(func() bool {

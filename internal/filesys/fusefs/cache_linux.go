@@ -18,6 +18,7 @@ type openFile struct {
 	ino       mount.Ino
 	refs      int    // refs counts the handles and the background tasks.
 	readers   int    // readers counts the handles that can use the page cache.
+	mappers   int    // mappers counts the handles that can have a writable shared mapping.
 	misplaced int    // misplaced counts the appends that the kernel has cached at a wrong offset.
 	stamp     uint64 // stamp is the Stamp of the oldest pages that the readers can see.
 	// ends is the range of file sizes that the kernel might still use instead of node.size after another mount has
@@ -65,6 +66,9 @@ func (t *nodeTable) opened(h *handle, a *mount.Attr) (keep bool) {
 	if !h.reads {
 		return true
 	}
+	if h.writes {
+		h.file.mappers++
+	}
 	if h.file.readers++; h.file.readers == 1 {
 		h.file.stamp = a.Stamp
 	}
@@ -92,12 +96,16 @@ func (t *nodeTable) released(h *handle) {
 	if h.reads {
 		h.file.readers--
 	}
+	if h.reads && h.writes {
+		h.file.mappers--
+	}
 	t.unref(h.file)
 }
 
 func (t *nodeTable) unref(f *openFile) {
 	if f.refs--; f.refs == 0 {
 		delete(t.files, f.ino)
+		delete(t.dataFiles, f)
 	}
 }
 

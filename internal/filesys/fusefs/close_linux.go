@@ -50,7 +50,7 @@ func (t *nodeTable) flushing(h *handle, owner uint64) (previous <-chan struct{},
 // Flush handles every close(2). It stores the file, drops the byte-range locks of the process and reports a lost
 // write; see [mount.Call.Flush].
 func (fs *fileSystem) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Status {
-	if fs.readOnly {
+	if fs.volume.IsSnapshot() {
 		return fuse.ENOSYS // The kernel then stops sending this request.
 	}
 	r := fs.begin("flush", cancel, &in.InHeader)

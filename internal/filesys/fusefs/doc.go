@@ -24,7 +24,8 @@
 //     the volume's cache. The second attempt therefore needs no revalidation, which could fail again.
 //
 // If another mount has changed a file, an open or a lock refreshes the kernel's cached pages, size and attributes of
-// the file. A stat that shows the change drops the pages too.
+// the file. A stat that shows the change drops the pages too. The end of an exclusive lock writes the dirty pages of
+// shared mappings. shm_linux.go refreshes the data files of a database that moves between hosts.
 //
 // Files that are opened write-only or for appending bypass the page cache. The kernel would otherwise split an append
 // at a page boundary, and cache the data at the offset of the last file size that it saw.

@@ -5,9 +5,11 @@ import (
 	"os"
 	"runtime"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -91,6 +93,41 @@ func TestLockRefreshesContentAndSize(t *testing.T) {
 		must(t, errors.Join(err, f.Truncate(int64(len(want)))))
 		contentOf(f)
 		must(t, lockRange(f, unix.F_SETLK, unix.F_UNLCK, 0, 0))
+	}
+}
+
+func TestLocksOnReadOnlyMounts(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	writer := c.mount()
+	for name, tc := range map[string]struct {
+		options volume.Options
+		lock    func(f *os.File, kind int16) error
+	}{
+		"flock": {volume.Options{ReadOnly: true, AttrTimeout: time.Hour}, func(f *os.File, kind int16) error {
+			return flock(f, unix.LOCK_NB|map[int16]int{unix.F_RDLCK: unix.LOCK_SH, unix.F_WRLCK: unix.LOCK_EX, unix.F_UNLCK: unix.LOCK_UN}[kind])
+		}},
+		"fcntl": {volume.Options{ReadOnly: true, MaxStale: time.Hour}, func(f *os.File, kind int16) error {
+			return lockRange(f, unix.F_SETLK, kind, 0, 0)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			write(t, writer.path(name), "half")
+			w, r := open(t, writer.path(name), os.O_RDWR), open(t, c.mountWith(tc.options).path(name), os.O_RDONLY)
+			contentOf(r)
+			must(t, tc.lock(w, unix.F_WRLCK))
+			wantErrno(t, "a shared lock during the exclusive lock", tc.lock(r, unix.F_RDLCK), unix.EAGAIN)
+			writeString(t, w, "complete")
+			must(t, tc.lock(w, unix.F_UNLCK))
+
+			must(t, tc.lock(r, unix.F_RDLCK))
+			if got := contentOf(r); got != "complete" {
+				t.Errorf("the holder of the shared lock reads %q", got)
+			}
+			wantErrno(t, "an exclusive lock during the shared lock", tc.lock(w, unix.F_WRLCK), unix.EAGAIN)
+			must(t, r.Close())
+			testwait.Until(t, patience, "the exclusive lock", func() error { return tc.lock(w, unix.F_WRLCK) })
+		})
 	}
 }
 

@@ -80,7 +80,7 @@ func Mount(v *volume.Volume, dir string, o Options) (*Mounted, error) {
 	if fs.dir, err = filepath.Abs(dir); err != nil {
 		return nil, fmt.Errorf("mount %s: %w", dir, err)
 	}
-	server, err := fuse.NewServer(&router{fs, newSnapshotFS(fs, o.Extra)}, dir, mountOptions(o))
+	server, err := fuse.NewServer(&router{fs, newSnapshotFS(fs, o.Extra)}, dir, mountOptions(o, v.IsSnapshot()))
 	if err != nil {
 		return nil, fmt.Errorf("mount %s: %w", dir, err)
 	}
@@ -103,7 +103,8 @@ var mountFlags = map[string]uintptr{
 	"ro": unix.MS_RDONLY, "noatime": unix.MS_NOATIME, "nodiratime": unix.MS_NODIRATIME, "nosymfollow": unix.MS_NOSYMFOLLOW,
 }
 
-func mountOptions(o Options) *fuse.MountOptions {
+// mountOptions returns the options for go-fuse. No host changes a snapshot, so the kernel handles its locks alone.
+func mountOptions(o Options, snapshot bool) *fuse.MountOptions {
 	level := slog.LevelWarn
 	if o.Debug {
 		level = slog.LevelInfo
@@ -112,7 +113,7 @@ func mountOptions(o Options) *fuse.MountOptions {
 		Name: "foci", FsName: o.Name, AllowOther: o.AllowOther, Debug: o.Debug,
 		Logger:   slog.NewLogLogger(o.Logger.Handler(), level),
 		MaxWrite: maxRequest, MaxBackground: maxBackground, DisableSplice: true,
-		EnableLocks: !o.ReadOnly, EnableSymlinkCaching: true,
+		EnableLocks: !snapshot, EnableSymlinkCaching: true,
 		EnableAcl:         true, // A file system of format 1 can get ACLs while it is mounted.
 		DirectMountStrict: os.Geteuid() == 0, DirectMountFlags: unix.MS_NOSUID | unix.MS_NODEV,
 		// With KILLPRIV_V2, the kernel does not ask for security.capability before every write. With DONT_MASK, the

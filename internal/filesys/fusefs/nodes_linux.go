@@ -66,13 +66,15 @@ type nodeTable struct {
 	sweepAt int // sweepAt is the size of the aliases map at which expired entries are removed.
 	files   map[mount.Ino]*openFile
 	acls    map[mount.Ino]sentACL // acls omits the inodes that have never had an ACL.
+	// dataFiles maps the open shared memory files of databases to the names of their data files.
+	dataFiles map[*openFile][]link
 	// cachedUntil is when the last name in the kernel's cache expires, measured from the start field.
 	cachedUntil time.Duration
 }
 
 func newNodeTable() *nodeTable {
 	return &nodeTable{
-		start: time.Now(), sweepAt: minSweep, acls: map[mount.Ino]sentACL{},
+		start: time.Now(), sweepAt: minSweep, acls: map[mount.Ino]sentACL{}, dataFiles: map[*openFile][]link{},
 		nodes: map[mount.Ino]*node{}, aliases: map[mount.Ino][]alias{}, files: map[mount.Ino]*openFile{},
 	}
 }

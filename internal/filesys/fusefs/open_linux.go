@@ -102,6 +102,7 @@ func (fs *fileSystem) newHandle(opened *mount.Handle, a *mount.Attr, flags uint3
 		out.OpenFlags |= fuse.FOPEN_DIRECT_IO
 	}
 	fs.handles.add(h)
+	fs.fenceDataFile(h)
 	out.Fh = h.id
 }
 

@@ -17,10 +17,10 @@ type Mounted struct {
 // file could have such pages. The kernel writes a dirty page before it drops the page, so WriteBack needs no
 // mount point, unlike syncfs.
 func (m *Mounted) WriteBack() bool {
-	files := m.fs.handles.mappable()
+	files := m.fs.nodes.mappable()
 	var dropping errgroup.Group // A file that waits for the cluster must not hold up all others.
 	dropping.SetLimit(maxBackground)
-	for ino := range files {
+	for _, ino := range files {
 		dropping.Go(func() error {
 			m.fs.dropPages(ino, 0, 0)
 			return nil
@@ -31,13 +31,12 @@ func (m *Mounted) WriteBack() bool {
 }
 
 // mappable returns the files that can have a writable shared mapping. A mapping keeps its handle open.
-func (t *handleTable) mappable() map[mount.Ino]bool {
+func (t *nodeTable) mappable() (files []mount.Ino) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	files := map[mount.Ino]bool{}
-	for _, h := range t.open {
-		if h.reads && h.writes {
-			files[h.Ino()] = true
+	for ino, f := range t.files {
+		if f.mappers > 0 {
+			files = append(files, ino)
 		}
 	}
 	return files

@@ -154,7 +154,7 @@ func (v *Volume) run(prepare func(m *mount.Machine) bool) {
 		switch e.Kind {
 		case mount.SessionLost, mount.ObjectDamaged, mount.FileSystemRemoved, mount.StallBegan:
 			level = slog.LevelError
-		case mount.SnapshotsExceedQuota:
+		case mount.SnapshotsExceedQuota, mount.OpenOnOtherHost, mount.LocksNotStored:
 			level = slog.LevelWarn
 		case mount.BatchPostponed, mount.UnlinkOvertook:
 			level = slog.LevelDebug

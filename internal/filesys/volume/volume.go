@@ -30,7 +30,7 @@ const MaxStaleLimit = 365 * 24 * time.Hour
 
 // Options configure a Volume. The zero value of each field selects its default.
 type Options struct {
-	// ReadOnly makes every change fail with EROFS. A read-only volume writes nothing to the bucket.
+	// ReadOnly makes every change fail with EROFS. A read-only volume writes nothing to the bucket before its first lock.
 	ReadOnly bool
 	// Snapshot is the name of a snapshot to show instead of the current files. It implies ReadOnly.
 	Snapshot string

@@ -50,7 +50,7 @@ func (c *call) changed(err error, apply func(*fsmodel.FS) error, items ...item) 
 		return err
 	}
 	try := func(fs *fsmodel.FS) error { return apply(fs.Clone()) }
-	if c.host.ReadOnly {
+	if session, _ := c.host.machine.Position(); c.host.ReadOnly && (session == 0 || !c.onlyLocks) {
 		if err == mount.EROFS {
 			return err
 		}

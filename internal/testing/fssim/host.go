@@ -26,6 +26,8 @@ type host struct {
 	unmounted bool
 	// freezing reports that a worker is in the steps of a freeze.
 	freezing bool
+	// locking reports that a worker has asked for a lock, which lets a read-only host open a session.
+	locking bool
 
 	runAt    time.Duration // runAt is the time of the next scheduled Run, or -1.
 	monoZero time.Duration // monoZero is the simulated time at which the monotonic clock showed zero.

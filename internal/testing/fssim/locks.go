@@ -29,9 +29,10 @@ func (c *call) modelLock(l mount.Lock) fsmodel.Lock {
 
 func (w *worker) setLock() {
 	h := w.file()
-	if h == nil || w.host.ReadOnly {
+	if h == nil || w.host.ReadOnly && (w.host.Snapshot != 0 || w.host.Nonce%7 < 3) { // Some hosts stay without a session.
 		return
 	}
+	w.host.locking = true
 	l, wait := w.randomLock(h, mount.ReadLock, mount.WriteLock, mount.Unlock), w.Chance(0.3)
 	if unlock := l; l.Flock && wait {
 		// A flock call that meets a conflict drops the owner's old flock. A waiting call does not reveal when that

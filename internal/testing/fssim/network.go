@@ -37,7 +37,7 @@ func (s *sim) send(h *host, req mount.Request) {
 	s.sent++
 	session, _ := h.machine.Position()
 	r := &request{req, h, s.sent, session}
-	if h.ReadOnly && r.writes() {
+	if h.ReadOnly && !h.locking && r.writes() {
 		s.fail("read-only %v sent %s %s", h, r.Kind, r.Key)
 	}
 	delay := s.latency()
