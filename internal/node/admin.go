@@ -34,8 +34,8 @@ type adminService struct {
 	coder     *coder.Coder
 	healer    *healer.Healer
 
-	requests atomic.Pointer[RequestSource]               // requests is nil unless the node serves S3.
-	traffic  atomic.Pointer[func() report.TrafficTotals] // traffic is nil until [Node.CountTrafficWith] is called.
+	requests  atomic.Pointer[RequestSource]            // requests is nil unless the node serves S3.
+	listeners atomic.Pointer[func(*report.NodeReport)] // listeners is nil until [Node.DescribeListenersWith] is called.
 
 	restartError atomic.Pointer[string] // restartError is nil until [Node.SetRestartError] is called.
 }

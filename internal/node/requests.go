@@ -15,8 +15,8 @@ type RequestSource interface {
 // ShowRequestsOf makes the node respond to the polls of foci requests. Until then, the polls fail with NotFound.
 func (n *Node) ShowRequestsOf(s RequestSource) { n.admin.requests.Store(&s) }
 
-// CountTrafficWith adds the users' traffic to the node's status.
-func (n *Node) CountTrafficWith(totals func() report.TrafficTotals) { n.admin.traffic.Store(&totals) }
+// DescribeListenersWith makes the node call the given function to add the facts about S3 and the console to its status.
+func (n *Node) DescribeListenersWith(add func(*report.NodeReport)) { n.admin.listeners.Store(&add) }
 
 // pollRequests serves a poll of foci requests. The dispatcher has checked that the requester is an administrator.
 func (ad *adminService) pollRequests(poll string) (any, error) {

@@ -52,8 +52,8 @@ func (ad *adminService) describe(s *report.NodeReport) {
 	if why := ad.restartError.Load(); why != nil {
 		s.RestartError = *why
 	}
-	if totals := ad.traffic.Load(); totals != nil {
-		s.Traffic = (*totals)()
+	if add := ad.listeners.Load(); add != nil {
+		(*add)(s)
 	}
 	s.Freed, s.Destroyed = ad.collector.Freed(), ad.collector.Destroyed()
 	ad.describeBackends(s)

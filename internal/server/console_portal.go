@@ -25,7 +25,7 @@ func (f *listeners) serveConsole(c *settings.Node, s3Addr string, n *instrumente
 	cfg := portal.Config{
 		Network: f.network(n), Listen: c.Console.Listen, Lifetime: c.Console.Lifetime(), Sites: c.S3.Sites(),
 		Peer: n.Peer(), Auth: creds, Denied: n.Denied, Audit: n.Audit(), Log: event.Of(log, event.S3),
-		Rates: n.rates, AccessLogs: &n.accessLogs, Traffic: n.traffic,
+		Rates: n.rates, AccessLogs: &n.accessLogs, Traffic: n.traffic, NoteHidingProxy: n.consoleProxy.note,
 	}
 	if cfg.TrustedProxies, err = c.Console.Proxies(); err != nil {
 		return err

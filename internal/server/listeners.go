@@ -23,6 +23,7 @@ import (
 	"github.com/foci-store/foci/internal/migrate/versions"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/node/metrics"
+	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/sealing"
 	"github.com/foci-store/foci/internal/s3"
@@ -110,7 +111,10 @@ func (f *listeners) open(c *settings.Node, fallbackS3Addr string, served *node.N
 	if c.TrafficMetrics {
 		n.traffic = traffic.New()
 	}
-	n.CountTrafficWith(n.trafficTotals)
+	n.DescribeListenersWith(func(r *report.NodeReport) {
+		r.Traffic = n.trafficTotals()
+		r.HidingProxies = append(n.s3Proxy.describe("s3"), n.consoleProxy.describe("console")...)
+	})
 	if c.Metrics != "" {
 		var also []func(*http.ServeMux, *metrics.Token)
 		if c.Profiles {
@@ -259,7 +263,7 @@ func (f *listeners) serveS3(c *settings.Node, n *instrumentedNode, log *slog.Log
 		Session: session, Ready: func() bool { return n.Peer().Layout() != nil }, AccessLogs: &n.accessLogs,
 		Clients: account.NewDirectory(keys, account.Users{Session: session}), Denied: n.Denied, Begin: n.begin, Answered: n.answered,
 	}
-	cfg.Clients.Log, cfg.Unready = cfg.Log, n.Unready
+	cfg.Clients.Log, cfg.Unready, cfg.NoteHidingProxy = cfg.Log, n.Unready, n.s3Proxy.note
 	cfg.Rates, cfg.Traffic, cfg.Console = n.rates, n.traffic, consoleFinder(&c.Console)
 	cfg.Names = append([]string{f.host.Hostname()}, c.S3.Names...) // The gateway ignores an empty name.
 	for _, a := range c.Addresses {

@@ -30,6 +30,8 @@ type instrumentedNode struct {
 	// listening is set once all listeners are open.
 	listening atomic.Bool
 	throttled throttleCounts
+	// s3Proxy and consoleProxy record the proxies that hide the addresses of clients.
+	s3Proxy, consoleProxy hidingProxy
 	// rates holds the rate limiters that the gateway and the console share.
 	rates *limit.Rates
 	// traffic counts the requests of the gateway, and the transfers of the console.

@@ -18,6 +18,7 @@ import (
 var provenBy = map[doctor.Code]string{
 	doctor.NodeDown:             "TestHealingWaitsForMaintenance",
 	doctor.WrongClock:           "TestDoctorNamesClockThatIsDaysOff/48h0m0s",
+	doctor.ProxyUnlisted:        "TestUnlistedProxyAsAdvised",
 	doctor.LoneTable:            "TestOddRouteTablesAreAccepted",
 	doctor.NodeUnreachable:      "TestOddRouteTablesAreAccepted",
 	doctor.ClassTable:           "TestOddRouteTablesAreAccepted",

@@ -40,6 +40,7 @@ func (r *reader) checkClients(ctx context.Context) (found []doctor.Finding, _ er
 	for i := range guests {
 		if g := &guests[i]; g.Node != nil {
 			found = append(found, doctor.RunningOut(g, time.Now())...)
+			found = append(found, doctor.Proxies(g)...)
 		}
 	}
 	own := report.Expiry(peer.Of(r.client).CredentialExpiry())

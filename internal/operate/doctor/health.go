@@ -43,6 +43,7 @@ func Health(nodes []inspect.NodeStatus, l *manage.LayoutStatus, now time.Time) [
 		e.shards(n)
 		e.doubts(n)
 		e.found = append(e.found, RunningOut(n, now)...)
+		e.found = append(e.found, Proxies(n)...)
 		e.denyList(n)
 		e.authFiles(n)
 		e.masterKeys(n)

@@ -64,8 +64,16 @@ type NodeReport struct {
 
 	Traffic TrafficTotals `json:"traffic,omitzero"` // Traffic counts the users' requests.
 
+	HidingProxies []HidingProxy `json:"hiding_proxies,omitempty"` // HidingProxies has at most one entry for each listener.
+
 	Machine string `json:"machine,omitempty"` // Machine names the computer that runs the node.
 	Zone    string `json:"zone,omitempty"`    // Zone names the machine's rack or site, or is empty.
+}
+
+// HidingProxy is the last sender that has recently forwarded a request without a client address that the node trusts.
+type HidingProxy struct {
+	Section string `json:"section"` // Section names the listener's settings, and is "s3" or "console".
+	Addr    string `json:"addr"`
 }
 
 // TrafficTotals counts a node's S3 requests and the transfers of its console since the node started. A request counts when it ends.
