@@ -27,8 +27,11 @@ takes the newest backup unless you pass --backup or --at. It needs no running cl
 The content of a folder goes into the directory TARGET. A TARGET of - means standard output. An existing
 local file stays unless you pass --overwrite.
 
-The command lists each item that it leaves out, such as a damaged object or the key ../a, and then exits
-with status 1.
+The files of a file system get everything that tar would restore for the same user, so only root restores
+owners and devices. A new directory TARGET stays private, and an existing one keeps its attributes.
+
+The command lists what it leaves out, such as a damaged object, the key ../a or the owners that the target
+refuses, and then exits with status 1.
 
   # Get one object back
   foci backups extract /mnt/backup/repo docs/plan.txt .
@@ -68,7 +71,7 @@ func backupsExtractCommand(a *command.App) *cobra.Command {
 		},
 	}
 	c.Flags().StringVar((*string)(&q.Version), "version", "", "extract the version with this `ID`, from foci backups ls --versions")
-	c.Flags().BoolVar(&q.Overwrite, "overwrite", false, "replace local files that have other content than in the backup")
+	c.Flags().BoolVar(&q.Overwrite, "overwrite", false, "replace local files that differ from the backup")
 	c.Flags().StringVar(&customerKeyFile, "sse-c-key", "", "`file` with the customer's key of SSE-C objects, as 32 bytes or in base64")
 	f.addChoice(c)
 	f.add(a, c)

@@ -8,8 +8,10 @@
 //  3. An existing file stays as it is unless [Request.Overwrite] is set.
 //  4. The file that is written for an object is accessible only to its owner. The same holds for each folder whose mode
 //     the backup does not record. The files of a file system keep their modes.
+//  5. The files of a file system get everything that tar would restore for the same user. Otherwise the browser's report
+//     has a failure.
 //
-// Objects are written concurrently, in the goroutines of [backup.Browser.Read]. The package takes no locks.
+// Objects are written concurrently, in the goroutines of [backup.Browser.Read]. The only lock guards the [losses].
 package extract
 
 import (
@@ -51,7 +53,7 @@ type Request struct {
 	Target string
 	// Output, if not nil, receives the content of one object or file in place of Target.
 	Output io.Writer
-	// Overwrite replaces the local files that have other content.
+	// Overwrite replaces the local files that differ from the backup.
 	Overwrite bool
 }
 
@@ -67,17 +69,22 @@ type extraction struct {
 	Request
 	from                        *backup.Browser
 	extracted, unchanged, bytes atomic.Int64
+	lost                        losses
+	// isTree reports that a directory of a file system is selected. Only then may Overwrite replace another kind of file,
+	// because a single target may be /dev/null, and the key of an object may also be the name of a folder.
+	isTree bool
 }
 
 // Run extracts the selected objects or files. It continues after a problem with one item, and adds that problem to the
 // browser's report.
 func Run(ctx context.Context, from *backup.Browser, q Request) (Result, error) {
-	x := &extraction{Request: q, from: from}
+	x := &extraction{Request: q, from: from, lost: losses{files: map[loss]*affected{}}}
 	run := x.objects
 	if from.IsFileSystem(q.Bucket) || q.Snapshot != "" {
 		run = x.files
 	}
 	err := run(ctx)
+	x.reportLosses()
 	return Result{x.extracted.Load(), x.unchanged.Load(), x.bytes.Load()}, err
 }
 
@@ -182,7 +189,7 @@ func (x *extraction) writeBelow(ctx context.Context, root *os.Root, rest string,
 
 func fileOf(c *backup.Content) *file {
 	listed := transfer.Listed{Size: c.Size, Meta: c.Meta, Appends: c.Appends, Modified: time.Unix(0, c.Written.Time)}
-	return &file{size: c.Size, open: c.Open, modified: listed.FileTime()}
+	return &file{key: c.Name.Key, size: c.Size, open: c.Open, modified: listed.FileTime()}
 }
 
 // isClean reports whether a name with slashes is a path below a directory, and the only spelling of that path.
@@ -213,8 +220,11 @@ const byItself = "extract it by itself, with the path of a new file as the targe
 var (
 	errUnclean  = local(errors.New("its name is not a valid local path; " + byItself))
 	errInTheWay = local(errors.New("another kind of file is in the way, at its local path or at the path of its folder; " + byItself))
-	errExists   = local(errors.New("the local file has other content, and is left unchanged; use --overwrite or another target"))
 )
+
+func errDiffers(difference string) error {
+	return local(errors.New("the local file has " + difference + ", and is left unchanged; use --overwrite or another target"))
+}
 
 // tolerate adds the error of one item to the report. It returns the errors that would also affect the remaining items.
 func (x *extraction) tolerate(key string, err error) error {

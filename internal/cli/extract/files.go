@@ -4,18 +4,15 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client/focifs"
 	"github.com/foci-store/foci/internal/backup"
 )
-
-// accessACL is the extended attribute that holds the POSIX ACL of a file.
-const accessACL = "system.posix_acl_access"
 
 // files extracts a file or a directory tree of a file system.
 func (x *extraction) files(ctx context.Context) error {
@@ -47,12 +44,11 @@ func (t *tree) Visit(f *backup.File) (err error) {
 	case t.Output != nil && !f.Info.Mode().IsRegular():
 		return foci.Errorf(foci.Invalid, "the target - needs a regular file, and %s/%s is not one", t.Bucket, f.Path)
 	case f.Info.IsDir():
-		t.root, err = openRoot(t.Target)
-		return err
+		return t.openTarget()
 	default:
-		open, done := contentOf(f)
+		content, done := contentOf(f)
 		defer done()
-		return t.single(f.Path, open, func(root *os.Root, name string) error { return t.writeFile(root, name, f) })
+		return t.single(f.Path, content.open, func(root *os.Root, name string) error { return t.writeFile(root, name, f) })
 	}
 	switch {
 	case !isClean(f.Below):
@@ -68,19 +64,64 @@ func (t *tree) Visit(f *backup.File) (err error) {
 	return t.tolerate(f.Path, err)
 }
 
-// Leave gives a directory its attributes. The target directory keeps its own attributes. If the original parent
-// directories were private, those attributes may be the only protection of the extracted files.
+func (t *tree) openTarget() (err error) {
+	_, absent := os.Lstat(t.Target)
+	if t.root, err = openRoot(t.Target); err != nil {
+		return err
+	}
+	t.isTree = true
+	info, err := t.root.Lstat(".")
+	if err == nil {
+		t.noteDirectory(".", info, absent != nil)
+	}
+	return err
+}
+
+// Leave gives a directory its attributes.
 func (t *tree) Leave(f *backup.File) error {
-	if f.Below == "." || !t.created[f.Below] && !t.Overwrite {
-		return nil
-	}
-	delete(t.created, f.Below)
-	dir, err := t.root.Open(f.Below)
+	a, err := t.attributesOf(f)
 	if err != nil {
-		return t.tolerate(f.Path, local(err))
+		return err
 	}
-	_ = t.root.Chtimes(f.Below, time.Time{}, f.Info.ModTime()) // If this fails, the files have already caused the same warning.
-	return t.tolerate(f.Path, cmp.Or(t.describe(dir, f), local(dir.Close())))
+	isNew := t.created[f.Below]
+	delete(t.created, f.Below)
+	switch {
+	case f.Below == ".":
+		err = t.finishTarget(*a, isNew)
+	case isNew || t.Overwrite:
+		err = t.finishDirectory(f.Below, a)
+	default:
+		if old, statErr := t.root.Lstat(f.Below); statErr == nil {
+			if difference := t.difference(t.root, f.Below, old, a); difference != "" {
+				err = errDiffers(difference)
+			}
+		}
+	}
+	return t.tolerate(f.Path, err)
+}
+
+// finishTarget keeps a new target private, and leaves an existing target alone. If the original parent directories were
+// private, the target's mode is the only protection of the extracted files.
+func (t *tree) finishTarget(a attributes, isNew bool) (err error) {
+	saved := a.mode.Perm()
+	if isNew {
+		a.mode = a.mode&(fs.ModeDir|fs.ModeSetgid) | privateFolder
+		delete(a.xattrs, accessACL)
+		err = t.finishDirectory(".", &a)
+	}
+	if info, err := t.root.Lstat("."); err == nil && hasPermissions && (info.Mode().Perm() != saved || isRoot() && !a.isOwnerOf(info)) {
+		t.from.Warn(fmt.Sprintf("the target directory differs from the saved directory, which has the mode %o and the owner %d:%d", saved, a.uid, a.gid))
+	}
+	return err
+}
+
+func (t *tree) finishDirectory(name string, a *attributes) error {
+	dir, err := t.root.Open(name)
+	if err != nil {
+		return local(err)
+	}
+	t.restoreTime(t.root, name, a.key, a.modified)
+	return cmp.Or(t.restore(dir, a), local(dir.Close()))
 }
 
 // unfinishedFolder is the mode of a new directory until [tree.Leave]. The sticky bit has no effect on a private directory.
@@ -88,6 +129,14 @@ func (t *tree) Leave(f *backup.File) error {
 const unfinishedFolder = fs.ModeSticky | privateFolder
 
 func (t *tree) makeDirectory(name string) error {
+	if old, err := t.root.Lstat(name); err == nil && !old.IsDir() {
+		if !t.Overwrite {
+			return errDiffers(otherKind)
+		}
+		if err := t.root.Remove(name); err != nil {
+			return local(err)
+		}
+	}
 	err := t.root.Mkdir(name, privateFolder)
 	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return local(err)
@@ -97,25 +146,35 @@ func (t *tree) makeDirectory(name string) error {
 	if err != nil || !info.IsDir() {
 		return errInTheWay
 	}
+	if t.Overwrite && info.Mode()&privateFolder != privateFolder {
+		_ = t.root.Chmod(name, info.Mode()|privateFolder) // The entries report a directory that stays read-only.
+	}
+	t.noteDirectory(name, info, isNew)
+	return nil
+}
+
+// noteDirectory records a directory as unfinished if this extraction or an interrupted one has created it.
+func (t *tree) noteDirectory(name string, info fs.FileInfo, isNew bool) {
 	if isNew {
-		_ = t.root.Chmod(name, info.Mode()|fs.ModeSticky) // Leave warns if the target refuses modes.
+		_ = t.root.Chmod(name, info.Mode()|fs.ModeSticky) // Leave reports a target that refuses modes.
 	}
 	if isNew || info.Mode()&(fs.ModeSticky|fs.ModePerm) == unfinishedFolder {
 		t.created[name] = true
 	}
-	return nil
 }
 
-// contentOf returns a function that reads a file from its beginning, and a function that closes the file.
-func contentOf(f *backup.File) (open func() (io.Reader, error), done func()) {
+// contentOf returns a regular file without its attributes, and a function that closes the file.
+func contentOf(f *backup.File) (content *file, done func()) {
 	var in *focifs.File
-	open = func() (_ io.Reader, err error) {
+	content = &file{key: f.Path, size: f.Info.Size(), modified: f.Info.ModTime()}
+	content.open = func() (_ io.Reader, err error) {
 		if in == nil {
 			in, err = f.FS.OpenFile(f.Path, os.O_RDONLY, 0)
 		}
 		return io.NewSectionReader(in, 0, f.Info.Size()), err
 	}
-	return open, func() {
+	content.nextData = func(offset int64) (start, end int64, err error) { return in.NextData(offset) }
+	return content, func() {
 		if in != nil {
 			_ = in.Close() // The file was only read.
 		}
@@ -123,86 +182,65 @@ func contentOf(f *backup.File) (open func() (io.Reader, error), done func()) {
 }
 
 // writeFile writes anything but a directory.
-func (t *tree) writeFile(root *os.Root, name string, f *backup.File) error {
-	if f.Info.Mode().Type() == fs.ModeSymlink {
-		return t.writeSymlink(root, name, f)
-	}
-	if !f.Info.Mode().IsRegular() {
-		t.from.Warn("devices, FIFOs and sockets are not extracted, because they have no content")
+func (t *tree) writeFile(root *os.Root, name string, f *backup.File) (err error) {
+	kind := f.Info.Mode().Type()
+	if kind == fs.ModeSocket {
+		t.from.Warn("sockets are not extracted, because only a running program can create them")
 		return nil
 	}
 	stat, _ := f.Info.Sys().(*focifs.Stat)
-	if first, ok := t.links[stat.Ino]; ok && root.Link(first, name) == nil {
-		t.extracted.Add(1)
-		return nil
+	first, isLink := t.links[stat.Ino]
+	var linkErr error
+	if isLink {
+		if linkErr = t.link(root, first, name); linkErr == nil {
+			return nil
+		}
 	}
-	open, done := contentOf(f)
+	content, done := contentOf(f)
 	defer done()
-	describe := func(out *os.File) error { return t.describe(out, f) }
-	err := t.write(t.ctx, root, name, &file{size: f.Info.Size(), modified: f.Info.ModTime(), open: open, describe: describe})
-	if err == nil && stat.Nlink > 1 {
-		t.links[stat.Ino] = name
-	}
-	return err
-}
-
-// writeSymlink keeps the link's target as it is. The extraction itself never follows a link out of its root.
-func (t *tree) writeSymlink(root *os.Root, name string, f *backup.File) error {
-	target, err := f.FS.Readlink(f.Path)
-	if err != nil {
+	if content.saved, err = t.attributesOf(f); err != nil {
 		return err
 	}
-	if _, err := root.Lstat(name); err == nil {
-		switch old, err := root.Readlink(name); {
-		case err != nil:
-			return errInTheWay
-		case old == target:
-			t.unchanged.Add(1)
-			return nil
-		case !t.Overwrite:
-			return errExists
-		}
-		if err := root.Remove(name); err != nil {
-			return local(err)
+	if kind == fs.ModeSymlink { // The link's target stays as it is. The extraction itself never follows a link out of its root.
+		content.size = 0
+		if content.target, err = f.FS.Readlink(f.Path); err != nil {
+			return err
 		}
 	}
-	if err := root.Symlink(target, name); err != nil {
-		return local(err)
+	switch err := t.write(t.ctx, root, name, content); {
+	case err != nil:
+		return err
+	case errors.Is(linkErr, fs.ErrExist):
+		return errDiffers("no hard link to " + first)
+	case isLink:
+		t.lose("their hard links, and are copies instead", f.Path, linkErr)
+	case stat.Nlink > 1:
+		t.links[stat.Ino] = name
 	}
-	if stat, _ := f.Info.Sys().(*focifs.Stat); os.Geteuid() == 0 {
-		_ = root.Lchown(name, int(stat.UID), int(stat.GID)) // The owner of a link grants no access.
-	}
-	t.extracted.Add(1)
 	return nil
 }
 
-// describe gives a file or a directory its extended attributes and its mode. It also restores the owner if the process
-// runs as root.
-func (t *tree) describe(out *os.File, f *backup.File) error {
-	mode := f.Info.Mode()
-	stat, _ := f.Info.Sys().(*focifs.Stat)
-	if os.Geteuid() != 0 || out.Chown(int(stat.UID), int(stat.GID)) != nil {
-		mode &^= fs.ModeSetuid | fs.ModeSetgid // These bits would grant the rights of the wrong owner.
-	}
-	names, err := f.FS.ListXattr(f.Path)
+// link gives an extracted file a further name. It fails with [fs.ErrExist] if another file keeps that name.
+func (t *tree) link(root *os.Root, first, name string) error {
+	original, err := root.Lstat(first)
 	if err != nil {
 		return err
 	}
-	for _, name := range names {
-		value, err := f.FS.GetXattr(f.Path, name)
-		if err != nil {
-			return err
-		}
-		switch err := setXattr(out, name, value); {
-		case err != nil && name == accessACL: // The group's bits hold the ACL's mask, and the ACL may deny access to others.
-			mode &^= 0o077
-			t.from.Warn("the files with an ACL are private, because the target refuses ACLs: " + err.Error())
-		case err != nil:
-			t.from.Warn("some files lack the extended attribute " + name + ": " + err.Error())
-		}
+	switch old, err := root.Lstat(name); {
+	case err == nil && os.SameFile(original, old):
+		t.unchanged.Add(1)
+		return nil
+	case err == nil && !t.Overwrite:
+		return fs.ErrExist
 	}
-	if err := out.Chmod(mode); err != nil {
-		t.from.Warn("some files do not have their permissions: " + local(err).Error())
+	part := partName(name)
+	defer func() { _ = root.Remove(part) }() // A rename has already removed the name.
+	if err := root.Link(first, part); err != nil {
+		return err
 	}
+	if err := t.publish(root, part, name); err != nil {
+		return err
+	}
+	t.extracted.Add(1)
 	return nil
 }

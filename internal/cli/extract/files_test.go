@@ -21,7 +21,7 @@ func TestExtractionFinishesTheDirectoriesOfAnInterruptedOne(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, run := range []string{"interrupted", "repeated"} {
-		x := &tree{root: root, created: map[string]bool{}}
+		x := &tree{extraction: new(extraction), root: root, created: map[string]bool{}}
 		for _, name := range []string{"mine", "saved"} {
 			if err := x.makeDirectory(name); err != nil {
 				t.Fatal(err)
