@@ -14,7 +14,7 @@ services:
       FOCI_SECRET_KEY: ${FOCI_SECRET_KEY:?choose a secret of at least 8 characters}
       FOCI_BUCKETS: ${FOCI_BUCKETS:-}
       FOCI_COMPRESS: ${FOCI_COMPRESS:-}
-      # S3 serves HTTPS with the cluster's own certificate, unless the cluster has chosen plain HTTP before. For a proxy or a
+      # S3 serves HTTPS with the cluster's own certificate, unless the node has served plain HTTP before. For a proxy or a
       # trusted network, set FOCI_PLAIN_HTTP=true. FOCI_S3_NAMES lists the host's names and addresses that clients use.
       FOCI_PLAIN_HTTP: ${FOCI_PLAIN_HTTP:-}
       FOCI_S3_NAMES: ${FOCI_S3_NAMES:-}

@@ -6,7 +6,7 @@
 x-join: &join
   FOCI_JOIN: foci1,foci2,foci3
   FOCI_CLUSTER_KEY: ${FOCI_CLUSTER_KEY:?copy the last line of cluster.key from foci1}
-  # The new nodes follow the first node's choice of HTTPS or plain HTTP.
+  FOCI_PLAIN_HTTP: ${FOCI_PLAIN_HTTP:-}
   FOCI_S3_NAMES: ${FOCI_S3_NAMES:-}
 
 x-node: &node

@@ -44,7 +44,7 @@ func checkMayChangeGateways(from *mesh.Identity, q *status.ChangeRequest) error 
 	}
 	return &foci.Error{
 		Kind: foci.Denied, Msg: "only a node may store the settings of the S3 gateways",
-		Fix: "start a node with --plain-http or --s3-name, or run foci s3-ca --replace",
+		Fix: "start a node with --s3-name, or run foci s3-ca --replace",
 	}
 }
 

@@ -47,34 +47,41 @@ type gatewayTLS struct {
 
 	// isAutomatic reports that the gateway can serve HTTPS with a certificate from the cluster's authority.
 	isAutomatic bool
-	plainHTTP   *bool  // plainHTTP is the node's own setting, or nil.
-	caFile      string // caFile is the path at which the node keeps the authority's certificate.
+	// isPlain reports that the node's setting or its last start has chosen plain HTTP.
+	isPlain bool
+	// isPod reports that the node is a pod of the Helm chart. hasOwnChoice reports that its settings choose a scheme.
+	isPod, hasOwnChoice bool
+	caFile              string // caFile is the path at which the node keeps the authority's certificate.
 	// restoredFile is the path at which foci confirm-restore leaves the authority of the original cluster.
 	restoredFile string
 
-	// Only one goroutine at a time uses the fields below.
-	isChoiceStored bool      // isChoiceStored keeps two nodes with opposite settings from endlessly overwriting each other's choice in the layout.
-	pruned         time.Time // pruned is when the node last asked the other nodes for their cluster keys.
+	// pruned is when the node last asked the other nodes for their cluster keys. Only one goroutine at a time uses it.
+	pruned time.Time
 }
 
-// isAutomatic reports whether a gateway with the given settings follows its own or the cluster's choice of HTTPS. Without a
+// isAutomatic reports whether a gateway with the given settings can serve HTTPS with the cluster's authority. Without a
 // cluster key, nothing could protect an authority, and anyone could forge requests anyway.
 func isAutomatic(s *settings.S3, hasKey bool) bool {
 	wantsHTTPS := s.PlainHTTP != nil && !*s.PlainHTTP
 	return hasKey && s.Listen != "" && s.Cert == "" && (settings.IsExposed(s.Listen) || wantsHTTPS)
 }
 
-// scheme returns the scheme that the node's settings or the cluster's settings choose. It returns "" if neither has a choice.
-func (g *gatewayTLS) scheme(stored layout.Gateways) string {
+// servesPlain reports whether the gateway accepts plain HTTP. Only a pod follows the layout: all pods share one Service, so
+// a new pod must serve the scheme that the other pods have kept from an earlier release.
+func (g *gatewayTLS) servesPlain(stored layout.Gateways) bool {
+	return g.isPlain || g.isPod && !g.hasOwnChoice && stored.Scheme == layout.SchemeHTTP
+}
+
+// nextScheme returns the value for [layout.Gateways.Scheme]. Once the chart has chosen a scheme, the plain HTTP of an earlier
+// release ends for good. Otherwise it would return when the chart stops choosing, as it does for a LoadBalancer.
+func (g *gatewayTLS) nextScheme(stored string) string {
 	switch {
-	case g.plainHTTP != nil && *g.plainHTTP:
-		return layout.SchemeHTTP
-	case g.plainHTTP != nil:
+	case g.isPod && g.hasOwnChoice && stored == layout.SchemeHTTP:
 		return layout.SchemeHTTPS
-	case stored.Scheme == "" && g.isAutomatic && g.inherited.PlainHTTP:
+	case g.isPod && !g.hasOwnChoice && stored == "" && g.isPlain:
 		return layout.SchemeHTTP
 	}
-	return stored.Scheme
+	return stored
 }
 
 // stored returns the cluster's settings, which are empty while the node has no layout.
@@ -87,7 +94,7 @@ func (g *gatewayTLS) stored() layout.Gateways {
 
 // requiresHTTPS reports whether the gateway refuses plain requests, and serves a certificate from the cluster's authority.
 func (g *gatewayTLS) requiresHTTPS() bool {
-	return g.isAutomatic && g.scheme(g.stored()) != layout.SchemeHTTP
+	return g.isAutomatic && !g.servesPlain(g.stored())
 }
 
 // start makes one attempt to update the cluster's settings, so that the first client can connect. It returns a function that
@@ -193,16 +200,13 @@ func (g *gatewayTLS) update(ctx context.Context) error {
 	if err == nil && !reflect.DeepEqual(next, stored) {
 		err = g.node.ChangeGateways(ctx, "updates the settings for HTTPS", change)
 	}
-	g.isChoiceStored = g.isChoiceStored || err == nil
 	return errors.Join(err, g.writeCA())
 }
 
 // next returns the settings that should replace the stored settings.
 func (g *gatewayTLS) next(stored layout.Gateways, sealing []hpke.PrivateKey, retired func(layout.AuthorityKey) bool) (layout.Gateways, error) {
-	next, needsAuthority := stored, g.isAutomatic && g.scheme(stored) != layout.SchemeHTTP
-	if !g.isChoiceStored {
-		next.Scheme = g.scheme(stored)
-	}
+	next, needsAuthority := stored, g.isAutomatic && !g.servesPlain(stored)
+	next.Scheme = g.nextScheme(stored.Scheme)
 	var a *s3ca.Authority
 	var copies layout.AuthorityKeys
 	var err error
@@ -213,7 +217,7 @@ func (g *gatewayTLS) next(stored layout.Gateways, sealing []hpke.PrivateKey, ret
 	case needsAuthority:
 		a, err = s3ca.New()
 	}
-	if a == nil && !needsAuthority { // A node that cannot decrypt the authority can still choose plain HTTP.
+	if a == nil && !needsAuthority { // A node that cannot decrypt the authority can still serve plain HTTP.
 		return next, nil
 	}
 	if err == nil && needsAuthority {

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -144,40 +145,69 @@ func TestAuthoritySurvivesRotationAndReinstallation(t *testing.T) {
 	})
 }
 
-func TestClusterStoresPlainHTTP(t *testing.T) {
+func TestPlainHTTPStaysOnItsNode(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		s, keyPath, choice := site{t, t.TempDir()}, "", new(true)
-		c := testserver.Start(t, testserver.Config{Settings: func(i int, n *settings.Node) {
+		s := site{t, t.TempDir()}
+		var first atomic.Pointer[settings.S3] // first holds the flags of machine 0. The other machines have no flags.
+		first.Store(new(settings.S3))
+		c := testserver.Start(t, testserver.Config{Disks: testserver.Machines(2, 1), Settings: func(i int, n *settings.Node) {
 			if i == 0 {
-				n.Key, n.S3.PlainHTTP = keyPath, choice
+				n.S3 = *first.Load()
 			}
 		}})
-		s.must(c.Stop(0))
-		choice = nil
-		reinstall(s, c, 0, &keyPath)
-		c.Add(testserver.DiskSize)
-		for i, server := range c.Servers {
-			wantResponse(t, c.Transport(), server.S3URL(), served)
-			if server.S3URL() != plainURL(c, i) {
-				t.Errorf("the start prints %s", server.S3URL())
-			}
+		restart := func(i int) {
+			c.Settle()
+			s.must(c.Stop(i))
+			s.must(c.Start(i))
+			bubble.Sleep(5 * time.Second)
 		}
+		for _, step := range []struct {
+			flags settings.S3
+			want  string // want is machine 0's response to plain HTTP from the network.
+		}{
+			{settings.S3{Listen: "127.0.0.1:9000", PlainHTTP: new(true)}, "refused"},
+			{settings.S3{Listen: ":9000"}, refusesPlain},
+			{settings.S3{PlainHTTP: new(true)}, served},
+			{settings.S3{}, served},
+			{settings.S3{PlainHTTP: new(false)}, refusesPlain},
+			{settings.S3{}, refusesPlain},
+		} {
+			first.Store(&step.flags)
+			restart(0)
+			restart(1)
+			wantResponse(t, c.Transport(), plainURL(c, 0), step.want)
+			wantResponse(t, c.Transport(), plainURL(c, 1), refusesPlain)
+		}
+	})
+}
 
-		c.Settle()
+// Release 0.9.0 has stored the choice of plain HTTP in the layout.
+func TestUpgradedGatewayKeepsPlainHTTP(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		s := site{t, t.TempDir()}
+		c := testserver.Start(t, testserver.Config{})
+		s.must(c.Nodes[0].ChangeGateways(t.Context(), "imitates 0.9.0", func(g layout.Gateways) (layout.Gateways, error) {
+			g.Scheme = layout.SchemeHTTP
+			return g, nil
+		}))
 		s.must(c.Stop(0))
-		choice = new(false)
+		s.must(os.RemoveAll(filepath.Join(c.Dir(0), "listeners.json")))
 		s.must(c.Start(0))
-		bubble.Sleep(time.Second)
-		for i := range c.Servers {
-			wantResponse(t, c.Transport(), c.S3URL(i), served)
-			wantResponse(t, c.Transport(), plainURL(c, i), refusesPlain)
+		c.Add(testserver.DiskSize)
+		wantResponse(t, c.Transport(), plainURL(c, 1), refusesPlain)
+		for i, want := range []string{served, refusesPlain} {
+			c.Settle()
+			s.must(c.Stop(i))
+			s.must(c.Start(i))
+			wantResponse(t, c.Transport(), plainURL(c, i), want)
 		}
 	})
 }
 
 // In a cluster with object lock, the keepers refuse a member outside the layout. Such a gateway still needs an authority that
-// permits its names, and must store its choice.
+// permits its names.
 func TestSeparateGatewayServesHTTPS(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -203,8 +233,8 @@ names = ["edge.example.org"]
 		defer func() { s.must(edge.Close()) }()
 		bubble.Sleep(5 * time.Second)
 		stored := c.Nodes[0].Layout().Gateways
-		if stored.Scheme != layout.SchemeHTTPS || stored.Authority == nil {
-			t.Fatalf("the cluster stores %+v, want HTTPS and an authority", stored)
+		if stored.Authority == nil {
+			t.Fatalf("the cluster stores %+v, want an authority", stored)
 		}
 		wantResponse(t, c.Transport(), "https://edge.example.org:9000", served)
 
@@ -229,9 +259,16 @@ func newHomeServer(t *testing.T) homeServer {
 	return homeServer{site{t, t.TempDir()}, bubble.Host(t).AddHost(homeAddresses[1:]...)}
 }
 
-// serve takes the values of --addr, --s3 and --console.
+// serve is like start, but fails the test after an error.
 func (h homeServer) serve(addrs, s3, console string) *server.Server {
 	h.t.Helper()
+	s, err := h.start(addrs, s3, console)
+	h.must(err)
+	return s
+}
+
+// start takes the values of --addr, --s3 and --console.
+func (h homeServer) start(addrs, s3, console string) (*server.Server, error) {
 	cfg := server.Config{Log: io.Discard, Host: h.host("home"), Disks: container.Flags{Disks: []string{h.path("disk")}, AllowsSystemDisk: true}}
 	cfg.Host.Network = h.network
 	cfg.Override = func(c *settings.Node) error {
@@ -241,9 +278,7 @@ func (h homeServer) serve(addrs, s3, console string) *server.Server {
 		}
 		return nil
 	}
-	s, err := server.Start(h.t.Context(), cfg)
-	h.must(err)
-	return s
+	return server.Start(h.t.Context(), cfg)
 }
 
 // listening returns the machine's addresses at which a port is open.
@@ -273,7 +308,7 @@ func TestServerListensOnlyWhereAsked(t *testing.T) {
 			{"", "", "", "127.0.0.1", "http://127.0.0.1:9000"},
 			{"10.0.5.17", "", "", "127.0.0.1 10.0.5.17", "https://10.0.5.17:9000"},
 			{"", ":9100", ":9101", "127.0.0.1 10.0.5.17", "https://10.0.5.17:9100"},
-			{"10.0.5.17 2001:db8::20 10.0.7.17", "", "", "127.0.0.1 10.0.5.17 2001:db8::20", "https://10.0.5.17:9000"}, // One network is down.
+			{"10.0.5.17 2001:db8::20 10.0.7.17", ":9000", ":9001", "127.0.0.1 10.0.5.17 2001:db8::20", "https://10.0.5.17:9000"}, // One network is down.
 			{"2001:db8::20", "", "", "127.0.0.1 2001:db8::20", "https://[2001:db8::20]:9000"},
 			{"0.0.0.0", "", "", "127.0.0.1 10.0.5.17 10.0.6.17", "https://127.0.0.1:9000"},
 			{"[::]", "", "", "127.0.0.1 2001:db8::20", "https://[::1]:9000"},
@@ -294,6 +329,38 @@ func TestServerListensOnlyWhereAsked(t *testing.T) {
 			browser := h.transport()
 			browser.TLSClientConfig.InsecureSkipVerify = true // The console's certificate is self-signed.
 			wantResponse(t, browser, s.ConsoleURL()+"/login", "200 ")
+			h.must(s.Close())
+		}
+	})
+}
+
+func TestRestartKeepsListeners(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		const both, narrow, local = "10.0.5.17 10.0.6.17", "S3 at 10.0.5.17, console at 127.0.0.1", "S3 at 127.0.0.1, console at 127.0.0.1"
+		h := newHomeServer(t)
+		for i, c := range []struct{ addrs, s3, console, want string }{
+			{both, "10.0.5.17:9000", "127.0.0.1:9001", narrow},
+			{"", "", "", narrow},
+			{both, "", "", narrow},
+			{"", "10.0.9.9:9000", ":9001", "--s3"}, // The node forgets the flags of a start that fails.
+			{"", "", "", narrow},
+			{"", ":9000", "", "S3 at 127.0.0.1 10.0.5.17 10.0.6.17, console at 127.0.0.1"},
+			{"127.0.0.1", "", "", local}, // On a node that has only loopback, :9000 would mean all addresses.
+			{"", "0.0.0.0:9000", "", "S3 at 127.0.0.1 10.0.5.17 10.0.6.17, console at 127.0.0.1"},
+			{"", "", "", local},
+			{"10.0.5.17", "", "", "S3 at 127.0.0.1 10.0.5.17, console at 127.0.0.1"},
+		} {
+			s, err := h.start(c.addrs, c.s3, c.console)
+			if err != nil {
+				if !strings.Contains(err.Error(), c.want) {
+					t.Errorf("start %d: %v, want %s", i, err, c.want)
+				}
+				continue
+			}
+			if got := "S3 at " + h.listening("9000") + ", console at " + h.listening("9001"); got != c.want {
+				t.Errorf("start %d: %s, want %s", i, got, c.want)
+			}
 			h.must(s.Close())
 		}
 	})
@@ -338,9 +405,6 @@ func TestUpgradeKeepsListeners(t *testing.T) {
 					t.Errorf("S3 and the console listen at %s", got)
 				}
 				wantResponse(t, h.transport(), c.scheme+"://10.0.5.17:9000", served)
-				if stored := s.Node().Layout().Gateways.Scheme; (stored == layout.SchemeHTTP) != (c.scheme == "http") {
-					t.Errorf("new nodes would follow the scheme %q", stored)
-				}
 			})
 		})
 	}

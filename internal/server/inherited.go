@@ -7,46 +7,84 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node/identity"
 	"github.com/foci-store/foci/internal/server/settings"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// inheritedFile holds an [inherited] value in the directory of a node that has served other machines before release 0.9.0.
+// inheritedFile holds an [inherited] value in the node's directory.
 const inheritedFile = "listeners.json"
 
-// inherited describes how a node listened before its upgrade. The node keeps listening that way, so that the upgrade
-// locks out no client.
+// lastWildcardFormat is the layout format of release 0.8.0, the last release that served plain HTTP on all addresses by default.
+const lastWildcardFormat = 6
+
+// inherited describes how a node has listened at its last start. The node keeps listening that way, so that neither a
+// restart nor an upgrade locks out a client or exposes more.
 type inherited struct {
-	// AllInterfaces reports that :PORT, 0.0.0.0 and [::] stand for all addresses of both families.
+	// AllInterfaces reports that :PORT, 0.0.0.0 and [::] stand for all addresses of both families, as before release 0.9.0.
 	AllInterfaces bool `json:"all_interfaces"`
-	// PlainHTTP reports that S3 has served plain HTTP beyond loopback. It has no effect once the cluster stores a choice.
-	PlainHTTP bool `json:"plain_http"`
+	// Scheme is "http" if S3 keeps serving plain HTTP beyond loopback without a setting, and otherwise "https". It is empty
+	// in a file of release 0.9.0.
+	Scheme string `json:"scheme"`
+	// WasPlain is set by release 0.9.0 if S3 has served plain HTTP beyond loopback before that release.
+	WasPlain bool `json:"plain_http,omitempty"`
 
 	unsaved string // unsaved is the path of the file until the value has been stored.
 }
 
 // inherit determines s.inherited. It must run before the node starts, because only an unmigrated layout shows that the
-// directory comes from an earlier release.
+// directory comes from a release before 0.9.0.
 func (s *Server) inherit() error {
 	c, in := &s.settings, &s.inherited
 	path := filepath.Join(c.Dir, inheritedFile)
-	if _, err := files.OS().Stat(path); err == nil { // The node reports a directory that it cannot use.
-		return in.load(path)
+	_, absent := files.OS().Stat(path) // The node reports a directory that it cannot use.
+	if absent == nil {
+		if err := in.load(path); err != nil {
+			return err
+		}
 	}
-	l, _ := identity.LoadLayout(s.cfg.Host.Files(), c.Dir, identity.LayoutFile) // The node reports a damaged layout.
-	leavesLoopback := s.prepared != nil && s.prepared.WasOnLoopback() && hostsOf(c) != nil
-	if l == nil || l.Unmigrated == nil || leavesLoopback {
-		return nil
+	stored, s3 := *in, gatewaySettings(c, s.cfg.FallbackS3)
+	var l *layout.Layout
+	if in.Scheme == "" {
+		l, _ = identity.LoadLayout(s.cfg.Host.Files(), c.Dir, identity.LayoutFile) // The node reports a damaged layout.
 	}
-	s3 := gatewaySettings(c, s.cfg.FallbackS3)
-	in.AllInterfaces = slices.ContainsFunc([]string{s3.Listen, c.Console.Listen, c.Metrics}, settings.IsExposed)
-	in.PlainHTTP = settings.IsExposed(s3.Listen) && s3.Cert == ""
-	if in.AllInterfaces {
+	isNewlyExposed := s.prepared != nil && (s.prepared.IsNewDir() || s.prepared.WasOnLoopback() && hostsOf(c) != nil)
+	if l != nil && !isNewlyExposed {
+		if absent != nil && l.Unmigrated != nil && l.Unmigrated.Number <= lastWildcardFormat {
+			in.AllInterfaces = slices.ContainsFunc([]string{s3.Listen, c.Console.Listen, c.Metrics}, settings.IsExposed)
+			in.WasPlain = true
+		}
+		if in.Scheme = l.Gateways.Scheme; in.Scheme == "" && in.WasPlain {
+			in.Scheme = layout.SchemeHTTP
+		}
+	}
+
+	// The chart gives its choice at each start, and chooses plain HTTP only for a Service that stays inside Kubernetes.
+	isChartsChoice := s.isPod && s3.PlainHTTP != nil
+	if in.isPlain(s3) && settings.IsExposed(s3.Listen) && s3.Cert == "" && !isChartsChoice {
+		in.Scheme = layout.SchemeHTTP
+	} else {
+		in.Scheme = layout.SchemeHTTPS
+	}
+	in.WasPlain = false
+	if *in != stored {
 		in.unsaved = path
+	}
+	// If the node fails to start, the next start must not draw other conclusions from the layout. In all other cases, the
+	// value is saved when the node has locked its directory.
+	if l != nil && (l.Unmigrated != nil || l.Gateways.Scheme == layout.SchemeHTTP) {
 		_ = in.save() // A node must start on a full disk. [gatewayTLS.run] tries again.
 	}
 	return nil
+}
+
+// isPlain reports whether a gateway's settings, or else its last start, have chosen plain HTTP.
+func (in *inherited) isPlain(s *settings.S3) bool {
+	if s.PlainHTTP != nil {
+		return *s.PlainHTTP
+	}
+	return in.Scheme == layout.SchemeHTTP
 }
 
 func (in *inherited) load(path string) error {

@@ -44,6 +44,7 @@ import (
 type listeners struct {
 	host      hostenv.Host
 	inherited *inherited
+	isPod     bool
 	exact     *exactNetwork // exact is nil if a wildcard stands for all addresses of both families.
 
 	metrics *metrics.Server // nil if metrics are not served
@@ -167,8 +168,8 @@ func (f *listeners) newGatewayTLS(c *settings.Node, s *settings.S3, n *node.Node
 	}
 	g := &gatewayTLS{
 		node: n, keys: keys, log: log, inherited: f.inherited, issuer: &issuer{host: f.host, keys: keys},
-		isAutomatic: isAutomatic(s, keys != nil), plainHTTP: s.PlainHTTP, caFile: caFileOf(c.Dir),
-		restoredFile: s3ca.RestoredFile(c.Key),
+		isAutomatic: isAutomatic(s, keys != nil), isPlain: f.inherited.isPlain(s), caFile: caFileOf(c.Dir),
+		isPod: f.isPod, hasOwnChoice: s.PlainHTTP != nil || s.Cert != "", restoredFile: s3ca.RestoredFile(c.Key),
 	}
 	if g.isAutomatic {
 		host, _, _ := net.SplitHostPort(s.Listen) // The gateway reports an invalid address.

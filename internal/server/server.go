@@ -53,11 +53,12 @@ func (s *Server) serve(ctx context.Context, started startedFunc) (*Server, error
 	if err := s.startNode(ctx); err != nil {
 		return nil, s.closeAfter(err)
 	}
+	_ = s.inherited.save() // A node must start on a full disk. [gatewayTLS.run] tries again.
 	var prepare func() error
 	if started != nil {
 		prepare = func() error { return started(s.ctx, s.node, s.log) }
 	}
-	f := &listeners{host: s.cfg.Host, inherited: &s.inherited}
+	f := &listeners{host: s.cfg.Host, inherited: &s.inherited, isPod: s.isPod}
 	if !s.inherited.AllInterfaces && !s.isPod { // A kubelet may probe a pod over either family.
 		f.exact = &exactNetwork{network.OrOS(s.cfg.Host.Network), hostsOf(&s.settings)}
 	}

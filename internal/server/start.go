@@ -100,6 +100,8 @@ func (s *Server) abandonDisks(err error) error {
 			Kind: e.Kind, Where: e.Where, Msg: "this machine does not have the node's address",
 			Fix: "give the present address with --addr; on a single machine, --addr 0.0.0.0 listens on any address that DHCP assigns",
 		}
+	} else if ok && e.Kind == foci.Busy && (e.Op == "s3" || e.Op == "console") {
+		e.Fix = "give a free address of this machine with --" + e.Op + " or under [" + e.Op + "]; the node remembers the last one"
 	}
 	if forgetErr := s.prepared.ForgetAddresses(); forgetErr != nil {
 		s.log.Warn("the next start needs --addr, because the saved address could not be removed", "err", forgetErr)

@@ -78,7 +78,7 @@ s3:
   # minute of its arrival. An Ingress in front of such pods needs the controller's annotation for HTTPS backends.
   tlsSecret: ""
   # true, false or auto. With false, the pods serve HTTPS with certificates that they issue. With auto, S3 is plain
-  # HTTP for a ClusterIP Service or an Ingress. Any other Service gets HTTPS, unless the cluster already serves plain HTTP.
+  # HTTP for a ClusterIP Service. Any other Service gets HTTPS, unless it already served plain HTTP before release 0.10.0.
   plainHTTP: auto
   # Further host names and IP addresses for the certificates that the pods issue, such as those of a load balancer.
   names: []

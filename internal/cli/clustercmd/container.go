@@ -24,7 +24,7 @@ Environment variables configure the node. With the suffix _FILE, each names a fi
   FOCI_DISKS         directories for the data, one for each disk, such as /disk1,/disk2 (default: the volume)
   FOCI_REDUNDANCY    replicas or code of a new cluster with FOCI_DISKS, such as 3 or 4+2
   FOCI_ALLOW_SYSTEM_DISK  true allows temporary storage, and FOCI_DISKS on the disk of the keys or of /
-  FOCI_PLAIN_HTTP    true serves S3 without HTTPS (default: the cluster's last choice, or else false)
+  FOCI_PLAIN_HTTP    true serves S3 without HTTPS (default: the node's last choice, or else false)
   FOCI_S3_NAMES      host names and IP addresses at which S3 clients reach the container, for its certificate
   FOCI_SETTINGS      further lines for foci.toml; see foci help settings
   FOCI_ADDRESS       host or host:port at which other nodes reach this node (default: the host name)

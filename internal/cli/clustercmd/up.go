@@ -81,7 +81,7 @@ func upCommand(a *command.App) *cobra.Command {
 	f.StringVar(&l.Dir, "dir", defaultDir, "directory of the cluster")
 	f.StringVar(&l.Cluster, "cluster", settings.DefaultCluster, "name of the cluster")
 	f.StringVar(&l.S3, "s3", "127.0.0.1:9000", "IP:port at which the first node serves S3, if the port is free; \"\" disables S3")
-	f.BoolVar(&plainHTTP, "plain-http", false, "serve S3 without HTTPS even beyond loopback; the cluster stores the choice, and =false reverts it")
+	f.BoolVar(&plainHTTP, "plain-http", false, "serve S3 without HTTPS even beyond loopback; the nodes remember the choice, and =false reverts it")
 	f.StringVar(&web.listen, "console", defaultConsole, "loopback IP:port of the web console; a free port is used if this one is taken, and \"\" disables the console")
 	f.BoolVar(&insecure, "insecure", false, "create the cluster without a key; any user of this machine can read, write and join it")
 	f.BoolVar(&respawn, "respawn", false, "restart a node when it dies")

@@ -16,8 +16,8 @@ const MaxAuthorityKeys = 16
 // Gateways holds the settings that all S3 gateways share. They are a part of the layout, so that a gateway knows them
 // without a quorum, and after a reinstallation. The value is immutable.
 type Gateways struct {
-	// Scheme is the operator's choice of HTTP or HTTPS for gateways that listen on a non-loopback address and have no
-	// certificate of their own. It is empty until an operator has chosen, and the gateways then serve HTTPS.
+	// Scheme is "http" if the gateways have served plain HTTP by default in an earlier release. A node reads the value
+	// once, at its upgrade. Only the pods of the Helm chart keep following it, and only they change it.
 	Scheme string `json:"scheme,omitempty"`
 	// Authority is nil until a gateway needs a certificate.
 	Authority *Authority `json:"authority,omitempty"`

@@ -181,7 +181,7 @@ func (m *machine) reachableAddresses(l *layout.Layout, own *layout.Node) []route
 }
 
 // saveAddresses records addresses for the next start and for foci invite.
-func (n *Node) saveAddresses(all []settings.Address) error {
+func (n *Node) saveAddresses(all []settings.Address, listeners rememberedListeners) error {
 	var texts []string
 	listen := ""
 	for _, a := range all {
@@ -190,9 +190,13 @@ func (n *Node) saveAddresses(all []settings.Address) error {
 			listen = a.Listen
 		}
 	}
-	return n.vol.update(func(s *volumeState) { s.Addresses, s.Listen = strings.Join(texts, " "), listen })
+	return n.vol.update(func(s *volumeState) {
+		s.Addresses, s.Listen, s.rememberedListeners = strings.Join(texts, " "), listen, listeners
+	})
 }
 
-// ForgetAddresses forgets the values of --addr after a start with named disks has failed. Otherwise a start without
-// that flag would repeat the mistake.
-func (n *Node) ForgetAddresses() error { return n.saveAddresses(n.machine.remembered) }
+// ForgetAddresses forgets the values of --addr, --s3 and --console after a start with named disks has failed. Otherwise
+// a start without those flags would repeat the mistake.
+func (n *Node) ForgetAddresses() error {
+	return n.saveAddresses(n.machine.remembered, n.machine.formerListeners)
+}

@@ -31,10 +31,12 @@ const (
 // machine is a node whose data lies on named disks, apart from the node's directory.
 type machine struct {
 	*starter
-	plan          *startup.Plan      // plan is the latest plan of the start.
-	remembered    []settings.Address // remembered holds the addresses that the start would have used without --addr.
-	start         Start
-	wasOnLoopback bool // wasOnLoopback is the result of [Node.WasOnLoopback].
+	plan       *startup.Plan      // plan is the latest plan of the start.
+	remembered []settings.Address // remembered holds the addresses that the start would have used without --addr.
+	// givenListeners holds the operator's values for this start, and formerListeners holds the remembered values.
+	givenListeners, formerListeners rememberedListeners
+	start                           Start
+	wasOnLoopback                   bool // wasOnLoopback is the result of [Node.WasOnLoopback].
 }
 
 // Start describes what a start with named disks has found and done.
@@ -62,7 +64,12 @@ func (n *Node) Start() *Start {
 
 // prepareMachine creates, joins, restores or restarts the node. The caller has set n.config, and has locked the volume.
 func (n *Node) prepareMachine(ctx context.Context, e *environment, hostname string) (err error) {
-	m := &machine{wasOnLoopback: n.vol.state().isOnLoopback()}
+	former := n.vol.state()
+	m := &machine{wasOnLoopback: former.isOnLoopback(), formerListeners: former.rememberedListeners}
+	m.givenListeners = e.listenersOf(n.config)
+	if former.Addresses == "" { // The addresses of a failed first start can return from the layout, so its limits must stay too.
+		m.formerListeners = m.givenListeners.or(m.formerListeners)
+	}
 	if m.starter, err = n.newStarter(m, e, e.request(hostname)); err != nil {
 		return err
 	}

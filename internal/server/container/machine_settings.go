@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
-	"net"
 	"path/filepath"
 
 	"github.com/foci-store/foci"
@@ -158,14 +157,11 @@ func (n *Node) Complete(c *settings.Node) {
 	if e.isListInFile { // The configuration file also determines whether S3 and the console are served.
 		return
 	}
-	host := "" // The empty host stands for loopback and the node's addresses.
-	if own, err := route.ParseAddress(c.Addresses[0].Addr); err == nil && isLoopback(own.Host) && !c.Addresses[0].IsWildcard {
-		host = own.Host
-	}
+	remembered := m.listeners()
 	c.FollowsAddresses = true
-	c.S3.Listen = cmp.Or(c.S3.Listen, net.JoinHostPort(host, "9000"))
+	c.S3.Listen = cmp.Or(c.S3.Listen, m.listenAddress(remembered.S3, "9000"))
 	if c.Console.Listen == "" && !n.vol.leavesCredential() { // A console signs a certificate for each login.
-		c.Console.Listen = net.JoinHostPort(host, "9001")
+		c.Console.Listen = m.listenAddress(remembered.Console, "9001")
 	}
 	if settings.IsExposed(c.Console.Listen) && c.Console.Cert == "" && len(c.Console.TrustedProxies) == 0 {
 		c.Console.SelfSigned = true

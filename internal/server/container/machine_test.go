@@ -201,7 +201,7 @@ func TestListenersStayOnLoopback(t *testing.T) {
 		if address != "" {
 			n.machine.env.givenAddresses = []settings.Address{Address(address)}
 			must(t, n.machine.configure(n.machine.plan))
-			must(t, n.saveAddresses(n.config.Addresses))
+			must(t, n.saveAddresses(n.config.Addresses, rememberedListeners{}))
 		}
 		var c settings.Node
 		n.Complete(&c)

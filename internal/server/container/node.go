@@ -44,6 +44,8 @@ type Node struct {
 	groups int // groups is the number of default groups to which a manual cluster grows.
 	disks  int
 	limit  diskLimit
+	// isNewDir is the result of [Node.IsNewDir].
+	isNewDir bool
 	// machine is nil unless the node has named disks.
 	machine *machine
 	// pickGroup returns the group in which the node joins a layout, or 0 for automatic placement.
@@ -195,3 +197,6 @@ func (n *Node) renewCredential() {
 		n.log.Warn("cannot renew the administrator's credential on the volume", "err", err)
 	}
 }
+
+// IsNewDir reports whether the node's directory had no layout before this start.
+func (n *Node) IsNewDir() bool { return n.isNewDir }

@@ -71,6 +71,7 @@ func (s *starter) run(ctx context.Context) (*startup.Plan, error) {
 			if p.Warning != nil {
 				s.log.Warn("the node's directory is not persistent", "why", p.Warning)
 			}
+			s.isNewDir = s.facts.NodeDir.Layout == nil
 			s.probation = probation{plan: &p, facts: &s.facts, calls: make(chan net.Addr, 1)}
 			return &p, nil
 		case startup.Refuse:
@@ -123,7 +124,11 @@ func (s *starter) write(w startup.Write, p *startup.Plan) error {
 	case startup.SaveKeys:
 		return s.saveKeys(p)
 	case startup.SaveIdentity:
-		if err := s.saveAddresses(s.config.Addresses); err != nil {
+		var listeners rememberedListeners
+		if s.machine != nil {
+			listeners = s.machine.listeners()
+		}
+		if err := s.saveAddresses(s.config.Addresses, listeners); err != nil {
 			return err
 		}
 		return s.saveIdentity(p)

@@ -71,6 +71,7 @@ type volumeState struct {
 	Addresses string `json:"addresses,omitempty"`
 	// Listen is the wildcard address at which the node last listened, or is empty.
 	Listen string `json:"listen,omitempty"`
+	rememberedListeners
 	// SystemDisk is the directory on the system disk that the operator has accepted at a prompt.
 	SystemDisk string `json:"system_disk,omitempty"`
 	// Founded reports that the node has generated the cluster key for its named disks.

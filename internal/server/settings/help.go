@@ -41,7 +41,7 @@ foci.toml; every setting is optional:
   public_url = "https://s3.example.org"  # address in the links of foci share; default: the listen address
   cert = "s3.pem"             # certificate for HTTPS; default: the node issues one, unless it listens on loopback
   key = "s3.key"
-  plain_http = false          # true: no HTTPS, for a proxy or a trusted network; default: the cluster's last choice
+  plain_http = false          # true: no HTTPS, for a proxy or a trusted network; default: the node's last choice
   names = ["nas.example.org"]  # further names and IP addresses for the certificate that the node issues
   trusted_proxies = ["10.0.0.5"]  # addresses or networks whose X-Forwarded-For and -Proto count; default: none
   disable_signature_v2 = false    # true: accept only signature version 4

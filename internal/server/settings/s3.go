@@ -38,8 +38,8 @@ type S3 struct {
 	Cert string `toml:"cert,omitempty"`
 	Key  string `toml:"key,omitempty"`
 
-	// PlainHTTP chooses between plain HTTP and HTTPS for a gateway without Cert, and the cluster stores that choice. If it is
-	// nil, a gateway on loopback serves plain HTTP, and any other gateway follows the cluster.
+	// PlainHTTP chooses between plain HTTP and HTTPS for a gateway without Cert. If it is nil, a gateway on loopback serves
+	// plain HTTP, and any other gateway serves HTTPS unless it has served plain HTTP beyond loopback at its last start.
 	PlainHTTP *bool `toml:"plain_http,omitempty"`
 
 	// Names lists further host names and IP addresses under which clients reach the gateway. The node puts them into the

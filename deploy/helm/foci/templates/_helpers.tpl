@@ -33,13 +33,15 @@ the values of the installed chart, which may lack the values below. Keep them eq
   {{- if ne $mode "off" }}{{ $taken = append $taken (int $e.port) }}{{ end -}}
   {{- $_ := set $e "mode" $mode -}}
 {{- end -}}
-{{- /* S3 gets a scheme, which is empty if the pods follow the choice that the cluster stores. */ -}}
+{{- /* S3 gets a scheme, which is empty if the pods serve HTTPS unless they have kept plain HTTP from an earlier release. */ -}}
 {{- $plain := toString $v.s3.plainHTTP }}{{ $scheme := "" -}}
 {{- if and $v.s3.tlsSecret (eq $plain "true") }}{{ fail "s3.plainHTTP is true, but s3.tlsSecret is set: remove one of them" }}{{ end -}}
 {{- if or $v.s3.tlsSecret (eq $plain "false") -}}
   {{- $scheme = "https" -}}
-{{- else if or (eq $plain "true") $v.s3.ingress.enabled (eq $v.s3.service.type "ClusterIP") -}}
+{{- else if or (eq $plain "true") (eq $v.s3.service.type "ClusterIP") -}}
   {{- $scheme = "http" -}}
+{{- else if $v.s3.ingress.enabled -}}
+  {{- fail (printf "the Ingress of S3 expects plain HTTP, but a %s Service can carry it out of Kubernetes: set s3.service.type to ClusterIP, or set s3.plainHTTP to true or false" $v.s3.service.type) -}}
 {{- end -}}
 {{- $_ := set $v.s3 "scheme" $scheme -}}
 {{- $_ := set $v.console "scheme" (ternary "https" "http" (not (empty $v.console.tlsSecret))) -}}
