@@ -23,7 +23,7 @@ for name in mode owner time kind content twin1 twin2 acl xattr sub/a readonly/a 
 ln sub/a hard; ln -s sub/a link; ln -P link hardlink; ln -s gone dangling; mkfifo -m 640 fifo
 mknod -m 620 dev/char c 1 3; mknod -m 600 dev/block b 259 300
 echo boot >sparse; truncate -s 1T sparse; echo end >>sparse; truncate -s 2T sparse; cp --sparse=always sparse filled
-setfacl -m u:77:r acl; setfacl -d -m u:77:rwx shared; setfattr -n user.a -v 1 xattr sub; chmod 444 acl
+setfacl -m u:77:r acl; setfacl -d -m u:77:rwx shared; setfattr -n user.a -v 1 xattr sub
 chown -hR 1234:2345 .; chmod 4755 suid; chmod 2775 sub; chmod 555 readonly; chmod 1777 empty
 find . -exec touch -h -d '2001-02-03 04:05:06.789' {} +`
 

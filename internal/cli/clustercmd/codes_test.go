@@ -18,7 +18,6 @@ import (
 var provenBy = map[doctor.Code]string{
 	doctor.NodeDown:             "TestHealingWaitsForMaintenance",
 	doctor.WrongClock:           "TestDoctorNamesClockThatIsDaysOff/48h0m0s",
-	doctor.ProxyUnlisted:        "TestUnlistedProxyAsAdvised",
 	doctor.LoneTable:            "TestOddRouteTablesAreAccepted",
 	doctor.NodeUnreachable:      "TestOddRouteTablesAreAccepted",
 	doctor.ClassTable:           "TestOddRouteTablesAreAccepted",
@@ -83,6 +82,7 @@ var provenBy = map[doctor.Code]string{
 var provenElsewhere = map[doctor.Code]string{
 	doctor.AddressUnreachable: "test/lab TestDoctor",
 	doctor.PacketsLost:        "test/lab TestDoctor",
+	doctor.ProxyUnlisted:      "internal/cli/clustercmd TestUnlistedProxyAsAdvised",
 	doctor.LayoutOutdated:     "internal/cli/clustercmd TestStuckNodeIsRemovedAsAdvised",
 	doctor.ShardsMissing:      "internal/cli/clustercmd TestLostShardsAsAdvised",
 	doctor.ChangeStuck:        "internal/cli/clustercmd TestStuckChange",

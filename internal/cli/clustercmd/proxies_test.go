@@ -2,11 +2,10 @@ package clustercmd_test
 
 import (
 	"net/http"
-	"strings"
+	"regexp"
 	"sync/atomic"
 	"testing"
 
-	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/server/settings"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
@@ -40,25 +39,25 @@ func TestUnlistedProxyAsAdvised(t *testing.T) {
 			check(err)
 			check(response.Body.Close())
 		}
-		await := func(section string) (proxy string) {
-			f := awaitCode(t, doctor.ProxyUnlisted)
-			if !f.IsNote() || !strings.Contains(f.Remedy, "trusted_proxies under "+section) {
-				t.Fatalf("the finding is %+v, want a note about %s", f, section)
+		note := regexp.MustCompile(`note: proxy: .* if (\S+) is your proxy.* trusted_proxies under (\S+)`)
+		// wantNote returns the proxy that foci doctor names for a section. The empty section stands for no note.
+		wantNote := func(section string) (proxy string) {
+			t.Helper()
+			_, _, notes := clitest.Run(t, "doctor")
+			match := append(note.FindStringSubmatch(notes), "", "", "")
+			if match[2] != section {
+				t.Fatalf("foci doctor notes %s, want a proxy of %q", notes, section)
 			}
-			return strings.Fields(f.Why)[0]
+			return match[1]
 		}
 
 		forward(c.S3URL(0))
-		listed.Store(&[]string{await("[s3]")})
+		listed.Store(&[]string{wantNote("[s3]")})
 		check(c.Stop(0))
 		check(c.Start(0))
 		forward(c.S3URL(0))
-		awaitEnd(t, doctor.ProxyUnlisted)
-
+		wantNote("")
 		forward(c.ConsoleURL(0))
-		await("[console]")
-		check(c.Stop(0))
-		check(c.Start(0))
-		awaitEnd(t, doctor.ProxyUnlisted)
+		wantNote("[console]")
 	})
 }

@@ -98,6 +98,7 @@ const (
 	Lone              Kind = "lone table"
 	Class             Kind = "class table"
 	Address           Kind = "unanswered address"
+	Proxy             Kind = "proxy"
 	Packets           Kind = "large packets"
 	Clock             Kind = "clock"
 	Layout            Kind = "layout"
@@ -157,7 +158,7 @@ var Catalog = []Entry{
 	{NodeDown, Silent, true, "A node does not respond at any of its addresses."},
 	{WrongClock, Clock, true, "A node's clock differs from the others by a second or more."},
 	{AddressUnreachable, Address, true, "Nothing responds at an advertised address, or a different node does."},
-	{ProxyUnlisted, Address, false, "A proxy hides the addresses of clients, usually because `trusted_proxies` omits the proxy."},
+	{ProxyUnlisted, Proxy, false, "A proxy hides the addresses of clients, usually because `trusted_proxies` omits the proxy."},
 	{PacketsLost, Packets, false, "A network loses large packets but not small ones, so the MTU is wrong."},
 	{NodeUnreachable, Unreachable, false, "Clients in a route table cannot reach a node, even through a relay."},
 	{LoneTable, Lone, false, "Only one node has an address in a route table."},
