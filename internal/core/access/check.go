@@ -1,8 +1,11 @@
 package access
 
 import (
+	"bytes"
+
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -32,9 +35,22 @@ func Check(a *Requester, m codec.Message) error {
 		if !ok {
 			return a.unnamed("the object name in the request does not match its object ID")
 		}
+		if bucket == reserved.Bucket && n.Op == rights.Read && a.usesPolicy(n.Scope) {
+			return nil
+		}
 		return a.deny(&n, bucket)
 	}
 	return a.unnamed("the request does not include the object name, which is needed to check access rights")
+}
+
+// policyPreimage is the start of the scope of every bucket policy.
+var policyPreimage = wire.ObjectScope(reserved.Name(reserved.Policy, "")).Preimage
+
+// usesPolicy reports whether a scope names the policy of a bucket that the requester may read or write. The requester may
+// read that policy, because the foci command honors some of its Deny statements.
+func (a *Requester) usesPolicy(s *wire.Scope) bool {
+	bucket, isPolicy := bytes.CutPrefix(s.Preimage, policyPreimage)
+	return isPolicy && (a.Rights.Allows(rights.Read, string(bucket)) || a.Rights.Allows(rights.Write, string(bucket)))
 }
 
 // MayRead reports whether the requester may read a request's object. Passing [Check] does not prove that, because some
