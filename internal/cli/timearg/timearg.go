@@ -44,17 +44,26 @@ func Parse(text string, now time.Time) (time.Time, error) {
 	return t, nil
 }
 
-// ParsePast is like [Parse], but refuses a time after now.
+// ParsePast is like [Parse] for a time that selects an earlier state, and refuses a time after now. A time that is given
+// to the second stands for the end of that second, or for now if the second has not ended. Listings show whole seconds, so
+// the listed time of a write would otherwise select the state before that write.
 func ParsePast(text string, now time.Time) (time.Time, error) {
 	t, err := Parse(text, now)
-	if err == nil && t.After(now) {
+	if err != nil {
+		return t, err
+	}
+	if t.After(now) {
 		const layout = "2006-01-02 15:04:05 -07:00"
 		return time.Time{}, foci.Errorf(foci.Invalid, "%q: %s is in the future; the time on this machine is %s", text, t.In(now.Location()).Format(layout), now.Format(layout))
 	}
-	return t, err
+	if t.Nanosecond() == 0 && hasSeconds.MatchString(text) { // S3 lists whole seconds with the fraction .000.
+		t = t.Add(min(time.Second-time.Nanosecond, now.Sub(t)))
+	}
+	return t, nil
 }
 
 var (
+	hasSeconds = regexp.MustCompile(`^\s*@|\d:\d\d:\d\d`)
 	unixTime   = regexp.MustCompile(`^@(\d+)(?:\.(\d{1,9}))?$`)
 	bareNumber = regexp.MustCompile(`^\d+(\.\d+)?$`)
 	yearLast   = regexp.MustCompile(`^\d{1,2}[/.-]\d{1,2}[/.-]\d{2,4}\b`)

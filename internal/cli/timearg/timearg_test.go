@@ -21,25 +21,28 @@ func berlinNow(t testing.TB) time.Time {
 var versionID = foci.Version{Time: 1798293909_000000123, Nonce: 7}.String()
 
 var accepted = map[string]string{
-	"2026-12-26T14:05:09Z":                "2026-12-26T14:05:09Z",
+	"2026-12-26T14:05:09Z":                "2026-12-26T14:05:09.999999999Z",
 	"2026-12-26T14:05:09.25+02:00":        "2026-12-26T12:05:09.25Z",
 	"2026-12-26 14:05":                    "2026-12-26T13:05:00Z",
-	" 2026-12-26  14:05:09 ":              "2026-12-26T13:05:09Z",
+	" 2026-12-26  14:05:09 ":              "2026-12-26T13:05:09.999999999Z",
 	"2026-12-26 14:05 UTC":                "2026-12-26T14:05:00Z",
-	"2026-12-26 08:05:09 -0530":           "2026-12-26T13:35:09Z",
+	"2026-12-26 08:05:09 -0530":           "2026-12-26T13:35:09.999999999Z",
 	"2026-12-26T14:05:09,000000001+00:00": "2026-12-26T14:05:09.000000001Z",
 	"2026-12-26":                          "2026-12-25T23:00:00Z",
 	"2026-12-26 UTC":                      "2026-12-26T00:00:00Z",
 	"2026-10-25 02:30 CEST":               "2026-10-25T00:30:00Z",
 	"2026-10-25 02:30 CET":                "2026-10-25T01:30:00Z",
-	"Sat Dec 26 14:05:09 UTC 2026":        "2026-12-26T14:05:09Z",
-	"Sat Dec  5 14:05:09 CET 2026":        "2026-12-05T13:05:09Z",
-	"Sat Dec 26 12:05:09 AM UTC 2026":     "2026-12-26T00:05:09Z",
-	"Sat 26 Dec 2026 02:05:09 PM CET":     "2026-12-26T13:05:09Z",
-	"Sat, 26 Dec 2026 14:05:09 GMT":       "2026-12-26T14:05:09Z",
-	"Sat, 26 Dec 2026 14:05:09 +0100":     "2026-12-26T13:05:09Z",
-	"Sat 26 Dec 14:05:09 GMT 2026":        "2026-12-26T14:05:09Z",
-	"Sat Dec 26 14:05:09 +03 2026":        "2026-12-26T11:05:09Z",
+	"Sat Dec 26 14:05:09 UTC 2026":        "2026-12-26T14:05:09.999999999Z",
+	"Sat Dec  5 14:05:09 CET 2026":        "2026-12-05T13:05:09.999999999Z",
+	"Sat Dec 26 12:05:09 AM UTC 2026":     "2026-12-26T00:05:09.999999999Z",
+	"Sat 26 Dec 2026 02:05:09 PM CET":     "2026-12-26T13:05:09.999999999Z",
+	"Sat, 26 Dec 2026 14:05:09 GMT":       "2026-12-26T14:05:09.999999999Z",
+	"Sat, 26 Dec 2026 14:05:09 +0100":     "2026-12-26T13:05:09.999999999Z",
+	"Sat 26 Dec 14:05:09 GMT 2026":        "2026-12-26T14:05:09.999999999Z",
+	"Sat Dec 26 14:05:09 +03 2026":        "2026-12-26T11:05:09.999999999Z",
+	"2026-12-26T14:05:09.000Z":            "2026-12-26T14:05:09.999999999Z",
+	"2026-12-26 14:05+01:00":              "2026-12-26T13:05:00Z",
+	"15:30:00":                            "2026-12-26T14:30:00Z",
 	"14:05":                               "2026-12-26T13:05:00Z",
 	"yesterday 18:00":                     "2026-12-25T17:00:00Z",
 	"yesterday":                           "2026-12-25T14:30:00Z",
@@ -48,7 +51,7 @@ var accepted = map[string]string{
 	"1h30m ago":                           "2026-12-26T13:00:00Z",
 	"1 week 2 days ago":                   "2026-12-17T14:30:00Z",
 	"-1.5h":                               "2026-12-26T13:00:00Z",
-	"@1798293909":                         "2026-12-26T14:05:09Z",
+	"@1798293909":                         "2026-12-26T14:05:09.999999999Z",
 	"@1798293909.5":                       "2026-12-26T14:05:09.5Z",
 	versionID:                             "2026-12-26T14:05:09.000000123Z",
 }
@@ -111,7 +114,8 @@ func TestParseAllowsTheFuture(t *testing.T) {
 	}
 }
 
-// FuzzParsePast checks that an accepted time is in range and survives a round trip through RFC 3339.
+// FuzzParsePast checks that an accepted time is in range and survives a round trip through RFC 3339. A whole second may
+// read back as the end of that second.
 func FuzzParsePast(f *testing.F) {
 	for _, samples := range []map[string]string{accepted, refused} {
 		for text := range samples {
@@ -128,7 +132,7 @@ func FuzzParsePast(f *testing.F) {
 			return
 		}
 		again, err := ParsePast(got.UTC().Format(time.RFC3339Nano), now)
-		if err != nil || !again.Equal(got) || got.After(now) || got.UnixNano() < 0 {
+		if err != nil || !again.Equal(got) && got.Nanosecond() != 0 || again.Unix() != got.Unix() || got.After(now) || got.UnixNano() < 0 {
 			t.Fatalf("%q is %v, which reads back as %v, %v", text, got, again, err)
 		}
 	})
