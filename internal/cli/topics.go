@@ -90,7 +90,9 @@ const timesHelp = `--at selects the state at an earlier time. These are examples
   "2h ago", yesterday   relative to now
   @1798293909           seconds since 1970
 
-A version ID stands for the time at which that version was written.
+A time with seconds includes that whole second, so the time that a listing shows for a version selects
+that version. A version ID stands for the exact time at which that version was written. foci sync --at
+--dry-run names the newest change that the time includes.
 
 A key whose history does not reach back that far is an error. foci sync --at neither copies nor removes
 such a key. In foci cp and foci sync, the source may equal the target. That restores the objects in

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/operate/bulk"
 )
@@ -67,6 +68,11 @@ func parseRewind(f *taskForm) (*folderTask, error) {
 	case to.After(f.asked):
 		return nil, inField("at", invalidf("the time is in the future; the server's clock shows %s", formatTime(f.asked)))
 	}
+	// Lists of versions show whole seconds, so a listed time must include all writes of its second.
+	to = to.Add(time.Second - time.Nanosecond)
+	if to.After(f.asked) {
+		to = f.asked
+	}
 	task := bulk.Rewind{Reader: f.lister, To: to, Until: f.asked, RemoveNewer: f.Has("remove-newer")}
 	return &folderTask{
 		task: task, nothing: "No object in " + f.folder.Label() + " needs a change.", running: "Returning to " + formatTime(to),
@@ -115,6 +121,14 @@ func parsePurge(f *taskForm) (*folderTask, error) {
 			return fmt.Sprintf("Purged %s (%s).", counted(t.Versions, "old version"), formatSize(t.Bytes))
 		},
 	}, nil
+}
+
+// previewNotes returns the sentences that every preview ends with.
+func previewNotes(plan bulk.Result) (all []string) {
+	if n := plan.Newest; n.Key != "" {
+		all = append(all, fmt.Sprintf("The newest change that this includes is from %s, to %q.", formatTime(n.Time), foci.Clip(n.Key)))
+	}
+	return append(all, omissions(plan.Totals)...)
 }
 
 // omissions describes the objects that a task leaves unchanged although the user has asked for a change.

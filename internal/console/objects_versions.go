@@ -132,10 +132,10 @@ func (h *folderVersionHandlers) preview(w http.ResponseWriter, r *http.Request, 
 	case plan.Objects == 0 && plan.Next == "" && plan.Denied > 0:
 		return plan.Denial
 	case plan.Objects == 0 && plan.Next == "":
-		return h.ui.redirectUnlogged(w, r, q.urlOf(versionsPath), sentences(t.nothing, omissions(plan.Totals)...))
+		return h.ui.redirectUnlogged(w, r, q.urlOf(versionsPath), sentences(t.nothing, previewNotes(plan)...))
 	}
 	c := t.confirmation(plan.Totals)
-	c.Type, c.Cancel, c.Items = t.typed, q.urlOf(versionsPath), append(c.Items, omissions(plan.Totals)...)
+	c.Type, c.Cancel, c.Items = t.typed, q.urlOf(versionsPath), append(c.Items, previewNotes(plan)...)
 	if plan.Next != "" {
 		c.Text = "The folder is too large to count, so these figures cover only its first " + counted(plan.Listed, "object") +
 			". The other objects are changed in the same way. " + c.Text

@@ -20,7 +20,7 @@ func TestFolderTasks(t *testing.T) {
 	t.Parallel()
 	runOnConsoles(t, 1, map[string]consoleTest{
 		"restore": testRestoreFolder, "purge": testPurgeFolder, "large": testLargeFolder, "public": testPublicFolder,
-		"destination": testChangeWebhook,
+		"destination": testChangeWebhook, "listed time": testReturnToListedTime,
 	})
 }
 
@@ -87,6 +87,24 @@ func testRestoreFolder(t *testing.T, c *testCluster, f *fixture) {
 	if _, err := f.session.Stat(t.Context(), outside.Name); foci.KindOf(err) != foci.NotFound {
 		t.Errorf("an object outside the folder has come back: %v", err)
 	}
+}
+
+// The form's time has whole seconds, like the times in a list of versions.
+func testReturnToListedTime(t *testing.T, _ *testCluster, f *fixture) {
+	f.setUpBucket(t, "listed", client.BucketSettings{Versioning: client.VersioningEnabled})
+	plan := refOf("listed", "plan")
+	bubble.Sleep(time.Until(time.Now().Truncate(time.Second).Add(1500 * time.Millisecond)))
+	listed := time.Now()
+	f.putObject(t, plan, "final")
+	const rewind = "/buckets/versions/rewind?bucket=listed"
+	form := url.Values{"at": {listed.Format("2006-01-02T15:04:05")}, "remove-newer": {"on"}}
+	f.post(t, rewind, form).want(t, http.StatusSeeOther) // The second has not ended yet, and nothing needs a change.
+	bubble.Sleep(2 * time.Second)
+	f.putObject(t, plan, "damaged")
+	preview := f.post(t, rewind, form)
+	preview.want(t, http.StatusOK, "earlier content of 1 object", "deletes 0 objects", "newest change that this includes is from "+formatTime(listed))
+	f.post(t, rewind, preview.nextForm("")).want(t, http.StatusSeeOther)
+	f.wantObject(t, plan, "final")
 }
 
 func testPurgeFolder(t *testing.T, _ *testCluster, f *fixture) {

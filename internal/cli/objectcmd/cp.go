@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -14,7 +13,6 @@ import (
 	"github.com/vbauerster/mpb/v8"
 	"github.com/vbauerster/mpb/v8/decor"
 
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/mediatype"
 	"github.com/foci-store/foci/internal/cli/command"
@@ -27,7 +25,8 @@ foci://bucket/key. A single - means standard input or output, and anything else 
 several sources, DST is a folder or prefix.
 
 With -r, every file below SRC is copied to the same relative path below DST. Symbolic links, pipes and
-devices below SRC are skipped. Files keep their modification times and permissions.
+devices below SRC are skipped. Files keep their modification times and permissions. An encrypted object
+stays encrypted when it is copied or replaced.
 
 If a file fails, the other files are still copied, and the exit status is 1. The exit status is 3 if a
 prefix has no keys.
@@ -79,6 +78,7 @@ type cpFlags struct {
 	metadata  metadataFlags
 	files     fileFlags
 	recursive bool
+	noEncrypt bool
 	parallel  int
 }
 
@@ -99,7 +99,7 @@ func cpCommand(a *command.App) *cobra.Command {
 	f.metadata.add(c)
 	f.remote.Add(a, c)
 	f.remote.AddLevels(c, true)
-	f.remote.AddEncrypt(c)
+	addEncryption(c, &f.remote, &f.noEncrypt)
 	return c
 }
 
@@ -124,7 +124,8 @@ func (f *cpFlags) options(args []string) (o transfer.Options, err error) {
 	if err := f.files.apply(&o); err != nil {
 		return o, err
 	}
-	return o, f.remote.CheckEncrypt(o.To)
+	o.NoEncrypt = f.noEncrypt
+	return o, checkEncryption(&f.remote, &o)
 }
 
 func copyPlaces(a *command.App, c *cobra.Command, f *cpFlags, args []string) error {
@@ -157,8 +158,10 @@ func copyPlaces(a *command.App, c *cobra.Command, f *cpFlags, args []string) err
 		return command.Usagef("--version applies to a single object; with several sources, use --at")
 	case piped && !o.Filter.IsZero():
 		return command.Usagef("--include and --exclude do not apply to standard input or output")
+	case args[0] == "-":
+		return putObject(a, c, &f.remote, args[1:], meta, client.Condition{}, o.NoEncrypt)
 	case piped:
-		return copyStream(a, c, &f.remote, args, meta, source)
+		return printObject(a, c, &f.remote, args[0], source)
 	}
 	return f.remote.Session(c.Context(), a, func(s *client.Session) error {
 		if err := checkWritable(c.Context(), s, o.To); err != nil {
@@ -169,18 +172,13 @@ func copyPlaces(a *command.App, c *cobra.Command, f *cpFlags, args []string) err
 	})
 }
 
-// copyStream copies between an object and standard input or output.
-func copyStream(a *command.App, c *cobra.Command, r *command.Remote, args []string, meta []byte, source client.OpenOptions) error {
-	if args[0] == "-" {
-		return writeObject(a, c, r, args[1:], func(s *client.Session, n foci.Name, in io.Reader, size int64) (client.Result, error) {
-			return s.Put(c.Context(), n, in, size, transfer.PutOptionsFor(meta))
-		})
-	}
-	name, err := command.ParseName(args[0])
+// printObject copies an object to standard output.
+func printObject(a *command.App, c *cobra.Command, r *command.Remote, key string, source client.OpenOptions) error {
+	name, err := command.ParseName(key)
 	if err != nil {
 		return err
 	}
-	return r.Session(c.Context(), a, func(s *client.Session) error {
+	return guardedSession(c.Context(), a, r, name, reading(source), func(s *client.Session) error {
 		_, err := copyObject(c.Context(), a, s, name, transfer.GetOptionsFor(source), a.Stdout)
 		return err
 	})
@@ -199,6 +197,9 @@ func checkWritable(ctx context.Context, s *client.Session, places ...transfer.Pl
 
 // copyWith is like [runCopy], but first uses the session to check whether the copy will create a bucket.
 func copyWith(ctx context.Context, a *command.App, s *client.Session, o transfer.Options) error {
+	if o.NoEncrypt {
+		o.Objects = transfer.WithoutEncryption(o.Objects)
+	}
 	if !o.To.Remote || o.DryRun {
 		return runCopy(ctx, a, o, false)
 	}

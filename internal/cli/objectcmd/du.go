@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/transfer"
@@ -59,7 +60,7 @@ func duCommand(a *command.App) *cobra.Command {
 			if order != "name" && order != "size" {
 				return command.Usagef("--sort %.80q: want name or size", order)
 			}
-			return r.Session(c.Context(), a, func(s *client.Session) error {
+			return guardedSession(c.Context(), a, &r, foci.Name{Bucket: p.Bucket}, []transfer.Action{transfer.ListBucket}, func(s *client.Session) error {
 				lines := objectUsage(c.Context(), s, p)
 				if s.Client().Bucket(p.Bucket).FileSystem {
 					lines = fileUsage(c.Context(), s.Client(), p)

@@ -52,7 +52,7 @@ not reach back that far.
 			if span.set {
 				o.Offset, o.Length = span.offset, span.length
 			}
-			return r.Session(c.Context(), a, func(s *client.Session) error {
+			return guardedSession(c.Context(), a, &r, name, reading(version), func(s *client.Session) error {
 				if out == "" || out == "-" || transfer.IsStandardOutput(out) {
 					_, err := copyObject(c.Context(), a, s, name, o, a.Stdout)
 					return err

@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cli/transfer"
 )
 
 // historyLine is the output of foci history --json for one transaction or version.
@@ -52,7 +53,7 @@ func historyCommand(a *command.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return r.Session(c.Context(), a, func(s *client.Session) error {
+			return guardedSession(c.Context(), a, &r, foci.Name{Bucket: name.Bucket}, []transfer.Action{transfer.ListBucketVersions}, func(s *client.Session) error {
 				s = s.With(client.SessionOptions{Writers: true})
 				if isVersioned(s, name.Bucket) {
 					return versionHistory(c.Context(), a, s, name)

@@ -17,6 +17,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/lock"
 	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cli/transfer"
 )
 
 func lockCommand(a *command.App) *cobra.Command {
@@ -52,7 +53,9 @@ has written an object, the object rejects the older token.
 				return err
 			}
 			l.waitForever = !c.Flags().Changed("wait")
-			return r.Session(c.Context(), a, func(s *client.Session) error { return l.run(c.Context(), s, name, args[1:]) })
+			return guardedSession(c.Context(), a, &r, name, []transfer.Action{transfer.PutObject}, func(s *client.Session) error {
+				return l.run(c.Context(), s, name, args[1:])
+			})
 		},
 	}
 	r.Add(a, c)

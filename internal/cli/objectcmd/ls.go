@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/bucketcmd"
 	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cli/transfer"
 )
 
 // listLine is the output of foci ls --json for one key or common prefix.
@@ -93,7 +94,10 @@ func lsCommand(a *command.App) *cobra.Command {
 			if versions {
 				list = listVersions
 			}
-			return r.Session(c.Context(), a, func(s *client.Session) error { return list(c.Context(), a, s, bucket, o, selection) })
+			actions := []transfer.Action{transfer.ListAction(!versions && o.At.IsZero())}
+			return guardedSession(c.Context(), a, &r, foci.Name{Bucket: bucket}, actions, func(s *client.Session) error {
+				return list(c.Context(), a, s, bucket, o, selection)
+			})
 		},
 	}
 	c.Flags().BoolVarP(&recursive, "recursive", "r", false, "list every key instead of grouping keys into folders")

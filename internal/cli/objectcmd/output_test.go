@@ -46,6 +46,9 @@ type interruptedStore struct {
 	signal func()
 }
 
+// Check implements transfer.Objects.
+func (interruptedStore) Check(context.Context, foci.Name, ...transfer.Action) error { return nil }
+
 // Put implements transfer.Objects.
 func (s interruptedStore) Put(ctx context.Context, _ foci.Name, _ *os.File, _ int64, _ objmeta.Attributes) (int64, error) {
 	s.signal()

@@ -16,11 +16,13 @@ func putCommand(a *command.App) *cobra.Command {
 	var r command.Remote
 	var when conditionFlags
 	var d metadataFlags
+	var noEncrypt bool
 	c := &cobra.Command{
 		Use:   "put KEY [FILE|-]",
 		Short: "Upload a file or standard input as an object",
 		Long: `Store a file or standard input as the object KEY (bucket/key), and print the new version. A missing
-bucket is created. In a versioned bucket, the previous version is kept.
+bucket is created. In a versioned bucket, the previous version is kept. If the object is encrypted,
+the new content gets the same master key, unless you pass --encrypt or --no-encrypt.
 
 With --if-absent, the put succeeds only if the object does not exist. With --if-version, it succeeds
 only if the object still has that version, which foci stat prints. If several such puts race, one
@@ -47,18 +49,30 @@ succeeds, and the others change nothing and exit with status 1. For --fence, see
 			if err != nil {
 				return err
 			}
-			o := client.PutOptions{IfAbsent: when.IfAbsent, IfVersion: when.IfVersion, Fence: when.Fence, Meta: transfer.PutOptionsFor(meta).Meta}
-			return writeObject(a, c, &r, args, func(s *client.Session, n foci.Name, in io.Reader, size int64) (client.Result, error) {
-				return s.Put(c.Context(), n, in, size, o)
-			})
+			if err := checkEncryption(&r, &transfer.Options{To: transfer.Place{Remote: true}, NoEncrypt: noEncrypt}); err != nil {
+				return err
+			}
+			return putObject(a, c, &r, args, meta, when, noEncrypt)
 		},
 	}
 	when.add(c, "write", true)
 	d.add(c)
 	r.Add(a, c)
 	r.AddLevels(c, true)
-	r.AddEncrypt(c)
+	addEncryption(c, &r, &noEncrypt)
 	return c
+}
+
+// putObject replaces an object with a file or standard input.
+func putObject(a *command.App, c *cobra.Command, r *command.Remote, args []string, meta []byte, when client.Condition, noEncrypt bool) error {
+	return writeObject(a, c, r, args, func(s *client.Session, n foci.Name, in io.Reader, size int64) (client.Result, error) {
+		o, err := transfer.ReplaceOptions(c.Context(), s, n, meta, noEncrypt)
+		if err != nil {
+			return client.Result{}, err
+		}
+		o.IfAbsent, o.IfVersion, o.Fence = when.IfAbsent, when.IfVersion, when.Fence
+		return s.Put(c.Context(), n, in, size, o)
+	})
 }
 
 func appendCommand(a *command.App) *cobra.Command {
@@ -124,7 +138,7 @@ func writeObject(a *command.App, c *cobra.Command, r *command.Remote, args []str
 		return err
 	}
 	defer done()
-	return r.Session(c.Context(), a, func(s *client.Session) error {
+	return guardedSession(c.Context(), a, r, name, []transfer.Action{transfer.PutObject}, func(s *client.Session) error {
 		creates, err := prepareBucket(c.Context(), s, name.Bucket)
 		if err != nil {
 			return err

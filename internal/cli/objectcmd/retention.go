@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/cli/bucketcmd"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/timearg"
+	"github.com/foci-store/foci/internal/cli/transfer"
 )
 
 const retentionHelp = `Print the retention and the legal hold of one version of the object KEY (bucket/key). With --mode,
@@ -67,7 +68,7 @@ func retentionCommand(a *command.App) *cobra.Command {
 		if err := cmp.Or(command.Usage(err), change.parse(c)); err != nil {
 			return err
 		}
-		return r.Session(c.Context(), a, func(s *client.Session) error {
+		return guardedSession(c.Context(), a, &r, name, change.actions(), func(s *client.Session) error {
 			return runRetention(c.Context(), a, s.With(client.SessionOptions{BypassGovernance: change.bypass}), name, id, &change)
 		})
 	}
@@ -105,6 +106,23 @@ func (r *retentionChange) parse(c *cobra.Command) (err error) {
 
 func isRetentionMode(text string) bool {
 	return text == string(client.Governance) || text == string(client.Compliance)
+}
+
+// actions returns the policy actions of the change, or else those that read the lock.
+func (r *retentionChange) actions() (all []transfer.Action) {
+	if r.mode != "" || !r.until.IsZero() {
+		all = append(all, transfer.PutObjectRetention)
+	}
+	if r.hold != "" {
+		all = append(all, transfer.PutObjectLegalHold)
+	}
+	if r.bypass {
+		all = append(all, transfer.BypassGovernance)
+	}
+	if all == nil {
+		return []transfer.Action{transfer.GetObjectRetention, transfer.GetObjectLegalHold}
+	}
+	return all
 }
 
 // apply changes the retention first, so that a refused retention leaves the legal hold as it is.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"strings"
 	"time"
 
@@ -42,8 +43,9 @@ In a versioned bucket, the command adds a delete marker, and foci undelete bring
 --version, --versions and --old-versions delete versions permanently. If you delete the current version,
 the previous version becomes current.
 
-A version with a retention or a legal hold cannot be deleted. The command then continues with the other
-objects, and fails at the end.
+A version with a retention or a legal hold cannot be deleted, and neither can an object whose deletion the
+bucket's policy denies to everyone. With -r, the command continues with the other objects, and fails at
+the end.
 
   # Remove two objects
   foci rm docs/hello.txt docs/old.txt
@@ -137,6 +139,12 @@ func removeObject(ctx context.Context, a *command.App, r *command.Remote, object
 	return r.Session(ctx, a, func(s *client.Session) error {
 		if err := checkWritable(ctx, s, objects...); err != nil {
 			return err
+		}
+		guard := transfer.NewGuard(s)
+		for _, p := range objects {
+			if err := guard.Check(ctx, foci.Name{Bucket: p.Bucket, Key: p.Key}, transfer.DeleteObject); err != nil {
+				return err
+			}
 		}
 		var probe existenceProbe
 		for _, p := range objects {
@@ -239,12 +247,16 @@ func removeMany(ctx context.Context, a *command.App, r *command.Remote, places [
 		if err := checkWritable(ctx, s, places...); err != nil {
 			return err
 		}
+		guard := transfer.NewGuard(s)
 		for _, p := range places {
+			if err := guard.Check(ctx, foci.Name{Bucket: p.Bucket}, transfer.ListAction(!o.purges())); err != nil {
+				return err
+			}
 			selection := keyFilter{Filter: filter, prefix: p.Prefix()}
 			if o.purges() {
-				err = purge(ctx, a, s, p, selection, o)
+				err = purge(ctx, a, s, guard, p, selection, o)
 			} else {
-				err = removeAll(ctx, a, s, p, selection, o.yes)
+				err = removeAll(ctx, a, s, guard, p, selection, o.yes)
 			}
 			if err != nil {
 				return err
@@ -254,17 +266,33 @@ func removeMany(ctx context.Context, a *command.App, r *command.Remote, places [
 	})
 }
 
-func removeAll(ctx context.Context, a *command.App, s *client.Session, p transfer.Place, filter keyFilter, yes bool) error {
+func removeAll(ctx context.Context, a *command.App, s *client.Session, guard *transfer.Guard, p transfer.Place, filter keyFilter, yes bool) error {
 	below := prefixResult{Prefix: p.Bucket + "/" + p.Prefix()}
-	o := client.ListOptions{Prefix: p.Prefix()}
-	for item, err := range filter.items(s.List(ctx, p.Bucket, o)) {
+	var denial error // denial is the error of the first object that the policy protects.
+	removable := func(ctx context.Context) iter.Seq2[client.Item, error] {
+		return func(yield func(client.Item, error) bool) {
+			for item, err := range filter.items(s.List(ctx, p.Bucket, client.ListOptions{Prefix: p.Prefix()})) {
+				if err == nil {
+					err = guard.Check(ctx, foci.Name{Bucket: p.Bucket, Key: item.Key}, transfer.DeleteObject)
+					if foci.KindOf(err) == foci.Denied {
+						denial = cmp.Or(denial, err)
+						continue
+					}
+				}
+				if !yield(item, err) {
+					return
+				}
+			}
+		}
+	}
+	for item, err := range removable(ctx) {
 		if err != nil {
 			return err
 		}
 		below.Objects, below.Bytes = below.Objects+1, below.Bytes+item.Size
 	}
 	if below.Objects == 0 {
-		return filter.noneSelected(p.Bucket)
+		return cmp.Or(denial, filter.noneSelected(p.Bucket))
 	}
 	if !yes {
 		if err := a.Confirm(ctx, "This removes "+formatObjectTotals(below.Objects, below.Bytes)+" below "+command.Printable(below.Prefix)); err != nil {
@@ -275,7 +303,7 @@ func removeAll(ctx context.Context, a *command.App, s *client.Session, p transfe
 	g, removing := errgroup.WithContext(ctx)
 	g.SetLimit(maxRemovals)
 	var listed error
-	for item, err := range filter.items(s.List(removing, p.Bucket, o)) {
+	for item, err := range removable(removing) {
 		if listed = err; err != nil {
 			break
 		}
@@ -287,6 +315,9 @@ func removeAll(ctx context.Context, a *command.App, s *client.Session, p transfe
 	}
 	if err := cmp.Or(g.Wait(), listed); err != nil {
 		return fmt.Errorf("at most %s below %s were removed: %w", formatObjectTotals(below.Objects, below.Bytes), below.Prefix, err)
+	}
+	if denial != nil {
+		return fmt.Errorf("removed %s below %s, and kept the others: %w", formatObjectTotals(below.Objects, below.Bytes), command.Printable(below.Prefix), denial)
 	}
 	return a.Print(below, func() error {
 		return a.Line("%s below %s removed", formatObjectTotals(below.Objects, below.Bytes), command.Printable(below.Prefix))

@@ -20,7 +20,7 @@ func removeVersion(ctx context.Context, a *command.App, r *command.Remote, name 
 	if err != nil {
 		return err
 	}
-	return r.Session(ctx, a, func(s *client.Session) error {
+	return guardedSession(ctx, a, r, name, deletingVersions(r.BypassGovernance), func(s *client.Session) error {
 		if of.VersionID == "" && !isVersioned(s, name.Bucket) {
 			v, err := s.Void(ctx, name, of.Version)
 			if err != nil {
@@ -76,7 +76,7 @@ func (p purgeResult) text() string {
 }
 
 // purge deletes all versions, or only the old versions, of one key or of all keys below a prefix.
-func purge(ctx context.Context, a *command.App, s *client.Session, p transfer.Place, filter keyFilter, o removeOptions) error {
+func purge(ctx context.Context, a *command.App, s *client.Session, guard *transfer.Guard, p transfer.Place, filter keyFilter, o removeOptions) error {
 	name := foci.Name{Bucket: p.Bucket, Key: p.Key}
 	target, versions := purgeResult{Key: name.String()}, func() iter.Seq2[client.ObjectVersion, error] { return s.Versions(ctx, name) }
 	none := foci.Errorf(foci.NotFound, "%s has no versions; foci rm -r %s removes the versions below a prefix", command.Printable(target.Key), o.flag())
@@ -90,14 +90,15 @@ func purge(ctx context.Context, a *command.App, s *client.Session, p transfer.Pl
 	if o.oldVersions {
 		task = bulk.PurgeOld{ReplacedBy: time.Now()}
 	}
-	runner := bulk.Runner{Bucket: p.Bucket}
 	if !o.yes {
-		plan, err := runner.Run(ctx, versions(), task)
+		plan, err := guardedRunner(s, guard, p.Bucket, true).Run(ctx, versions(), task)
 		switch {
 		case err != nil:
 			return err
 		case plan.Listed == 0:
 			return none
+		case plan.Versions == 0 && plan.Denied > 0:
+			return plan.Denial
 		case plan.Versions == 0:
 			return printPurge(a, target)
 		}
@@ -109,14 +110,15 @@ func purge(ctx context.Context, a *command.App, s *client.Session, p transfer.Pl
 			return err
 		}
 	}
-	runner.Apply = bulk.On(s)
-	res, err := runner.Run(ctx, versions(), task)
+	res, err := guardedRunner(s, guard, p.Bucket, false).Run(ctx, versions(), task)
 	done := target.with(res.Totals)
 	switch {
 	case err != nil:
 		return fmt.Errorf("stopped after %s; run the command again for the rest: %w", done.text(), err)
 	case res.Listed == 0:
 		return none
+	case res.Denied > 0:
+		return fmt.Errorf("deleted %s, and was refused for %s: %w", done.text(), command.Plural(int(res.Denied), "object"), res.Denial)
 	case res.Damaged > 0:
 		return fmt.Errorf("%s were deleted, but a damaged current version kept the old versions of %s: %w", done.text(), command.Plural(int(res.Damaged), "object"), res.Damage)
 	case res.Locked > 0 && o.oldVersions:

@@ -41,7 +41,7 @@ which its gateway listens. The signature covers the address, so you cannot edit 
 			if err != nil {
 				return err
 			}
-			return r.Session(c.Context(), a, func(s *client.Session) error {
+			return guardedSession(c.Context(), a, &r, name, reading(client.OpenOptions{VersionID: o.VersionID}), func(s *client.Session) error {
 				link, err := s.Share(c.Context(), name, o)
 				if err != nil {
 					return err

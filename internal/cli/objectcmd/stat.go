@@ -59,7 +59,7 @@ the value for --if-version, and also changes with an append or new tags.
 			if err != nil {
 				return err
 			}
-			return r.Session(c.Context(), a, func(s *client.Session) error {
+			return guardedSession(c.Context(), a, &r, name, reading(version), func(s *client.Session) error {
 				info, err := statVersion(c.Context(), s, name, version)
 				if err != nil {
 					return err

@@ -10,13 +10,14 @@ import (
 
 const syncHelp = `Copy the files below SRC that are missing or different in DST. One side is foci://bucket/prefix, and the
 other is a local folder or another prefix. Files keep their modification times and permissions, and
-symbolic links are skipped.
+symbolic links are skipped. An encrypted object stays encrypted when it is replaced.
 
 Small files are compared by content. A file over 4 MiB, or over 256 KiB with an erasure code, counts as
 unchanged if its size and modification time match. --checksum compares the content of those files too.
 
 --delete removes the files that exist only in DST, unless --include or --exclude leaves them out.
-Nothing is removed once a listing fails, or if SRC has no files.
+Nothing is removed below a path that was skipped or could not be read, such as a symbolic link. Nothing
+is removed once a listing fails, or if SRC has no files.
 
   # Preview what would be uploaded
   foci sync ~/pictures foci://pictures/2026 --dry-run
@@ -44,7 +45,7 @@ func syncCommand(a *command.App) *cobra.Command {
 			if o.From, o.To, err = transfer.ParseSides(args[0], args[1]); err != nil {
 				return err
 			}
-			if err := r.CheckEncrypt(o.To); err != nil {
+			if err := checkEncryption(&r, &o); err != nil {
 				return err
 			}
 			if err := files.apply(&o); err != nil {
@@ -63,6 +64,9 @@ func syncCommand(a *command.App) *cobra.Command {
 					return err
 				}
 				o.Objects = transfer.WithSource(transfer.ForSession(s), client.OpenOptions{At: at})
+				if o.DryRun && o.Past {
+					return previewPast(c.Context(), a, s, o, at)
+				}
 				return copyWith(c.Context(), a, s, o)
 			})
 		},
@@ -75,7 +79,7 @@ func syncCommand(a *command.App) *cobra.Command {
 	addParallel(c, &o.Parallel)
 	r.Add(a, c)
 	r.AddLevels(c, true)
-	r.AddEncrypt(c)
+	addEncryption(c, &r, &o.NoEncrypt)
 	return c
 }
 

@@ -45,11 +45,12 @@ func undeleteCommand(a *command.App) *cobra.Command {
 				restore = undeleteBelow
 			}
 			return r.Session(c.Context(), a, func(s *client.Session) error {
+				guard := transfer.NewGuard(s)
 				for _, p := range places {
 					if !isVersioned(s, p.Bucket) {
 						return foci.Errorf(foci.Invalid, "bucket %s has no versioning, so it has no delete markers; foci cp --at restores content that is still kept as history", p.Bucket)
 					}
-					if err := restore(c.Context(), a, s, p); err != nil {
+					if err := restore(c.Context(), a, s, guard, p); err != nil {
 						return err
 					}
 				}
@@ -70,7 +71,7 @@ type undeleteResult struct {
 	Size      int64            `json:"size"`
 }
 
-func undelete(ctx context.Context, a *command.App, s *client.Session, p transfer.Place) error {
+func undelete(ctx context.Context, a *command.App, s *client.Session, guard *transfer.Guard, p transfer.Place) error {
 	name := foci.Name{Bucket: p.Bucket, Key: p.Key}
 	v, err := s.StatVersion(ctx, name, "")
 	switch {
@@ -81,6 +82,9 @@ func undelete(ctx context.Context, a *command.App, s *client.Session, p transfer
 	case !v.DeleteMarker:
 		a.Message("%s is not removed, so nothing was changed", command.Printable(name.String()))
 	default:
+		if err := guard.Check(ctx, name, transfer.DeleteObjectVersion); err != nil {
+			return err
+		}
 		if v, err = s.Undelete(ctx, name); err != nil {
 			return err
 		}
@@ -89,13 +93,18 @@ func undelete(ctx context.Context, a *command.App, s *client.Session, p transfer
 }
 
 // undeleteBelow undeletes every key below a prefix that has content under a current delete marker.
-func undeleteBelow(ctx context.Context, a *command.App, s *client.Session, p transfer.Place) error {
-	runner := bulk.Runner{Bucket: p.Bucket, Apply: bulk.On(s)}
+func undeleteBelow(ctx context.Context, a *command.App, s *client.Session, guard *transfer.Guard, p transfer.Place) error {
+	if err := guard.Check(ctx, foci.Name{Bucket: p.Bucket}, transfer.ListBucketVersions); err != nil {
+		return err
+	}
+	runner := guardedRunner(s, guard, p.Bucket, false)
 	res, err := runner.Run(ctx, s.ListVersions(ctx, p.Bucket, client.ListVersionsOptions{Prefix: p.Prefix()}), bulk.UndeleteAll{})
 	done := prefixResult{Prefix: p.Bucket + "/" + p.Prefix(), Objects: res.Objects, Bytes: res.Bytes}
 	switch err := cmp.Or(err, res.Lock); {
 	case err != nil:
 		return fmt.Errorf("stopped after %s below %s; run the command again for the rest: %w", command.Plural(int(done.Objects), "object"), command.Printable(done.Prefix), err)
+	case res.Denied > 0:
+		return fmt.Errorf("undeleted %s, and was refused for %d: %w", command.Plural(int(done.Objects), "object"), res.Denied, res.Denial)
 	case res.Listed == 0:
 		return noneBelow(done.Prefix)
 	}

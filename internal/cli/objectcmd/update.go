@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cli/transfer"
 )
 
 func updateCommand(a *command.App) *cobra.Command {
@@ -44,7 +45,8 @@ on the new content. If COMMAND fails, nothing is stored, and foci exits with COM
 			if _, err := exec.LookPath(args[1]); err != nil {
 				return command.Usagef("%w", err)
 			}
-			return r.Session(c.Context(), a, func(s *client.Session) error {
+			actions := []transfer.Action{transfer.GetObject, transfer.PutObject}
+			return guardedSession(c.Context(), a, &r, name, actions, func(s *client.Session) error {
 				res, err := s.Update(c.Context(), name, client.UpdateOptions{}, func(old []byte, _ *client.Info) ([]byte, error) {
 					return runFilter(c.Context(), a, args[1:], old)
 				})

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/lock"
 	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cli/transfer"
 )
 
 func watchCommand(a *command.App) *cobra.Command {
@@ -39,7 +40,9 @@ file, and continues there the next time. With --cursor, the command may print mo
 			if recursive {
 				bucket, prefix, _ := strings.Cut(command.WithoutScheme(args[0]), "/")
 				w := prefixWatch{app: a, bucket: bucket, prefix: prefix, cursorFile: cursorFile, limit: changes}
-				return r.Session(c.Context(), a, func(s *client.Session) error { return w.run(c.Context(), s) })
+				return guardedSession(c.Context(), a, &r, foci.Name{Bucket: bucket}, []transfer.Action{transfer.ListBucket}, func(s *client.Session) error {
+					return w.run(c.Context(), s)
+				})
 			}
 			if cursorFile != "" {
 				return command.Usagef("--cursor needs -r")
@@ -48,7 +51,9 @@ file, and continues there the next time. With --cursor, the command may print mo
 			if err != nil {
 				return err
 			}
-			return r.Session(c.Context(), a, func(s *client.Session) error { return watch(c.Context(), a, s, name, changes) })
+			return guardedSession(c.Context(), a, &r, name, []transfer.Action{transfer.GetObject}, func(s *client.Session) error {
+				return watch(c.Context(), a, s, name, changes)
+			})
 		},
 	}
 	r.Add(a, c)

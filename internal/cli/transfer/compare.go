@@ -75,7 +75,7 @@ func (o *Options) sameObject(ctx context.Context, j *job) (bool, error) {
 		return false, nil
 	case source.Hash != [16]byte{} && source.Hash == target.Hash, o.inPlace() && source.Written == target.Written:
 		return true, nil
-	case !bytes.Equal(comparableMeta(source.Meta), comparableMeta(target.Meta)):
+	case !isCopiedMeta(source.Meta, target.Meta):
 		return false, nil
 	case source.isLarge() && !o.Checksum && knownCopies(source, target):
 		return true, nil
@@ -94,13 +94,24 @@ func knownCopies(a, b *Listed) bool {
 	return objmeta.Decode(a.Meta).CopyOf == b.Written.String() || objmeta.Decode(b.Meta).CopyOf == a.Written.String()
 }
 
-// comparableMeta returns metadata without the fields in which a copy differs from its source.
-func comparableMeta(meta []byte) []byte {
-	meta = reserved.CopiedMeta(meta)
-	if plain, err := editMeta(meta, func(a *objmeta.Attributes) { a.CopyOf = "" }); err == nil {
+// isCopiedMeta reports whether two objects have equal metadata, apart from the fields in which a copy differs from its
+// source. A copy can be private although its source has no ACL; see [ReplaceOptions].
+func isCopiedMeta(source, target []byte) bool {
+	ignoresACL := objmeta.Decode(source).ACL == ""
+	normalize := func(meta []byte) []byte {
+		meta = reserved.CopiedMeta(meta)
+		plain, err := editMeta(meta, func(a *objmeta.Attributes) {
+			a.CopyOf = ""
+			if ignoresACL {
+				a.ACL = ""
+			}
+		})
+		if err != nil {
+			return meta
+		}
 		return plain
 	}
-	return meta
+	return bytes.Equal(normalize(source), normalize(target))
 }
 
 // hasContent reports whether an object exists and holds the same bytes as the want argument. It sets *item to the
@@ -145,7 +156,7 @@ func fill(r io.Reader, b []byte) (n int, err error) {
 
 // encryptedAsWanted reports whether an object in the target has the encryption that the options ask for.
 func (o *Options) encryptedAsWanted(ctx context.Context, target foci.Name) (bool, error) {
-	if o.Encryption.IsZero() {
+	if o.Encryption.IsZero() && !o.NoEncrypt {
 		return true, nil
 	}
 	has, err := o.Objects.Encryption(ctx, target)

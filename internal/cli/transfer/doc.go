@@ -10,6 +10,9 @@
 // download restores the time and the permissions. An empty object whose key ends with a slash is a
 // folder marker. The file compare.go explains when a sync skips a file.
 //
-// Run starts Options.Parallel workers and waits for them. The only lock is Copy.mu, which is
-// held while onFile runs.
+// The other object commands share two safeguards with copies. A [Guard] honors a bucket policy's Deny for
+// everyone, and [ReplaceOptions] protects new content like the object that it replaces.
+//
+// Run starts Options.Parallel workers and waits for them. Copy.mu is held while onFile runs, and Guard.mu
+// while a policy is read. No goroutine holds both locks.
 package transfer

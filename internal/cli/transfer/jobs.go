@@ -27,7 +27,7 @@ type job struct {
 
 	inTarget bool   // inTarget reports whether the target of a sync has an entry with this name.
 	folder   bool   // folder reports whether the entry is a local directory or a folder marker.
-	implied  bool   // implied marks a folder that a sync compares but never creates or removes.
+	implied  bool   // implied marks an entry that a sync compares but never creates or removes.
 	do       action // do, unless it is nil, replaces Copy.do for this job.
 }
 
@@ -62,11 +62,14 @@ func (o *Options) localJobs(root string, to Place) iter.Seq[job] {
 	})
 }
 
-// selected drops the jobs that the filter does not select. It keeps the error of a failed listing.
+// selected drops the jobs that the filter does not select. It keeps the error of a failed listing. It also keeps a
+// skipped entry as an implied job, because a link can hide selected files, whose objects a sync must not remove.
 func (o *Options) selected(jobs iter.Seq[job]) iter.Seq[job] {
 	return func(yield func(job) bool) {
 		for j := range jobs {
-			if (j.listingFailed() || o.Filter.Selects(j.rel)) && !yield(j) {
+			isSelected := j.listingFailed() || o.Filter.Selects(j.rel)
+			j.implied = j.implied || !isSelected
+			if (isSelected || j.skip != "") && !yield(j) {
 				return
 			}
 		}

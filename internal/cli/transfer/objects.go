@@ -13,7 +13,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
@@ -36,6 +35,8 @@ type Objects interface {
 	Describe(ctx context.Context, name foci.Name, item *Listed, edit func(*objmeta.Attributes)) error
 	// Encryption returns how the current version of an object is encrypted at rest.
 	Encryption(ctx context.Context, name foci.Name) (client.Encryption, error)
+	// Check is [Guard.Check].
+	Check(ctx context.Context, name foci.Name, actions ...Action) error
 	// Current returns a view that reads the current versions, even if this view reads earlier ones.
 	Current() Objects
 }
@@ -67,10 +68,20 @@ type Listed struct {
 func (l *Listed) isFolder() bool { return l.Size == 0 && strings.HasSuffix(l.Key, "/") }
 
 // ForSession returns an Objects that uses the session s.
-func ForSession(s *client.Session) Objects { return session{s: s} }
+func ForSession(s *client.Session) Objects { return WithMeta(s, nil) }
 
 // WithMeta is like [ForSession], but stores meta with each object unless meta is nil.
-func WithMeta(s *client.Session, meta []byte) Objects { return session{s: s, meta: meta} }
+func WithMeta(s *client.Session, meta []byte) Objects {
+	return session{Guard: NewGuard(s), s: s, meta: meta}
+}
+
+// WithoutEncryption returns a copy of o whose uploads do not keep the encryption of the objects that they replace. The
+// argument o must come from [ForSession] or [WithMeta].
+func WithoutEncryption(o Objects) Objects {
+	s := o.(session)
+	s.noEncrypt = true
+	return s
+}
 
 // WithSource returns a copy of o that reads the versions that source selects. The argument o must
 // come from [ForSession] or [WithMeta].
@@ -80,23 +91,18 @@ func WithSource(o Objects, source client.OpenOptions) Objects {
 	return s
 }
 
-// PutOptionsFor returns the options for a put with the given metadata. With nil metadata, the put
-// reads the content only once.
-func PutOptionsFor(meta []byte) client.PutOptions {
-	if meta == nil {
-		return client.PutOptions{}
-	}
-	return client.PutOptions{Meta: client.Meta(meta)}
-}
-
 // GetOptionsFor returns the options that read all of the selected version.
 func GetOptionsFor(o client.OpenOptions) client.GetOptions {
 	return client.GetOptions{Version: o.Version, VersionID: o.VersionID, At: o.At, Length: -1}
 }
 
 type session struct {
+	*Guard
+
 	s    *client.Session
 	meta []byte // metadata to store; if nil, copies keep the source's
+
+	noEncrypt bool // noEncrypt is as in [ReplaceOptions].
 
 	source client.OpenOptions // the versions that Open, List and Copy read
 
@@ -110,12 +116,18 @@ func (o session) Put(ctx context.Context, n foci.Name, f *os.File, size int64, m
 		meta.Metadata = map[string]string{}
 	}
 	maps.Copy(meta.Metadata, given.Metadata)
-	var options client.PutOptions
+	var encoded []byte
+	var err error
 	if meta.ContentType != "" || len(meta.Metadata) > 0 {
-		options.Meta = meta.Encode
+		if encoded, err = meta.Encode(); err != nil {
+			return 0, foci.Errorf(foci.Invalid, "%w", err)
+		}
+	}
+	options, err := ReplaceOptions(ctx, o.s, n, encoded, o.noEncrypt)
+	if err != nil {
+		return 0, err
 	}
 	var res client.Result
-	var err error
 	switch {
 	case f == nil:
 		res, err = o.s.Put(ctx, n, strings.NewReader(""), 0, options)
@@ -209,17 +221,36 @@ func (o session) copy(ctx context.Context, from, to foci.Name, marker bool) (int
 			return 0, err
 		}
 	}
-	if info := obj.Info(); marker && o.meta == nil && isLarge(info.Size, o.isCoded(from.Bucket)) {
-		marked, err := editMeta(reserved.CopiedMeta(info.Meta), func(a *objmeta.Attributes) { a.CopyOf = info.Written.String() })
-		if err == nil { // Otherwise the copy has the source's metadata without the marker.
-			o.meta = marked
-		}
-	}
-	return o.copyTo(ctx, obj, to)
+	return o.copyTo(ctx, obj, to, marker)
 }
 
-func (o session) copyTo(ctx context.Context, obj *client.Object, to foci.Name) (int64, error) {
-	res, err := obj.CopyTo(ctx, to, PutOptionsFor(o.meta))
+// copyTo copies an open object. If marker is set, the copy of a large object records the version of its source.
+func (o session) copyTo(ctx context.Context, obj *client.Object, to foci.Name, marker bool) (int64, error) {
+	info := obj.Info()
+	meta, err := copiedMeta(info.Meta, o.meta)
+	if err != nil {
+		return 0, foci.Errorf(foci.Invalid, "%w", err)
+	}
+	if marker && isLarge(info.Size, o.isCoded(info.Name.Bucket)) {
+		marked, err := editMeta(meta, func(a *objmeta.Attributes) { a.CopyOf = info.Written.String() })
+		if err == nil { // Otherwise the copy has the source's metadata without the marker.
+			meta = marked
+		}
+	}
+	if objmeta.Decode(meta).Tags != "" {
+		read := getObjectTagging
+		if o.source != (client.OpenOptions{}) {
+			read = getVersionTagging
+		}
+		if err := cmp.Or(o.Check(ctx, info.Name, read), o.Check(ctx, to, putObjectTagging)); err != nil {
+			return 0, err
+		}
+	}
+	options, err := ReplaceOptions(ctx, o.s, to, meta, false)
+	if err != nil {
+		return 0, err
+	}
+	res, err := obj.CopyTo(ctx, to, options)
 	if err == nil && o.progress != nil {
 		o.progress.begin(nil, res.Size).reach(res.Size)
 	}
@@ -232,7 +263,7 @@ func (o session) Move(ctx context.Context, from, to foci.Name) (int64, error) {
 		return 0, err
 	}
 	defer obj.Close()
-	size, err := o.copyTo(ctx, obj, to)
+	size, err := o.copyTo(ctx, obj, to, false)
 	if err != nil {
 		return 0, err
 	}
@@ -268,6 +299,9 @@ func (o session) Remove(ctx context.Context, n foci.Name) error {
 }
 
 func (o session) Describe(ctx context.Context, n foci.Name, item *Listed, edit func(*objmeta.Attributes)) error {
+	if err := o.Check(ctx, n, PutObject); err != nil { // In S3, only a copy onto the same key changes metadata.
+		return err
+	}
 	id := item.VersionID
 	if id == client.NullVersion { // The ID null could select content that is written later, so use the exact version.
 		id = client.VersionID(item.Version.String())

@@ -25,6 +25,8 @@ type Options struct {
 	Parallel  int   // number of files copied concurrently
 	// Encryption, unless it is zero, makes Sync replace the objects in To that are encrypted differently.
 	Encryption client.Encryption
+	// NoEncrypt makes Sync replace the objects in To that are encrypted. Objects must come from [WithoutEncryption].
+	NoEncrypt bool
 
 	More     []Place // More lists further sources. With several sources, To is a folder.
 	Filter   Filter  // Filter selects the files to copy and, with Delete, the files to remove.
@@ -50,10 +52,12 @@ func badArgument(format string, args ...any) error {
 // the prefix has no keys, New returns NotFound and creates nothing.
 func New(ctx context.Context, o Options) (*Copy, error) {
 	c := &Copy{parallel: o.Parallel}
-	var err error
+	if len(o.More) > 0 {
+		return c, c.planSources(ctx, &o)
+	}
+	err := o.checkListings(ctx)
 	switch {
-	case len(o.More) > 0:
-		err = c.planSources(ctx, &o)
+	case err != nil:
 	case o.Sync && o.From.Remote && o.To.Remote:
 		err = c.planSyncWithin(ctx, &o)
 	case o.Sync:
@@ -68,6 +72,9 @@ func New(ctx context.Context, o Options) (*Copy, error) {
 		err = c.planFolder(ctx, &o)
 	default:
 		err = c.planDownload(&o)
+	}
+	if !o.Sync {
+		c.do = o.guarded(c.do)
 	}
 	return c, err
 }

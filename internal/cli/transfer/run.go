@@ -44,12 +44,12 @@ type Event struct {
 var (
 	errSame     = errors.New("nothing to copy")
 	errUpdated  = errors.New("only the attributes were copied")
-	errNoChange = errors.New("the folder needs no change") // errNoChange is not counted in the summary.
+	errNoChange = errors.New("the path needs no change") // errNoChange is not counted in the summary.
 )
 
 // warning is the error of an action that has succeeded, possibly despite a problem.
 type warning struct {
-	outcome error // outcome is nil if the file was copied, and otherwise errSame or errUpdated.
+	outcome error // outcome is nil if the file was copied, and otherwise one of the errors above.
 	problem error // problem may be nil.
 }
 
@@ -150,7 +150,10 @@ func (c *Copy) finish(j job, n int64, err error) {
 	}
 	switch {
 	case errors.Is(err, errNoChange):
-		return
+		if e.Warning == nil {
+			return
+		}
+		e.Same = true
 	case errors.Is(err, errUpdated):
 		c.sum.Same++
 		c.sum.Updated++

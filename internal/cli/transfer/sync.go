@@ -108,58 +108,6 @@ func (o *Options) targetFiles() iter.Seq[job] {
 	}
 }
 
-// merge joins two sorted sequences by relative name and yields every source job. If includeTargetOnly is set, it also
-// yields the entries that exist only in the target. After a listing error it yields no more target-only entries,
-// because such an entry may exist in the source after all. A folder counts as present in the source if the source has
-// any entry below it.
-func merge(source, target iter.Seq[job], includeTargetOnly bool) iter.Seq[job] {
-	return func(yield func(job) bool) {
-		next, stop := iter.Pull(target)
-		defer stop()
-		other, more := next()
-		failed := func() bool { // reports a target listing error, which ends the merge
-			if more && other.listingFailed() {
-				yield(other)
-				return true
-			}
-			return false
-		}
-		extra := func(nextSource string) bool {
-			other.extra = true
-			needed := other.folder && strings.HasPrefix(nextSource, other.rel)
-			return !includeTargetOnly || needed || yield(other)
-		}
-		for j := range source {
-			for more && j.rel != "" && other.rel < j.rel {
-				if failed() || !extra(j.rel) {
-					return
-				}
-				other, more = next()
-			}
-			if failed() {
-				return
-			}
-			if more && other.rel == j.rel && !j.listingFailed() {
-				if j.inTarget = true; j.item == nil {
-					j.item = other.item
-				} else {
-					j.file, j.target = other.file, other.item
-				}
-				other, more = next()
-			}
-			includeTargetOnly = includeTargetOnly && !j.listingFailed()
-			if !yield(j) {
-				return
-			}
-		}
-		for ; more; other, more = next() {
-			if failed() || !extra("") {
-				return
-			}
-		}
-	}
-}
-
 // syncUp performs one job of a sync into the store.
 func (o *Options) syncUp(ctx context.Context, j job) (int64, error) {
 	switch same, err := o.upToDate(ctx, &j, j.path); {
@@ -197,17 +145,20 @@ func (o *Options) syncDown(ctx context.Context, target *targetFolder, j job) (in
 }
 
 // upToDate reports whether the target already has the content of a job's source. The local side of the
-// job is at path. For a folder that exists on both sides, upToDate returns errNoChange.
-func (o *Options) upToDate(ctx context.Context, j *job, path string) (bool, error) {
-	switch {
-	case j.folder && j.inTarget:
+// job is at path. For a folder that exists on both sides, upToDate returns errNoChange. It also fails if a
+// policy denies the change that the job needs.
+func (o *Options) upToDate(ctx context.Context, j *job, path string) (same bool, err error) {
+	if j.folder && j.inTarget {
 		return false, errNoChange
-	case j.extra || j.item == nil || j.file == nil:
-		return false, nil
 	}
-	same, err := o.sameContent(ctx, j, path)
-	if err != nil || !same {
-		return false, err
+	if !j.extra && j.item != nil && j.file != nil {
+		same, err = o.sameContent(ctx, j, path)
 	}
-	return o.encryptedAsWanted(ctx, j.name)
+	if err == nil && same {
+		same, err = o.encryptedAsWanted(ctx, j.name)
+	}
+	if err == nil && !same {
+		err = o.checkJob(ctx, j)
+	}
+	return same, err
 }

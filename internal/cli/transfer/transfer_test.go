@@ -100,6 +100,8 @@ func (m *memory) Move(ctx context.Context, from, to foci.Name) (int64, error) {
 	return n, m.Remove(ctx, from)
 }
 
+func (m *memory) Check(context.Context, foci.Name, ...Action) error { return nil }
+
 func (m *memory) Current() Objects { return m }
 
 func (m *memory) Remove(_ context.Context, n foci.Name) error {

@@ -48,6 +48,9 @@ func (c *Copy) planSyncWithin(ctx context.Context, o *Options) error {
 		if err == nil && same {
 			same, err = o.encryptedAsWanted(ctx, j.to)
 		}
+		if err == nil && !same {
+			err = o.checkJob(ctx, &j)
+		}
 		switch {
 		case err != nil:
 			return 0, err

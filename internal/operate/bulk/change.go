@@ -74,11 +74,12 @@ func (c *Change) CheckLock(ctx context.Context, s *client.Session) error {
 // version holds the facts that tasks need about a version.
 type version struct {
 	cursor   foci.Version
+	written  int64 // written is the time of the last append or put, in ns since 1970, or zero.
 	size     int64
 	isMarker bool
 	replaced time.Time // replaced is when the next version was added. It is zero for the current version.
 }
 
 func versionOf(v *client.ObjectVersion, replaced time.Time) version {
-	return version{v.Cursor, v.Size, v.DeleteMarker, replaced}
+	return version{v.Cursor, v.Written.Time, v.Size, v.DeleteMarker, replaced}
 }

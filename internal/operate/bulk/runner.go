@@ -58,6 +58,8 @@ type Result struct {
 	Totals
 	// Lock, Denial and Damage are examples of the errors that Locked, Denied and Damaged count.
 	Lock, Denial, Damage error
+	// Newest is set by [Rewind] and [FindNewest].
+	Newest Newest
 	// Next is the last key that a run has finished before it reached a limit. It is empty if the listing has ended.
 	Next string
 }
@@ -72,11 +74,6 @@ type Runner struct {
 	// A run starts no further object once it has listed MaxObjects, or after Deadline. Zero values set no limit.
 	MaxObjects int64
 	Deadline   time.Time
-}
-
-// On returns the value of [Runner.Apply] that performs each change with a session.
-func On(s *client.Session) func(context.Context, *Change) error {
-	return func(ctx context.Context, c *Change) error { return c.Apply(ctx, s) }
 }
 
 // object is one key of the listing, and the result of its task. An object with more than maxHeld versions is given to
@@ -102,6 +99,9 @@ func (r *Runner) Run(ctx context.Context, versions iter.Seq2[client.ObjectVersio
 		total.Add(o.result.Totals)
 		total.Lock, total.Denial = cmp.Or(total.Lock, o.result.Lock), cmp.Or(total.Denial, o.result.Denial)
 		total.Damage = cmp.Or(total.Damage, o.result.Damage)
+		if o.result.Newest.Time.After(total.Newest.Time) {
+			total.Newest = o.result.Newest
+		}
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(objectsAtOnce)

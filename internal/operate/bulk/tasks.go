@@ -42,6 +42,9 @@ type Rewind struct {
 }
 
 func (t Rewind) change(ctx context.Context, o *object) error {
+	if err := (FindNewest{t.To}).change(ctx, o); err != nil {
+		return err
+	}
 	changed := o.current.Created
 	if appended := time.Unix(0, o.current.Written.Time); appended.After(changed) {
 		changed = appended

@@ -71,7 +71,7 @@ browserTest("a folder is uploaded, published, restored, returned to an earlier t
   await visit.goto("/buckets/browse", { bucket: "album" });
   await page.getByLabel("Upload a folder").setInputFiles(local);
   await page.getByText("1 of 1 uploaded").waitFor();
-  const earlier = new Date((Math.floor(Date.now() / 1000) + 1) * 1000);
+  const earlier = new Date(Math.floor(Date.now() / 1000) * 1000); // The return includes this whole second.
   await visit.goto("/buckets/object", { bucket: "album", key: "trip/day/a%20b.txt" });
   assert.equal((await download(page.getByRole("link", { name: "Download" }).first())).name, "a%20b.txt");
 
@@ -82,7 +82,7 @@ browserTest("a folder is uploaded, published, restored, returned to an earlier t
   await inspect(page, "public-folder");
   await visit.goto("/buckets/public", { bucket: "album" });
   await inspect(page, "public-access");
-  await page.waitForFunction((time) => Date.now() > time, earlier.getTime());
+  await page.waitForFunction((time) => Date.now() > time, earlier.getTime() + 1000);
   let response = await fetch(address);
   const deadline = Date.now() + 60_000; // The gateway caches the policy for a moment.
   while (response.status === 403 && Date.now() < deadline) response = await fetch(address);
