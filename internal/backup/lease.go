@@ -21,6 +21,9 @@ func WithLease(ctx context.Context, from Source, warn func(error), read func() e
 	if errors.Is(err, foci.NotFound) || ctx.Err() != nil && err != nil {
 		return err
 	}
+	if errors.Is(err, repo.ErrPast) { // A schedule's removals do not change the past.
+		return read()
+	}
 	if err != nil {
 		warn(fmt.Errorf("the repository cannot be written to record that the backup is in use, so a schedule could remove the backup while it is being read: %w", err))
 		return read()

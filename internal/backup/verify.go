@@ -70,6 +70,7 @@ func VerifySource(ctx context.Context, from Source, o Options) (Report, error) {
 	}
 	if s, ok := from.(*stored); ok {
 		switch err := repo.UpdateMarkers(ctx, s.store, s.m, found.files); {
+		case errors.Is(err, repo.ErrPast): // No later backup continues from an earlier state.
 		case err != nil && found.count == 0:
 			r.Warnings = append(r.Warnings, "the damage markers cannot be updated: "+err.Error())
 		case err != nil:

@@ -120,7 +120,7 @@ func (s *keyed) storeKeys(ctx context.Context, backup string) error {
 	}
 	for _, other := range damaged {
 		if err == nil && other != name {
-			err = s.Store.Delete(ctx, other)
+			err = repo.Tidy(ctx, s.Store, other)
 		}
 	}
 	if err != nil || flaw == nil {

@@ -8,5 +8,8 @@
 // [repo.MarkerName]. An open directory checks that file at each call, so a disk that is unmounted during a run causes
 // [ErrVanished], and never looks like a repository with missing files.
 //
-// The package starts no goroutines and has no locks.
+// In an S3 store with object lock, [Place.Lock] protects a new backup, [Access.AsOf] reads a repository whose files were
+// hidden or overwritten, and [Suspect] finds the time to read.
+//
+// Only Place.Lock starts goroutines, and it waits for them. No mutex is held with another mutex.
 package place

@@ -37,6 +37,8 @@ type Access struct {
 	RecoveryKey *recoverykey.Key
 	// Want is the kind of repository that a new backup needs; see [cryptrepo.OpenForBackup]. [Open] ignores it.
 	Want cryptrepo.Kind
+	// AsOf, unless it is zero, makes [Open] show a repository in an S3 store as it was at that time; see [s3repo.Store.AsOf].
+	AsOf time.Time
 }
 
 // Place is an open location. The caller must close it.
@@ -50,7 +52,8 @@ type Place struct {
 	Single bool
 
 	raw   repo.Store
-	dir   *directory // dir is the raw store of a local location, and otherwise nil.
+	dir   *directory    // dir is the raw store of a local location, and otherwise nil.
+	s3    *s3repo.Store // s3 is the raw store of a location in an S3 store as it is now, and otherwise nil.
 	close func()
 }
 
@@ -69,6 +72,12 @@ func Open(ctx context.Context, l Location, a Access) (*Place, error) {
 				return cryptrepo.ErrNotEncrypted(l.String())
 			}
 			return nil
+		}
+		if !a.AsOf.IsZero() {
+			return &foci.Error{
+				Kind: foci.NotFound, Where: l.String() + " as of " + a.AsOf.UTC().Format(time.RFC3339), Err: ErrNoRepository,
+				Fix: "choose a time after the first backup, and before the repository was deleted",
+			}
 		}
 		return errNoRepository(l)
 	})
@@ -143,15 +152,27 @@ func (a *Access) connect(ctx context.Context, l Location) (*Place, error) {
 		}
 		return &Place{Location: l, raw: dir, dir: dir, close: dir.pin.Release}, nil
 	}
+	store, err := a.connectS3(ctx, l)
+	if err != nil {
+		return nil, err
+	}
+	if a.AsOf.IsZero() {
+		return &Place{Location: l, raw: store, s3: store, close: store.S3.Close}, nil
+	}
+	past, err := store.AsOf(ctx, a.AsOf)
+	if err != nil {
+		store.S3.Close()
+		return nil, err
+	}
+	return &Place{Location: l, raw: past, close: store.S3.Close}, nil
+}
+
+func (a *Access) connectS3(ctx context.Context, l Location) (*s3repo.Store, error) {
 	d, err := a.destination(ctx, l.S3.Destination)
 	if err != nil {
 		return nil, err
 	}
-	store, err := s3repo.Open(d, l.S3, cmp.Or(a.Patience, defaultPatience))
-	if err != nil {
-		return nil, err
-	}
-	return &Place{Location: l, raw: store, close: store.S3.Close}, nil
+	return s3repo.Open(d, l.S3, cmp.Or(a.Patience, defaultPatience))
 }
 
 func (a *Access) destination(ctx context.Context, name string) (*destination.Opened, error) {

@@ -21,6 +21,12 @@ func Remove(ctx context.Context, s Store, id string) error {
 	}
 	unfinished, err := exists(ctx, s, id, draftSuffix)
 	if unfinished {
+		// A key pair that may not delete leaves the draft beside the manifest. The marker would hide that complete backup.
+		var complete bool
+		complete, err = exists(ctx, s, id, completeSuffix)
+		unfinished = !complete && err == nil
+	}
+	if unfinished {
 		err = s.Put(ctx, rootPath(id, removedSuffix), []byte("This backup was removed before it was complete.\n"))
 	}
 	if err != nil {

@@ -134,7 +134,7 @@ func (m damageMarkers) removeOutdated(ctx context.Context, s Store, p Part) erro
 		}
 	}
 	for _, file := range intact {
-		if err := s.Delete(ctx, damageMarkerOf(file)); err != nil {
+		if err := Tidy(ctx, s, damageMarkerOf(file)); err != nil {
 			return err
 		}
 	}

@@ -31,7 +31,7 @@
 //  2. A draft protects all files with its ID, and the files that it lists. Once the draft is written, its list gains no
 //     further file of another backup.
 //  3. [Begin] writes the draft and then checks that the parent is unchanged. A commit writes the manifest and then
-//     deletes the draft. A needed file thus always has a root.
+//     deletes the draft, if the store allows that. A needed file thus always has a root.
 //  4. When a new root takes over from an old root, the new name sorts after the old name. An ascending listing can miss
 //     the old root because that root was deleted, but the listing then still sees the new root.
 //  5. Collect lists the data files first. It then reads the roots, until a listing shows no root that it has not read.

@@ -66,7 +66,7 @@ func Begin(ctx context.Context, s Store, m Manifest, suits func(parent *Manifest
 			own.Tentative = false
 			return d, err
 		}
-		if err := deleteRoots(ctx, s, d.id); err != nil {
+		if err := Tidy(ctx, s, rootPath(d.id, draftSuffix)); err != nil { // No backup continues from a tentative draft.
 			return nil, err
 		}
 	}
@@ -157,7 +157,7 @@ func (d *Draft) write(ctx context.Context, complete bool) (err error) {
 		return err
 	}
 	if complete {
-		if err := d.store.Delete(ctx, rootPath(d.id, draftSuffix)); err != nil {
+		if err := Tidy(ctx, d.store, rootPath(d.id, draftSuffix)); err != nil { // The manifest supersedes its draft.
 			return err
 		}
 	}

@@ -246,7 +246,7 @@ func (v *shareVerifier) note(ctx context.Context, file string, size int64, resul
 	case result != nil && !v.markers[file]:
 		err = v.store.Put(ctx, damageMarkerOf(file), []byte(damageMarkerText))
 	case result == nil && v.markers[file]:
-		err = v.store.Delete(ctx, damageMarkerOf(file))
+		err = Tidy(ctx, v.store, damageMarkerOf(file))
 	}
 	if err != nil {
 		return err

@@ -1,9 +1,11 @@
-// Package s3repo keeps a repository of backups below a prefix of an S3 bucket. It starts no goroutines and has no locks.
+// Package s3repo keeps a repository of backups below a prefix of an S3 bucket. It also extends the object locks of the
+// files ([Locker]), and reads the repository as it was at an earlier time ([Store.AsOf]). It starts no goroutines and has no locks.
 package s3repo
 
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"strings"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/backup/repo"
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/remote/destination"
@@ -131,8 +134,13 @@ func (s *Store) Put(ctx context.Context, name string, data []byte) error {
 }
 
 // Get reads a range of a file.
-func (s *Store) Get(ctx context.Context, name string, offset, length int64) (data []byte, err error) {
-	var o minio.GetObjectOptions
+func (s *Store) Get(ctx context.Context, name string, offset, length int64) ([]byte, error) {
+	return s.get(ctx, name, "", offset, length)
+}
+
+// get reads a range of one version of a file. An empty ID selects the current version.
+func (s *Store) get(ctx context.Context, name, version string, offset, length int64) (data []byte, err error) {
+	o := minio.GetObjectOptions{VersionID: version}
 	if err := o.SetRange(offset, offset+length-1); err != nil {
 		return nil, err
 	}
@@ -151,28 +159,50 @@ func (s *Store) Get(ctx context.Context, name string, offset, length int64) (dat
 	case s3store.Code(err) == "InvalidRange": // The file ends before the range.
 		return nil, nil
 	case s3store.Classify(err) == s3store.NotFound:
-		return nil, foci.Errorf(foci.NotFound, "the file is missing")
+		return nil, errMissing()
 	}
 	return data, unavailable(err)
 }
 
+func errMissing() error { return foci.Errorf(foci.NotFound, "the file is missing") }
+
 // List lists the files below a directory.
 func (s *Store) List(ctx context.Context, dir string, each func(name string, size int64) error) error {
-	o := s3store.ListOptions{Prefix: s.Prefix + dir + "/"}
+	return s.list(ctx, s3store.ListOptions{Prefix: s.Prefix + dir + "/"}, func(name string, entries []minio.ObjectInfo) error {
+		return each(name, entries[0].Size)
+	})
+}
+
+// list calls each with all entries of one file at a time. An interrupted listing continues after the last complete file.
+func (s *Store) list(ctx context.Context, o s3store.ListOptions, each func(name string, entries []minio.ObjectInfo) error) error {
 	for {
 		var stopped, failed error
 		err := s.retry(ctx, func() error {
 			start := o.After
+			var entries []minio.ObjectInfo
+			flush := func() {
+				o.After = entries[0].Key
+				stopped, entries = each(strings.TrimPrefix(o.After, s.Prefix), entries), nil
+			}
 			for entry, err := range s.S3.List(ctx, s.Bucket, o) {
 				if err != nil && o.After == start {
 					return err
 				}
 				if failed = err; err != nil { // The listing has made progress, so its retry timeout starts again.
-					break
+					return nil
 				}
-				if o.After, stopped = entry.Key, each(strings.TrimPrefix(entry.Key, s.Prefix), entry.Size); stopped != nil {
-					break
+				if len(entries) > 0 && entries[0].Key != entry.Key {
+					flush()
 				}
+				if entries = append(entries, entry); !o.Versions {
+					flush()
+				}
+				if stopped != nil {
+					return nil
+				}
+			}
+			if len(entries) > 0 {
+				flush()
 			}
 			return nil
 		})
@@ -188,8 +218,14 @@ func (s *Store) List(ctx context.Context, dir string, each func(name string, siz
 // Delete deletes a file.
 func (s *Store) Delete(ctx context.Context, name string) error {
 	err := s.retry(ctx, func() error { return s.S3.Remove(ctx, s.Bucket, s.Prefix+name, minio.RemoveObjectOptions{}) })
-	if s3store.Classify(err) == s3store.NotFound {
+	switch s3store.Classify(err) {
+	case s3store.NotFound:
 		return nil
+	case s3store.Refused:
+		return &foci.Error{
+			Kind: foci.Denied, Where: s.String() + "/" + name, Err: fmt.Errorf("%w (%s)", repo.ErrMayNotDelete, s3store.Code(err)),
+			Fix: "to remove backups, use a key pair that has the right s3:DeleteObject",
+		}
 	}
 	return unavailable(err)
 }

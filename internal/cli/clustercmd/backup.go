@@ -128,6 +128,7 @@ func (f *backupFlags) verify(a *command.App, c *cobra.Command, name string) erro
 func (f *backupFlags) add(a *command.App, c *cobra.Command) {
 	f.addParallel(c)
 	f.locationFlags.add(a, c)
+	f.addAsOf(c)
 }
 
 func (f *backupFlags) addParallel(c *cobra.Command) {

@@ -27,6 +27,7 @@ subcommands need an administrator credential. A schedule has one of these states
   incomplete  the newest backup lacks data, such as a damaged file system
   damaged     backups are damaged or missing, and nobody has acknowledged the loss
   failing     the job is stuck, or cannot verify or remove backups
+  unlocked    the bucket has object lock, but the newest backup's locks cannot be extended
   paused      the schedule makes no backups until it is resumed
 
   # Back up the cluster once a day, and keep 7 daily and 4 weekly backups

@@ -51,7 +51,7 @@ a date count as one repository, and the list shows the newest location.
 	})
 }
 
-// printReports prints a table with a row for each report, and then the reasons for their states.
+// printReports prints a table with a row for each report, and then the reasons for their states and their locks.
 func printReports(a *command.App, reports []backupplan.Report, header string, rowOf func(r *backupplan.Report, age string) []string) error {
 	var rows [][]string
 	for _, r := range reports {
@@ -68,8 +68,8 @@ func printReports(a *command.App, reports []backupplan.Report, header string, ro
 	}
 	err := a.Table(header, rows)
 	for _, r := range reports {
-		if r.Reason != "" { // A line is never cut to fit the terminal.
-			err = cmp.Or(err, a.Line("%s: %s", command.Printable(r.Name), command.EscapeText(r.Reason)))
+		for _, remark := range r.Remarks() { // A line is never cut to fit the terminal.
+			err = cmp.Or(err, a.Line("%s: %s", command.Printable(r.Name), command.EscapeText(remark)))
 		}
 	}
 	return err

@@ -81,6 +81,7 @@ func clusterKeyRecover(a *command.App) *cobra.Command {
 	q.old.add(c)
 	q.addID(c)
 	q.locationFlags.add(a, c)
+	q.addAsOf(c)
 	return c
 }
 
@@ -90,7 +91,7 @@ func (q *keyRecovery) check(c *cobra.Command, args []string) error {
 			return command.Usagef("--%s is empty: give it a value, or leave it out", name)
 		}
 	}
-	for _, name := range []string{"out", "backup", "recovery-key", "endpoint", "secret", "region", "addressing", "ca"} {
+	for _, name := range []string{"out", "backup", "recovery-key", "endpoint", "secret", "region", "addressing", "ca", "as-of"} {
 		if c.Flags().Changed(name) && len(args) == 0 {
 			return command.Usagef("--%s needs the LOCATION of a repository", name)
 		}

@@ -92,6 +92,8 @@ var provenElsewhere = map[doctor.Code]string{
 	doctor.JobRestored:        "internal/cli/clustercmd TestRestoredJobsAsAdvised",
 	doctor.BackupLate:         "internal/cli/clustercmd TestLateBackupAsAdvised",
 	doctor.SnapshotsFailing:   "internal/cli TestFailingScheduleIsReported",
+	doctor.BackupUnlocked:     "internal/cli/clustercmd TestUnlockedBackupAsAdvised",
+	doctor.BackupNeverRemoved: "internal/cli/clustercmd TestBackupsWithoutTheRightToDelete",
 	doctor.BackupPlain:        "internal/cli/clustercmd TestPlainBackupsAsAdvised",
 	doctor.Unavailable:        "internal/cli/clustercmd TestUnexplainedOutageAsAdvised",
 	doctor.FileLimitLow:       "test/deploy TestLowFileLimitAsAdvised",

@@ -33,6 +33,7 @@ type locationFlags struct {
 
 	recoveryKey recoveryKeyFlag
 	plain       bool
+	asOf        time.Time
 }
 
 // add adds the flags of a command that needs an existing repository.
@@ -87,7 +88,10 @@ func (f *locationFlags) withAccess(ctx context.Context, name string, connect boo
 	if err != nil {
 		return err
 	}
-	access := place.Access{Patience: patience}
+	if at.Dir != "" && !f.asOf.IsZero() {
+		return command.Usagef("--as-of applies only to an S3 store with versioning; to choose an older backup in a directory, use --at or --backup")
+	}
+	access := place.Access{Patience: patience, AsOf: f.asOf}
 	if access.RecoveryKey, err = f.recoveryKey.load(f.app); err != nil {
 		return err
 	}
@@ -130,20 +134,33 @@ func (f *locationFlags) with(ctx context.Context, name string, connect bool, pat
 			p, err = place.Open(ctx, at, access)
 		}
 		if err != nil {
+			if foci.KindOf(err) != foci.Unreachable { // The search would wait for the store once more.
+				f.warnOfTampering(ctx, at, access, true)
+			}
 			return err
 		}
 		defer p.Close()
-		if access.Client != nil && (p.Single || p.Repository.Kind == cryptrepo.Plain) {
-			if err := refuseDowngrade(ctx, access.Client, at); err != nil {
-				return err
-			}
+		hasWarned := f.warnOfTampering(ctx, at, access, false)
+		err = usePlace(ctx, access.Client, p, do)
+		if !hasWarned && (errors.Is(err, foci.Corrupt) || errors.Is(err, backup.ErrIncomplete)) {
+			f.warnOfTampering(ctx, at, access, true)
 		}
-		l := location{store: p.Store, repository: p.Repository}
-		if p.Single {
-			l.dir = at.Dir
-		}
-		return do(ctx, access.Client, l)
+		return err
 	})
+}
+
+// usePlace calls do with an open location. The client may be nil.
+func usePlace(ctx context.Context, cl *client.Client, p *place.Place, do func(context.Context, *client.Client, location) error) error {
+	if cl != nil && (p.Single || p.Repository.Kind == cryptrepo.Plain) {
+		if err := refuseDowngrade(ctx, cl, p.Location); err != nil {
+			return err
+		}
+	}
+	l := location{store: p.Store, repository: p.Repository}
+	if p.Single {
+		l.dir = p.Dir
+	}
+	return do(ctx, cl, l)
 }
 
 // knownTimeout limits the wait for the cluster's list of repositories.
@@ -181,7 +198,7 @@ func (f *locationFlags) directStore() (*destination.Opened, error) {
 	if f.direct.Address == "" || f.secretFile == "" {
 		return nil, command.Usagef("an %s location needs --endpoint URL and --secret FILE; with a running cluster, you can also use %sDESTINATION/BUCKET[/PREFIX]", s3repo.DirectScheme, s3repo.Scheme)
 	}
-	d := &destination.Opened{Destination: f.direct}
+	d := &destination.Opened{Destination: f.direct, Network: f.app.Network}
 	d.Name, d.Kind, d.Address = "endpoint", destination.S3, strings.TrimSuffix(d.Address, "/")
 	text, err := f.app.ReadText(f.secretFile, 2*destination.MaxSecret) // UTF-16 doubles the size.
 	if unreadable, ok := errors.AsType[*fs.PathError](err); ok {       // The path is omitted, because it may be the secret itself.

@@ -197,12 +197,17 @@ Report:
     enum: [encrypted, plain]
   interval_ns: The time between two backups, in nanoseconds. It is 0 for manual backups that are irregular.
   state:
-    description: The first of these states that applies. The states vanished, late, incomplete, damaged and failing need attention.
-    enum: [vanished, late, incomplete, damaged, failing, paused, pending, ok]
+    description: The first of these states that applies. The states vanished, late, incomplete, damaged, failing and unlocked need attention.
+    enum: [vanished, late, incomplete, damaged, failing, unlocked, paused, pending, ok]
   reason: The reason for any state except ok. A read-only token sees a placeholder.
   backup: The ID of the newest backup, which may be incomplete.
   last: When the newest complete backup began. It is absent if there is no such backup.
   age_ns: The time since last, or else since the schedule began, in nanoseconds.
+  locked_until: When the first object lock on a file of the newest backup ends. It is absent if the backup is not locked.
+  lock_mode:
+    description: The weakest mode among those locks.
+    enum: [compliance, governance]
+  may_not_delete: Whether the store refuses deletions, so that no backup expires.
 
 HealingStatus:
   enabled: Whether healing is on.

@@ -190,7 +190,7 @@ func (a Admin) probe(ctx context.Context, store repo.Store, at s3repo.Location) 
 	if err := store.Put(ctx, name, content); err != nil {
 		return err
 	}
-	defer func() { err = cmp.Or(err, store.Delete(ctx, name)) }()
+	defer func() { err = cmp.Or(err, repo.Tidy(ctx, store, name)) }()
 	switch _, err := a.Session.Stat(ctx, foci.Name{Bucket: at.Bucket, Key: at.Prefix + name}); {
 	case err == nil:
 		return &foci.Error{Kind: foci.Invalid, Where: store.String(), Msg: "the repository is in this cluster, so it would be lost with the cluster", Fix: "choose a destination that leads to another store"}

@@ -5,13 +5,13 @@
 // repository at that location; see [backupplan.Known]. The round that follows has these steps. In step 4, a manual run
 // only does the comparison.
 //
-//  1. Add an incremental backup to the repository.
+//  1. Add an incremental backup to the repository, and extend the object locks of all files that the backup needs.
 //  2. Verify the next share of the repository, check that all other files exist, and mark the missing and damaged files.
 //  3. If the new backup needs a damaged file, add another backup, which stores that file's content again.
 //  4. Compare the backups with the inventory in the memo, remove the expired backups that no reader has leased, and delete the files that no
 //     backup needs.
 //
-// Only a failure of step 1 fails the round. A failure of a later step is only saved in the job's memo. A failed round
+// Only a failure to add the backup fails the round. Any later failure is only saved in the job's memo. A failed round
 // is repeated, and each repetition adds a backup, which would fill the retention with backups that are seconds apart.
 // Step 4 also runs after a failure, so that a shorter retention can free a full destination. It removes no finished
 // backup until steps 2 and 3 have succeeded for the newest backup.

@@ -143,7 +143,7 @@ func (m *manualRun) run(ctx context.Context) (backup.Report, error) {
 		m.record(ctx) // The cluster must know the repository even if this process is killed.
 	}
 	m.Plan.SealsKeys = p.Repository.Kind == cryptrepo.Encrypted
-	return m.runRound(ctx, p.Store, before != nil && before.Forgotten)
+	return m.runRound(ctx, p, before != nil && before.Forgotten)
 }
 
 // begin sets the state from the earlier runs. Each argument may be nil.
@@ -170,12 +170,12 @@ func (m *manualRun) begin(before, predecessor *backupplan.Repository) {
 // fallen back to a file system above the earlier mount point.
 func isUnmounted(before, now string) bool { return now != before && mounts.Contains(now, before) }
 
-func (m *manualRun) runRound(ctx context.Context, store repo.Store, acceptLosses bool) (backup.Report, error) {
-	if err := m.noticeSwappedDisk(ctx, store); err != nil {
+func (m *manualRun) runRound(ctx context.Context, p *place.Place, acceptLosses bool) (backup.Report, error) {
+	if err := m.noticeSwappedDisk(ctx, p.Store); err != nil {
 		return backup.Report{}, err
 	}
 	r := &round{
-		client: m.Access.Client, log: slog.New(slog.DiscardHandler), store: &watchedStore{Store: store},
+		client: m.Access.Client, log: slog.New(slog.DiscardHandler), place: p, store: &watchedStore{Store: p.Store},
 		plan: m.Plan, options: m.Options, runs: cmp.Or(m.VerifyRuns, m.state.VerifyRuns(time.Now())), memo: m.state.Memo,
 		save: func(context.Context, *backupplan.Memo) error { return nil },
 	}
@@ -186,6 +186,9 @@ func (m *manualRun) runRound(ctx context.Context, store repo.Store, acceptLosses
 	}
 	if losses := m.state.Inventory.Losses(); losses != "" && err == nil {
 		m.warnings = append(m.warnings, "earlier backups have losses: "+losses+"; run foci doctor")
+	}
+	if err == nil && r.memo.Unlocked != "" {
+		m.warnings = append(m.warnings, r.memo.Unlocked)
 	}
 	if err == nil && r.memo.Error != "" {
 		err = foci.Errorf(foci.Internal, "backup %s is finished, but %s", r.saved.Backup, r.memo.Error)

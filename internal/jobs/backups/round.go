@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -27,8 +28,9 @@ const maxText = 500
 type round struct {
 	client  *client.Client
 	log     *slog.Logger
-	store   *watchedStore
-	plan    backup.Plan // plan.Schedule is empty in a manual run, which removes nothing.
+	place   *place.Place
+	store   *watchedStore // store wraps place.Store.
+	plan    backup.Plan   // plan.Schedule is empty in a manual run, which removes nothing.
 	options backup.Options
 	runs    int // runs is the number of rounds that together verify the repository.
 	keep    schedule.Retention
@@ -53,6 +55,10 @@ func (r *round) run(ctx context.Context) error {
 	}
 	verifyErr := r.verify(ctx)
 	pruneErr := r.prune(ctx, !r.memo.Unverified)
+	if errors.Is(pruneErr, repo.ErrMayNotDelete) {
+		pruneErr = nil // A key pair without that right is a deliberate protection, so the status only notes it.
+	}
+	r.memo.MayNotDelete = r.store.mayNotDelete.Load()
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
@@ -100,7 +106,26 @@ func (r *round) backUp(ctx context.Context) error {
 	} else {
 		m.Complete = saved.Began
 	}
-	return r.saveMemo(ctx)
+	if err := r.saveMemo(ctx); err != nil {
+		return err
+	}
+	return r.lock(ctx)
+}
+
+// lock extends the object locks of the newest backup's files. It only saves a failure of the store in the memo, because the
+// backup is usable.
+func (r *round) lock(ctx context.Context) error {
+	r.store.begin("extending the locks", nil)
+	m := &r.memo
+	lock, err := r.place.Lock(ctx, m.Backup, m.Lock, func() { r.store.calls.Add(1) })
+	if err == nil && lock == m.Lock && m.Unlocked == "" { // The location has no locks.
+		return nil
+	}
+	m.Lock, m.Unlocked = lock, ""
+	if err != nil {
+		m.Unlocked = clip("the locks on the newest backup's files cannot be extended: " + err.Error())
+	}
+	return cmp.Or(context.Cause(ctx), r.saveMemo(ctx))
 }
 
 // verify verifies the next share, and replaces the newest backup if that backup is damaged.
@@ -185,7 +210,7 @@ func (r *round) prune(ctx context.Context, verified bool) error {
 	if err := r.takeInventory(ctx, all); err != nil {
 		return err
 	}
-	if r.isManual() {
+	if r.isManual() || r.store.mayNotDelete.Load() { // The store has refused to delete the new backup's draft.
 		r.countDamage(all)
 		return nil
 	}
@@ -201,6 +226,7 @@ func (r *round) prune(ctx context.Context, verified bool) error {
 		}
 		expired = slices.DeleteFunc(expired, func(id string) bool { return leased[id] })
 	}
+	tracked := maps.Clone(r.memo.Inventory)
 	for _, id := range expired {
 		r.untrack(id)
 	}
@@ -219,6 +245,14 @@ func (r *round) prune(ctx context.Context, verified bool) error {
 		all = slices.DeleteFunc(all, func(b repo.Backup) bool { return b.ID == id })
 	}
 	r.countDamage(all)
+	if errors.Is(failed, repo.ErrMayNotDelete) {
+		for _, b := range all {
+			if c, ok := tracked[b.ID]; ok {
+				r.memo.Inventory[b.ID] = c // The backup has not expired after all.
+			}
+		}
+		return cmp.Or(r.saveMemo(ctx), failed)
+	}
 	if len(r.memo.Inventory.With(backupplan.Vanished)) > 0 {
 		return failed // The operator may put a lost manifest back, so its files must stay.
 	}

@@ -2,6 +2,7 @@ package backups
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -26,6 +27,8 @@ type watchedStore struct {
 	repo.Store
 	calls atomic.Int64
 	step  atomic.Pointer[step]
+	// mayNotDelete reports that the store has refused a deletion.
+	mayNotDelete atomic.Bool
 }
 
 // step is the present work of a round.
@@ -58,7 +61,11 @@ func (s *watchedStore) Get(ctx context.Context, name string, offset, length int6
 }
 
 func (s *watchedStore) Delete(ctx context.Context, name string) error {
-	return s.count(s.Store.Delete(ctx, name))
+	err := s.Store.Delete(ctx, name)
+	if errors.Is(err, repo.ErrMayNotDelete) {
+		s.mayNotDelete.Store(true)
+	}
+	return s.count(err)
 }
 
 // watch calls report whenever the round has made progress, until stop is called.

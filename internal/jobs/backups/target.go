@@ -72,7 +72,7 @@ func (t *target) open(ctx context.Context, isExpected bool) (p *place.Place, isN
 }
 
 func (t *target) vanished() error {
-	cause := "find out what has emptied the store"
+	cause := "find out what has emptied the store (in a bucket with versioning, foci backups ls shows how to read the earlier state)"
 	if t.item.Local {
 		cause = "mount its disk"
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/foci-store/foci/internal/backup"
 	"github.com/foci-store/foci/internal/backup/cryptrepo"
 	"github.com/foci-store/foci/internal/backup/place"
-	"github.com/foci-store/foci/internal/backup/repo"
 	"github.com/foci-store/foci/internal/jobs/runner"
 	"github.com/foci-store/foci/internal/remote/backupplan"
 	"github.com/foci-store/foci/internal/remote/destination"
@@ -45,7 +44,7 @@ func (w worker) Sync(ctx context.Context) (began time.Time, err error) {
 	p, err := w.open(ctx, &spec)
 	if err == nil {
 		defer p.Close()
-		began, err = runRound(ctx, w.env, spec, p.Store)
+		began, err = runRound(ctx, w.env, spec, p)
 	}
 	if errors.Is(err, place.ErrVanished) {
 		_ = w.changeMemo(ctx, func(m *backupplan.Memo) { m.Vanished = true }) // The job's status shows the error in any case.
@@ -148,9 +147,9 @@ func scheduleTarget(ctx context.Context, all *destination.Store, a place.Access,
 	return newTarget(at, a, "", d), nil
 }
 
-func runRound(ctx context.Context, env runner.Env, spec backupplan.Spec, store repo.Store) (time.Time, error) {
+func runRound(ctx context.Context, env runner.Env, spec backupplan.Spec, p *place.Place) (time.Time, error) {
 	r := &round{
-		client: env.Client, log: env.Log, store: &watchedStore{Store: store}, memo: backupplan.MemoOf(&env.Job, env.Memo()),
+		client: env.Client, log: env.Log, place: p, store: &watchedStore{Store: p.Store}, memo: backupplan.MemoOf(&env.Job, env.Memo()),
 		plan:    backup.Plan{Buckets: spec.Buckets, Schedule: backupplan.Owner(&env.Job)},
 		options: backup.Options{Parallel: cmp.Or(spec.Parallel, backupplan.DefaultParallel)},
 		runs:    spec.Runs(env.Job.Interval), keep: spec.Keep,

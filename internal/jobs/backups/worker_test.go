@@ -19,6 +19,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/focifs"
 	"github.com/foci-store/foci/internal/backup"
+	"github.com/foci-store/foci/internal/backup/place"
 	"github.com/foci-store/foci/internal/backup/repo"
 	"github.com/foci-store/foci/internal/backup/s3repo"
 	"github.com/foci-store/foci/internal/base/wait"
@@ -99,7 +100,7 @@ func (r *rig) write(bucket, key, content string) {
 func (r *rig) round() (backupplan.Memo, error) {
 	time.Sleep(time.Second) // Backups and losses are identified by their times, so each round needs a new time.
 	env := runner.Env{Job: r.job, Client: r.client, Log: testcluster.Logger(), Progress: r}
-	_, err := runRound(r.t.Context(), env, r.spec, r)
+	_, err := runRound(r.t.Context(), env, r.spec, &place.Place{Store: r})
 	return backupplan.ParseMemo(r.memo), err
 }
 

@@ -16,7 +16,7 @@ var (
 	backupLate       = gauge("backup_late", "1 if a schedule's newest backup is older than one and a half intervals and at least a minute overdue, even if the schedule is paused or no node runs it.", "name")
 	backupIncomplete = gauge("backup_incomplete", "1 if a schedule's newest backup lacks data, such as a damaged file system.", "name")
 	backupDamaged    = gauge("backup_damaged", "1 if backups of a schedule are damaged, or if they or their repository have vanished, until an operator repairs, removes or acknowledges them.", "name")
-	backupFailing    = gauge("backup_failing", "1 if a schedule's last run has failed, or could not verify the repository or remove expired backups.", "name")
+	backupFailing    = gauge("backup_failing", "1 if a schedule's last run has failed, or could not verify the repository, extend its object locks or remove expired backups.", "name")
 )
 
 // RepositorySource is a [JobSource] that can also read the repositories of the manual backups.
@@ -38,6 +38,6 @@ func emitBackups(out chan<- prometheus.Metric, jobs []job.Status, known backuppl
 		backupLate.emit(out, number(r.Problems[backupplan.Late] != ""), r.Name)
 		backupIncomplete.emit(out, number(r.Problems[backupplan.Incomplete] != ""), r.Name)
 		backupDamaged.emit(out, number(r.Problems[backupplan.Damaged] != "" || r.State == backupplan.Gone), r.Name)
-		backupFailing.emit(out, number(r.Problems[backupplan.Failing] != ""), r.Name)
+		backupFailing.emit(out, number(r.Problems[backupplan.Failing] != "" || r.Problems[backupplan.Unlocked] != ""), r.Name)
 	}
 }

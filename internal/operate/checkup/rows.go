@@ -222,10 +222,14 @@ func (s *Summary) backupText() string {
 	if len(s.Backups) > 1 {
 		text += fmt.Sprintf(", the worst of %d; see foci backups status", len(s.Backups))
 	}
-	if slices.ContainsFunc(s.Backups, func(b backupplan.Report) bool { return b.IsPlain() }) {
-		return text + "); foci doctor shows how to encrypt the plain backups"
+	text += ")"
+	if protection := worst.Protection(); protection != "" {
+		text += "; " + protection
 	}
-	return text + ")"
+	if slices.ContainsFunc(s.Backups, func(b backupplan.Report) bool { return b.IsPlain() }) {
+		text += "; foci doctor shows how to encrypt the plain backups"
+	}
+	return text
 }
 
 func (s *Summary) skippedText() string {

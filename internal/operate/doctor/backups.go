@@ -11,7 +11,7 @@ import (
 
 var backupCodes = map[backupplan.State]Code{
 	backupplan.Gone: BackupVanished, backupplan.Late: BackupLate, backupplan.Incomplete: BackupIncomplete,
-	backupplan.Damaged: BackupDamaged, backupplan.Failing: BackupFailing,
+	backupplan.Damaged: BackupDamaged, backupplan.Failing: BackupFailing, backupplan.Unlocked: BackupUnlocked,
 }
 
 func backupFinding(subject Subject, r *backupplan.Report, state backupplan.State, steps remedy.Steps) Finding {
@@ -32,6 +32,7 @@ func backupFindings(s *job.Status, now time.Time) (found []Finding) {
 			found = append(found, f)
 		}
 	}
+	found = append(found, neverRemovedNote(&r, subject)...)
 	name := word(s.Name)
 	replace := do("run %v and %v, with a new location, and with the schedule's former options except --plain",
 		run("foci backups schedule rm %s", name), run("foci backups schedule add %s LOCATION", name))
@@ -53,6 +54,8 @@ func scheduleRemedy(s *job.Status, r *backupplan.Report, state backupplan.State)
 		}
 	case state == backupplan.Incomplete:
 		return append(incompleteRemedy(do("try again with %v", runNow)), do("or select only the other buckets"))
+	case state == backupplan.Unlocked:
+		return remedy.Steps{do("%s; then run %v", allowLocks, runNow)}
 	case s.Health == job.Paused:
 		return remedy.Only("continue with %v", run("foci backups schedule resume %s", name))
 	case s.Node == "" && r.Machine != "":
@@ -86,7 +89,22 @@ func vanishedRemedy(r *backupplan.Report) remedy.Steps {
 	if r.Machine != "" {
 		first = "mount the disk that has " + display.Text(r.Place())
 	}
-	return remedy.Steps{do("%s, and repeat the backup", first), lose("if the repository is gone for good, run %v", forget(r))}
+	repair := do("%s, and repeat the backup", first)
+	if r.Machine == "" {
+		repair = do("%s, and repeat the backup; in a bucket with versioning, foci backups ls shows how to read the earlier state", first)
+	}
+	return remedy.Steps{repair, lose("if the repository is gone for good, run %v", forget(r))}
+}
+
+const allowLocks = "at the store, give the key pair the rights s3:GetBucketObjectLockConfiguration, s3:GetObjectRetention and s3:PutObjectRetention"
+
+// neverRemovedNote returns a note if the store of a repository refuses deletions.
+func neverRemovedNote(r *backupplan.Report, subject Subject) []Finding {
+	if !r.MayNotDelete {
+		return nil
+	}
+	step := do("to free space, remove old backups from time to time with foci backups rm and a key pair that may delete, or give this key pair the right s3:DeleteObject")
+	return []Finding{note(BackupNeverRemoved, subject, backupplan.NeverRemoved, step).qualified("never pruned")}
 }
 
 // plainNote returns a note if a repository is not encrypted.
@@ -113,7 +131,8 @@ func ManualBackups(known backupplan.Known, now time.Time) (found []Finding) {
 					see("foci backups ls %s", location), run("foci backups rm %s ID", location)),
 				lose("or accept the loss with %v", forget(&r)),
 			},
-			backupplan.Failing: {do("fix the cause, and repeat the backup"), retire},
+			backupplan.Unlocked: {do("%s; then repeat the backup", allowLocks)},
+			backupplan.Failing:  {do("fix the cause, and repeat the backup"), retire},
 		}
 		for _, state := range backupplan.ProblemStates {
 			if r.Problems[state] != "" {
@@ -122,6 +141,7 @@ func ManualBackups(known backupplan.Known, now time.Time) (found []Finding) {
 				found = append(found, f)
 			}
 		}
+		found = append(found, neverRemovedNote(&r, subject)...)
 		found = append(found, plainNote(&r, subject, do("back up to a new location with %v, and run %v", run("foci backups create LOCATION"), forget(&r)))...)
 	}
 	return found

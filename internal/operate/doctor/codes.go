@@ -80,6 +80,8 @@ const (
 	BackupIncomplete     Code = "backup-incomplete"
 	BackupDamaged        Code = "backup-damaged"
 	BackupVanished       Code = "backup-vanished"
+	BackupUnlocked       Code = "backup-unlocked"
+	BackupNeverRemoved   Code = "backup-never-removed"
 	BackupPlain          Code = "backup-plain"
 	AccessLogBroken      Code = "access-log-broken"
 	PrefixQuotaFull      Code = "prefix-quota-full"
@@ -228,6 +230,8 @@ var Catalog = []Entry{
 	{BackupIncomplete, Backup, false, "The newest backup lacks data."},
 	{BackupDamaged, Backup, false, "Kept backups are damaged or missing."},
 	{BackupVanished, Backup, false, "A repository is not at its location."},
+	{BackupUnlocked, Backup, false, "The object locks on the newest backup's files cannot be extended."},
+	{BackupNeverRemoved, Backup, false, "The key pair of a repository may not delete, so no backup expires."},
 	{BackupPlain, Backup, false, "A repository is not encrypted."},
 	{AccessLogBroken, AccessLog, false, "A bucket's access log has ended, or has lost lines."},
 	{PrefixQuotaFull, Quota, false, "The buckets of a prefix use 90% of a quota."},

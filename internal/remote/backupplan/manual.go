@@ -75,6 +75,7 @@ func (r *Repository) report(now time.Time) Report {
 		Spec: Spec{Repository: r.Location, Buckets: m.Buckets},
 		Last: m.Complete, Age: max(now.Sub(cmp.Or(m.Complete, m.Ran)), 0), Problems: m.problems(m.Failure, now),
 	}
+	report.setProtection(&m.Memo, now)
 	if r.Local {
 		report.Machine = r.Host
 	}

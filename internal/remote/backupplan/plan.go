@@ -123,6 +123,13 @@ type Memo struct {
 	Inventory Inventory `json:"inventory,omitempty"`
 	// Error says why the last run could not verify the repository or remove the expired backups.
 	Error string `json:"error,omitempty"`
+
+	// Lock describes the object locks of the newest backup, or of an earlier backup if a run was interrupted.
+	Lock Lock `json:"lock,omitzero"`
+	// Unlocked says why the last run could not extend those locks.
+	Unlocked string `json:"unlocked,omitempty"`
+	// MayNotDelete reports that the store has refused a deletion in the last run that made a backup.
+	MayNotDelete bool `json:"may_not_delete,omitempty"`
 }
 
 // MemoOf is like [ParseMemo], and applies the job's acknowledgment. An acknowledgment identifies its loss by the exact

@@ -21,13 +21,14 @@ const (
 	Incomplete State = "incomplete" // The newest backup lacks data.
 	Damaged    State = "damaged"    // Kept backups are damaged or have vanished, and no operator has acted.
 	Failing    State = "failing"    // The job is stuck, or its last run has failed or could not verify or clean up the repository.
+	Unlocked   State = "unlocked"   // The files of the newest backup are not locked for the bucket's default retention.
 	Paused     State = "paused"
 	Pending    State = "pending" // The first backup has not finished, and is not late.
 	OK         State = "ok"
 )
 
 // ProblemStates lists the states that need attention, in the order of their precedence.
-var ProblemStates = []State{Gone, Late, Incomplete, Damaged, Failing}
+var ProblemStates = []State{Gone, Late, Incomplete, Damaged, Failing, Unlocked}
 
 // IsProblem reports whether a schedule in this state needs attention.
 func (s State) IsProblem() bool { return s != OK && s != Pending && s != Paused }
@@ -65,8 +66,15 @@ type Report struct {
 	// Last is when the newest complete backup began, or zero. Age is the time since then, or since the schedule began.
 	Last time.Time     `json:"last,omitzero"`
 	Age  time.Duration `json:"age_ns"`
+	// LockedUntil is when the first object lock on a file of the newest backup ends, or zero. LockMode is [Lock.Mode].
+	LockedUntil time.Time `json:"locked_until,omitzero"`
+	LockMode    string    `json:"lock_mode,omitempty"`
+	// MayNotDelete reports that the store refuses deletions, so that no backup expires.
+	MayNotDelete bool `json:"may_not_delete,omitempty"`
 	// Problems holds the reason for each state that applies and needs attention.
 	Problems map[State]string `json:"-"`
+
+	now time.Time
 }
 
 // Reports returns a report for each backup schedule among the jobs.
@@ -87,6 +95,7 @@ func ReportOf(s *job.Status, now time.Time) Report {
 		Name: s.Name, Spec: spec, Interval: s.Job.Interval, Encryption: m.Kind, Backup: m.Backup, Problems: problems(s, &m, now),
 		Last: m.Complete, Age: max(now.Sub(cmp.Or(m.Complete, s.Job.Start.Time)), 0),
 	}
+	r.setProtection(&m, now)
 	switch {
 	case r.chooseProblem():
 	case s.Health == job.Paused:
@@ -141,6 +150,9 @@ func (m *Memo) problems(failure string, now time.Time) map[State]string {
 		all[Damaged] = losses
 	} else if m.Inventory == nil && m.Damaged > 0 && now.Sub(m.DamageFound) < damageReported {
 		all[Damaged] = "a verification has found damage in " + display.Plural(m.Damaged, "backup")
+	}
+	if m.Unlocked != "" {
+		all[Unlocked] = m.Unlocked
 	}
 	if m.Vanished {
 		all[Gone] = "the repository is no longer at its location, so no backup can be made: check that its disk is mounted, or that its store has the files"

@@ -213,6 +213,7 @@ var sideways = map[string]string{
 	"internal/s3/lookup -> internal/filesys/fsexport":            "the objects of an export are files",
 	"internal/s3/objects -> internal/filesys/fsexport":           "the objects of an export are files",
 	"internal/backup/cryptrepo -> internal/backup/repo":          "an encrypted store wraps the store of a repository",
+	"internal/backup/s3repo -> internal/backup/repo":             "an S3 bucket is the store of a repository",
 	"internal/backup -> client/focifs":                           "a file system in a backup is read like any other",
 	"internal/filesys/fscheck -> internal/filesys/fscopy":        "a check reads a copy of the metadata",
 	"internal/filesys/fsadmin -> internal/filesys/fscopy":        "the status is read with the same parallel reads",
