@@ -278,7 +278,7 @@ func TestFailedPreviewHidesNodes(t *testing.T) {
 
 // FuzzPolicyEditor checks that the editor accepts the bucket policies that S3 accepts, and can locate every error.
 func FuzzPolicyEditor(f *testing.F) {
-	for _, text := range []string{"", "[]", "{\n", "\ufeff{\r\n\"é\": 1}", "{\xff", homePolicy, strings.Repeat(" ", iam.MaxPolicy+1)} {
+	for _, text := range []string{"", "[]", "{\n", "\ufeff{\r\n\"é\": 1}", "{\xff", homePolicy, strings.Repeat(" ", iam.MaxIdentityPolicy+1)} {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, sent string) {

@@ -70,7 +70,7 @@ seconds, also to existing keys, temporary credentials and logins.
 		}
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
-		text, err := a.ReadText(args[1], 4*iam.MaxPolicy) // Leave room for CRLF line ends. The parser enforces the real limit.
+		text, err := a.ReadText(args[1], 2*iam.MaxIdentityPolicy) // Leave room for CRLF line ends. The parser enforces the real limit.
 		if err != nil {
 			return command.Usage(err)
 		}

@@ -87,7 +87,8 @@ func TestTranslate(t *testing.T) {
 			refused:    "GetObject www/a", says: "no admin right",
 		},
 		"too large": {
-			statements: append([]string{`{"Effect":"Deny","Action":"s3:PutObject","Resource":"@www/*"}`}, slices.Repeat([]string{allowAll}, 400)...),
+			statements: append([]string{`{"Effect":"Deny","Action":"s3:PutObject","Resource":"@www/*"}`, allowAll},
+				slices.Repeat([]string{`{"Sid":"` + strings.Repeat("x", iam.MaxIdentityPolicy/2) + `",` + allowAll[1:]}, 2)...),
 			refused:    "GetObject www/a", lostDeny: true, says: "larger than",
 		},
 	} {

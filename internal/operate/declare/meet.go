@@ -132,9 +132,14 @@ func (s *state) compiled(names ...string) (all iam.Attachments) {
 	return all
 }
 
-// meetOfAttachments returns a list of policies that grants no more than either list.
+// meetOfAttachments returns a list of policies for a role or a key that grants no more than either list.
 func (p *Plan) meetOfAttachments(old, next []string) []string {
-	meet, ok := meetOfLists(old, next, account.MaxAttached, func(name string) iam.Attachments {
+	return p.meetOfAtMost(account.MaxAttached, old, next)
+}
+
+// meetOfAtMost is like [Plan.meetOfAttachments] with another limit.
+func (p *Plan) meetOfAtMost(limit int, old, next []string) []string {
+	meet, ok := meetOfLists(old, next, limit, func(name string) iam.Attachments {
 		return p.versionsOf(name, slices.Contains(old, name))
 	})
 	if !ok {

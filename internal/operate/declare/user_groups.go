@@ -69,7 +69,7 @@ func (userGroups) plan(_ context.Context, p *Plan, e *entry, old, next userGroup
 	}
 	meet := userGroup{old.Policies, old.Disabled || next.Disabled}
 	if !slices.Contains(old.Policies, barrier) {
-		meet.Policies = p.meetOfAttachments(old.Policies, next.Policies)
+		meet.Policies = p.meetOfAtMost(account.MaxUserPolicies, old.Policies, next.Policies)
 	}
 	changeAccess(p, e, e.id.String(), old, meet, next, func(ctx context.Context, s *client.Session, from, to userGroup) error {
 		if err := p.prepareBarrier(ctx, to.Policies); err != nil {

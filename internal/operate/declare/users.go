@@ -85,8 +85,12 @@ func (users) references(_ string, u user) []reference {
 }
 
 func (e *entry) checkAttached(policies []string) error {
-	if len(policies) > account.MaxAttached {
-		return e.refuse("policies", "at most %d policies can be attached: combine some of them", account.MaxAttached)
+	limit := account.MaxAttached
+	if e.noun == aUser || e.noun == aUserGroup {
+		limit = account.MaxUserPolicies
+	}
+	if len(policies) > limit {
+		return e.refuse("policies", "at most %d policies can be attached: combine some of them", limit)
 	}
 	return nil
 }
@@ -177,7 +181,7 @@ func (k users) change(p *Plan, e *entry, old, next user, secret *string) {
 	}
 	store := account.Users{Session: p.session}
 	meet := user{
-		Rights: meetOfRights(old.Rights, next.Rights), Policies: p.meetOfAttachments(old.Policies, next.Policies),
+		Rights: meetOfRights(old.Rights, next.Rights), Policies: p.meetOfAtMost(account.MaxUserPolicies, old.Policies, next.Policies),
 		Disabled: old.Disabled || next.Disabled,
 	}
 	var ok bool

@@ -15,8 +15,13 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// MaxAttached limits the policies of one user, user group, role or key.
-const MaxAttached = 20
+const (
+	// MaxUserPolicies limits the policies of one user or user group. Some installations have one policy for each bucket.
+	MaxUserPolicies = 1000
+	// MaxAttached limits the policies of one role or key. A session token names the policies of its roles, and one record
+	// names the policies of all keys of an owner.
+	MaxAttached = 20
+)
 
 // Policy is a named identity policy.
 type Policy struct {
@@ -228,12 +233,17 @@ func (s Policies) HoldersWith(ctx context.Context, cache *UserCache) (map[string
 	return holders, err
 }
 
-// checkAttached validates the new list of policies for a user, user group, role or key, and returns them sorted. The
+// checkAttached validates the new list of policies for a role or a key, and returns them sorted. The
 // policies that are already attached need not exist, so that a missing policy does not prevent other changes.
 func (s Policies) checkAttached(ctx context.Context, names, attached []string) ([]string, error) {
+	return s.checkAtMost(ctx, MaxAttached, names, attached)
+}
+
+// checkAtMost is like [Policies.checkAttached] with another limit.
+func (s Policies) checkAtMost(ctx context.Context, limit int, names, attached []string) ([]string, error) {
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
-	if len(names) > MaxAttached {
-		return nil, &foci.Error{Kind: foci.Invalid, Msg: fmt.Sprintf("at most %d policies can be attached", MaxAttached), Fix: "combine some of the policies"}
+	if len(names) > limit {
+		return nil, &foci.Error{Kind: foci.Invalid, Msg: fmt.Sprintf("at most %d policies can be attached", limit), Fix: "combine some of the policies"}
 	}
 	for _, name := range names {
 		if slices.Contains(attached, name) {

@@ -57,7 +57,7 @@ func (u Users) Change(ctx context.Context, name string, change func(*Access)) er
 
 // setAccess validates the settings, and copies them to the user.
 func (u Users) setAccess(ctx context.Context, user *User, a Access) error {
-	policies, err := Policies{u.Session}.checkAttached(ctx, a.Policies, user.Policies)
+	policies, err := Policies{u.Session}.checkAtMost(ctx, MaxUserPolicies, a.Policies, user.Policies)
 	if err != nil {
 		return err
 	}

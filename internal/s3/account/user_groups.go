@@ -23,7 +23,7 @@ import (
 // user, so a later user of the same name cannot inherit it.
 
 // MaxUserGroups limits the user groups of one user.
-const MaxUserGroups = 64
+const MaxUserGroups = 1000
 
 // UserGroup gives identity policies to its members. It has no rights of its own, so membership never makes a user an
 // administrator.
@@ -58,6 +58,9 @@ func (g *UserGroup) attachments(denyOnly bool) iam.Attachments {
 	return attachments(g.holder(), g.Policies, denyOnly || g.Disabled || g.Held)
 }
 
+// maxGroupReads limits the concurrent lookups for one user.
+const maxGroupReads = 64
+
 // userGroups looks up user groups concurrently, because each lookup can cost a round trip. It returns a missing user group
 // as a damaged one.
 func (r resolver) userGroups(ctx context.Context, names []string) ([]*UserGroup, error) {
@@ -66,6 +69,7 @@ func (r resolver) userGroups(ctx context.Context, names []string) ([]*UserGroup,
 	}
 	groups := make([]*UserGroup, len(names))
 	var reads errgroup.Group
+	reads.SetLimit(maxGroupReads)
 	for i, name := range names {
 		reads.Go(func() (err error) {
 			groups[i], err = load(ctx, r, r.records.groups, name, UserGroups{r.reader.Session}.Get)
@@ -187,7 +191,7 @@ func (s UserGroups) write(ctx context.Context, g *UserGroup, attached []string) 
 	if g.Version.IsZero() { // A new user group revokes nothing, so it must not use the space that a full disk reserves for revocations.
 		s.Session = peer.With(s.Session, peer.Options{Ordinary: true})
 	}
-	if g.Policies, err = Policies(s).checkAttached(ctx, g.Policies, attached); err != nil {
+	if g.Policies, err = Policies(s).checkAtMost(ctx, MaxUserPolicies, g.Policies, attached); err != nil {
 		return err
 	}
 	_, err = s.table().Put(ctx, g.Name, *g, g.Version)

@@ -13,6 +13,10 @@ import (
 	"github.com/foci-store/foci/internal/base/files"
 )
 
+// MaxIdentityPolicy is the size limit of an identity policy, in bytes. MinIO accepts 20 KiB, and the translation of an
+// import can be more than ten times as long.
+const MaxIdentityPolicy = 256 << 10
+
 // Problem is an error or a warning in the text of a policy.
 type Problem struct {
 	Line, Column int // Line and Column count from 1. A column is one character.
@@ -68,8 +72,8 @@ func (p *parser) problem(at []byte, msg string) Problem {
 
 // checkSyntax fails unless the text is JSON in UTF-8 within the size limit.
 func (p *parser) checkSyntax() error {
-	if len(p.text) > MaxPolicy {
-		return p.problem(p.text[MaxPolicy:], fmt.Sprintf("The policy is larger than %d bytes: split it into several policies", MaxPolicy))
+	if len(p.text) > MaxIdentityPolicy {
+		return p.problem(p.text[MaxIdentityPolicy:], fmt.Sprintf("The policy is larger than %d bytes: split it into several policies", MaxIdentityPolicy))
 	}
 	for rest := p.text; len(rest) > 0; {
 		r, size := utf8.DecodeRune(rest)
