@@ -26,8 +26,8 @@ administrator credential.
 Run the command again to resume it, or to copy only the changes. Versions get new IDs, and lifecycle
 rules stay disabled until a run with --enable-lifecycle.
 
-The output lists everything that was not copied. The exit status is 1 if data is missing, or if MinIO
-may hide some of a bucket's keys.
+The output lists everything that was not copied. The exit status is 1 if data or the expiry of an access
+key is missing, or if MinIO may hide some of a bucket's keys.
 
   # List the public grants, differences in access, irreversible locks and problems, and change nothing
   foci import old --dry-run

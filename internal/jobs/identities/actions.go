@@ -118,6 +118,15 @@ func (s *statement) denies(action string) (denies, exact bool) {
 	return slices.Contains(s.Action, action), false // Another release of MinIO may check an action that the observed release ignores.
 }
 
+// DeniedActions returns the actions of Foci that a Deny of the given actions must cover to protect as much as in MinIO.
+func DeniedActions(actions []string) []string {
+	s := statement{Action: actions}
+	return slices.DeleteFunc(iam.SupportedActions(), func(action string) bool {
+		denies, _ := s.denies(action)
+		return !denies
+	})
+}
+
 // foreignActions returns the listed actions that have no counterpart in Foci.
 func (s *statement) foreignActions() []string {
 	return slices.DeleteFunc(slices.Clone(s.Action), func(p string) bool {

@@ -9,9 +9,10 @@
 //
 //  1. If a translation cannot be exact, the translated Allow allows less, and the translated Deny denies more. Each
 //     such difference is a [Finding].
-//  2. If a Deny or the parent of a service account cannot be carried over, the affected key is imported as disabled.
-//  3. A run changes an identity only if an earlier run from the same source created it, and nobody has changed or
-//     removed it since. Package account enforces this rule; see [account.Import].
+//  2. If a Deny, an expiry or the parent of a service account cannot be carried over, the affected key is imported as disabled.
+//  3. A run changes an identity only if an earlier run from the same source created it. Package account enforces this
+//     rule; see [account.Import]. The source's revocations always apply (revoke.go), and no run undoes a change or a
+//     removal in Foci (changed.go).
 //  4. An imported identity gets policies but none of Foci's native rights, so it never becomes an administrator. No
 //     finding and no error contains a secret.
 //
@@ -19,6 +20,7 @@
 // import creates to own the service accounts of such a parent. Nobody knows the secret of a stand-in.
 //
 // The provenance of an identity is its [account.Import]. It names the source, and holds a digest of the imported settings.
+// Its basis lists the imported policies and user groups, so that a run can tell them from those that were added in Foci.
 //
 // The package starts no goroutines.
 package identities

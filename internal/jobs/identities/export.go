@@ -4,6 +4,7 @@ import (
 	"archive/zip"
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -25,6 +26,7 @@ type Export struct {
 
 // document is a policy. Its statements are decoded one by one, so that an unknown element affects only its statement.
 type document struct {
+	Version   string
 	Statement []json.RawMessage
 }
 
@@ -60,9 +62,12 @@ func (a attachment) names() (names []string) {
 type serviceAccount struct {
 	Parent, SecretKey, Name string
 	Status                  status
-	Expiration              time.Time // Expiration is zero or the start of 1970 if the account does not expire.
 	SessionPolicy           document
-	Claims                  map[string]any
+	// Expiration is zero or the start of 1970 if the account does not expire. It is nil in the exports of releases before
+	// April 2024, although their accounts can expire.
+	Expiration *time.Time
+	// Claims lacks the claims about the inline policy in the exports of releases before September 2024.
+	Claims map[string]any
 }
 
 // blankPolicy is the form in which MinIO stores the inline policies "{}" and "null". MinIO ignores a blank policy, whereas a
@@ -74,7 +79,11 @@ func (a *serviceAccount) inherits() bool {
 	if len(a.SessionPolicy.Statement) > 0 {
 		return false
 	}
-	return a.Claims["sa-policy"] == "inherited-policy" || a.Claims["sessionPolicy-extracted"] == blankPolicy
+	kind, hasClaims := a.Claims["sa-policy"]
+	if !hasClaims {
+		return a.SessionPolicy.Version == ""
+	}
+	return kind == "inherited-policy" || a.Claims["sessionPolicy-extracted"] == blankPolicy
 }
 
 // isExternal reports whether the parent comes from LDAP or OpenID. Such a parent is unrelated to a MinIO user of the same name.
@@ -82,11 +91,28 @@ func (a *serviceAccount) isExternal() bool {
 	return a.Claims["ldapUser"] != nil || a.Claims["sub"] != nil
 }
 
-func (a *serviceAccount) expires() time.Time {
-	if a.Expiration.Unix() <= 0 {
-		return time.Time{}
+// expiry returns the zero time if the account does not expire. The details function is [Options.AccountDetails] for the
+// account. It is called only if the export lacks the expiry.
+func (a *serviceAccount) expiry(details func() ([]byte, error)) (time.Time, error) {
+	expiration := a.Expiration
+	if expiration == nil {
+		text, err := details()
+		if err != nil {
+			return time.Time{}, err
+		}
+		var info struct {
+			ParentUser string
+			Expiration *time.Time
+		}
+		if json.Unmarshal(text, &info) != nil || info.ParentUser == "" {
+			return time.Time{}, errors.New("the response has an unknown format")
+		}
+		expiration = info.Expiration
 	}
-	return a.Expiration.UTC()
+	if expiration == nil || expiration.Unix() <= 0 {
+		return time.Time{}, nil
+	}
+	return expiration.UTC(), nil
 }
 
 // Parse reads the ZIP archive of MinIO's call export-iam. It refuses an incomplete archive, in which a Deny could be missing.

@@ -12,6 +12,7 @@ type Kind string
 const (
 	Copied  Kind = "copied"  // An identity was created.
 	Updated Kind = "updated" // An identity was changed to follow the source.
+	Failed  Kind = "failed"  // A key is disabled because MinIO did not reveal its expiry.
 	Omitted Kind = "omitted" // An identity or a part of it was not carried over.
 	Kept    Kind = "kept"    // A change in Foci took precedence over the source.
 	Extra   Kind = "extra"   // An identity stays although its original is gone.

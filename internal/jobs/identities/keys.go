@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/foci-store/foci/internal/s3/account"
 )
@@ -36,16 +37,15 @@ func (r *run) importKeys(ctx context.Context) error {
 			r.reportLoss(Omitted, identity, []string{access}, "the key pair: %v", refusal)
 			continue
 		}
-		if isSettled(lookup) && !k.Status.isEnabled() {
-			r.reportStillEnabledKey(access)
-		}
 		o, err := r.ownerOf(ctx, &k)
 		switch {
-		case err != nil, o.isSettled:
-		case lookup != nil:
-			r.reportLoss(Kept, identity, []string{access}, "the key %s", settledText(lookup))
+		case err != nil, o.isRemoved:
+		case errors.Is(lookup, account.ErrRemovedName):
+			r.reportLoss(Kept, identity, []string{access}, "the key %s", removedText)
+		case lookup != nil && r.earlierKey(access) == nil:
+			r.reportLoss(Kept, identity, []string{access}, "the key is not imported, because the secret of user %s was replaced in Foci", o.name)
 		default:
-			err = r.importKey(ctx, access, &k, o, have)
+			err = r.importKey(ctx, access, &k, o, have, lookup)
 		}
 		if err != nil {
 			return err
@@ -54,58 +54,80 @@ func (r *run) importKeys(ctx context.Context) error {
 	return nil
 }
 
-// reportStillEnabledKey handles a key that MinIO has disabled, but that the import may not change. It reports the key
-// if the key is still enabled in Foci.
-func (r *run) reportStillEnabledKey(access string) {
-	for _, k := range r.earlierKeys {
-		if k.AccessKey == access && !k.Disabled {
-			r.reportf(Access, "service account "+access, "the key is disabled in MinIO, but not in Foci; run foci access-key disable %s %s", k.User, k.Name)
-		}
+// importKey stores a key, given the result of looking up its provenance.
+func (r *run) importKey(ctx context.Context, access string, k *serviceAccount, owner *owner, have account.Import, lookup error) error {
+	identity, name := "service account "+access, r.keyName(access, k)
+	o := &original{secret: k.SecretKey, isDisabled: !r.isKeyEnabled(k, owner.name), risks: slices.Clone(owner.risks)}
+	if err := r.findExpiry(ctx, access, k, o); err != nil {
+		return err
 	}
-}
-
-func (r *run) importKey(ctx context.Context, access string, k *serviceAccount, o *owner, have account.Import) error {
-	identity := "service account " + access
-	spec := account.KeySpec{Name: r.keyName(access, k), AccessKey: access, Expires: k.expires()}
-	h := &holder{accessKey: access, policies: o.policies, isRestricted: !k.inherits() || !spec.Expires.IsZero()}
-	problem := o.problem
+	h := &holder{accessKey: access, policies: owner.policies, isRestricted: !k.inherits() || !o.Expires.IsZero()}
 	if !k.inherits() {
-		h.inline = translate(k.SessionPolicy, true, o.policies)
+		h.inline = translate(k.SessionPolicy, true, owner.policies)
 		p, err := r.addPolicy(ctx, "the policy of "+identity, r.alias("inline", "key "+access), h.inline)
 		if err != nil {
 			return err
 		}
-		if p.name == "" { // Without its policy, the key would have all access of its owner.
-			r.reportLoss(Kept, identity, []string{access}, "the key is not imported, because its policy was removed in Foci")
-			return nil
+		removal := newRisk("", p.text)
+		if p.name == "" { // Without its policy, the key has all access of its owner.
+			removal.problem = "its policy was removed in Foci"
 		}
 		var own grant
 		own.add(p)
-		spec.Policies, problem = own.names(), cmp.Or(problem, own.problem)
-		if o.name != k.Parent && p.usesName() {
-			problem = cmp.Or(problem, "its policy uses the name of its parent user, who has another name in Foci")
+		o.Policies = own.names()
+		o.risks = slices.Concat(o.risks, []risk{removal}, own.risks)
+		if owner.name != k.Parent && p.usesName() {
+			o.risks = append(o.risks, newRisk("its policy uses the name of its parent user, who has another name in Foci", p.text))
 		}
 		r.reportPolicy(p, []*holder{h})
 	}
-	spec.Disabled = !k.Status.isEnabled() || problem != ""
-	if k.Status.isEnabled() && problem != "" {
-		r.reportLoss(Access, identity, []string{access}, "the key arrives disabled, because %s; check its access, and run foci access-key enable %s %s", problem, o.name, spec.Name)
+	spec := account.KeySpec{Name: name, AccessKey: access, Policies: o.Policies, Expires: o.Expires, Disabled: o.arrivesDisabled()}
+	o.setProvenance(r.provenance(k.SecretKey, spec.Policies, spec.Expires.Unix(), spec.Disabled))
+	replace := func(secret string) error { return r.users.ImportKey(ctx, owner.name, spec, secret, o.provenance) }
+	out, err := r.follow(identity, o, have, lookup, replace, r.keyAmender(ctx, owner.name, name))
+	if err != nil {
+		return err
 	}
-	if !spec.Disabled && !o.isDisabled {
+	if why := out.reason; why.problem != "" {
+		advice := "check its access, and"
+		if why.kind == Failed {
+			advice = "repeat the import with the right admin:ListServiceAccounts, or check that the key may be permanent, and"
+		}
+		r.reportLoss(why.kind, identity, []string{access}, "the key arrives disabled, because %s; %s run foci access-key enable %s %s", why.problem, advice, owner.name, name)
+	}
+	if !out.isDisabled && !owner.isDisabled {
 		r.holders = append(r.holders, h)
 	}
-	want := r.provenance(k.SecretKey, spec.Policies, spec.Expires.Unix(), spec.Disabled)
-	return r.store(identity, have, want, func() error {
-		return r.users.ImportKey(ctx, o.name, spec, secretFor(have, want, k.SecretKey), want)
-	})
+	return nil
+}
+
+// findExpiry sets the expiry of a key's original. If MinIO does not reveal the expiry, it adds a risk instead.
+func (r *run) findExpiry(ctx context.Context, access string, k *serviceAccount, o *original) (err error) {
+	o.Expires, err = k.expiry(func() ([]byte, error) { return r.AccountDetails(ctx, access) })
+	if err == nil || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	unknown := newRisk(fmt.Sprintf("its expiry is unknown: this release of MinIO does not export it, and the call info-service-account has failed (%v)", err), "expiry")
+	unknown.kind = Failed
+	o.risks = slices.Insert(o.risks, 0, unknown)
+	if earlier := r.earlierKey(access); earlier != nil && !earlier.Import.Changed {
+		o.Expires = earlier.Expires // The key must not become permanent if somebody enables it.
+	}
+	return nil
+}
+
+// earlierKey returns the key that an earlier run has created, or nil.
+func (r *run) earlierKey(access string) *account.Key {
+	if i := slices.IndexFunc(r.earlierKeys, func(k account.Key) bool { return k.AccessKey == access }); i >= 0 {
+		return &r.earlierKeys[i]
+	}
+	return nil
 }
 
 // keyName returns the name of the named key for a service account. MinIO's names are optional, and need not be unique.
 func (r *run) keyName(access string, k *serviceAccount) string {
-	for _, earlier := range r.earlierKeys {
-		if earlier.AccessKey == access {
-			return earlier.Name
-		}
+	if earlier := r.earlierKey(access); earlier != nil {
+		return earlier.Name
 	}
 	return r.alias("key "+access, cmp.Or(k.Name, access))
 }

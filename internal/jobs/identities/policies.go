@@ -76,15 +76,21 @@ func (r *run) addPolicy(ctx context.Context, identity, name string, t *translati
 // grant is the set of policies of a user or a user group.
 type grant struct {
 	policies []*policy
-	// problem is empty, or says which Deny of the source Foci would not enforce as written.
-	problem string
+	risks    []risk
 }
 
 func (g *grant) add(p *policy) {
 	g.policies = append(g.policies, p)
-	if p.lostDeny || p.isOutdated && p.compiled.HasDeny() {
-		g.problem = "a Deny of " + p.identity + " cannot be carried over"
+	var problem string
+	switch hasDeny := p.compiled.HasDeny(); {
+	case p.isOutdated && p.name != "":
+		problem = p.identity + " was changed in both stores, and may allow requests that MinIO refuses"
+	case p.lostDeny, p.isOutdated && hasDeny:
+		problem = "a Deny of " + p.identity + " cannot be carried over"
+	case !hasDeny:
+		return
 	}
+	g.risks = append(g.risks, newRisk(problem, p.identity, p.text))
 }
 
 // grantOf returns the policies of an attachment. Like MinIO, it ignores the names of removed policies.
@@ -97,7 +103,7 @@ func (r *run) grantOf(a attachment) (g grant) {
 	return g
 }
 
-// names returns the names to attach in Foci. If there are too many, it prefers the policies with a Deny, and sets the problem.
+// names returns the names to attach in Foci. If there are too many, it prefers the policies with a Deny, and adds a risk.
 func (g *grant) names() []string {
 	var denying, others []string
 	for _, p := range g.policies {
@@ -110,10 +116,10 @@ func (g *grant) names() []string {
 		}
 	}
 	all := slices.Concat(denying, others)
-	if len(all) > account.MaxAttached {
-		g.problem = fmt.Sprintf("Foci attaches at most %d policies, and not %d", account.MaxAttached, len(all))
+	if len(all) > account.MaxUserPolicies {
+		g.risks = append(g.risks, newRisk(fmt.Sprintf("Foci attaches at most %d policies, and not %d", account.MaxUserPolicies, len(all)), all))
 	}
-	return all[:min(len(all), account.MaxAttached)]
+	return all[:min(len(all), account.MaxUserPolicies)]
 }
 
 // group is a group of the source that the run has tried to store.
@@ -123,35 +129,47 @@ type group struct {
 }
 
 func (r *run) importGroups(ctx context.Context) error {
-	store := account.UserGroups{Session: r.session}
 	for _, name := range sortedNames(r.export.groups) {
-		identity, g := "user group "+name, &group{grant: r.grantOf(r.export.groupPolicies[name])}
-		record := account.UserGroup{Policies: g.names(), Disabled: !r.export.groups[name].Status.isEnabled()}
-		want := r.provenance("", record.Policies, record.Disabled)
-		var have account.Import
-		var err error
-		g.name, have, err = r.place(ctx, "user group", name, account.CheckUserGroupName(name) == nil, store.Imported)
-		switch {
-		case isSettled(err):
-			r.reportf(Kept, identity, "the user group %s", settledText(err))
-			if have.State != want.State && slices.ContainsFunc(g.policies, func(p *policy) bool { return p.compiled.HasDeny() }) {
-				g.problem = "a Deny of " + identity + " cannot be carried over"
-			}
-			if errors.Is(err, account.ErrRemovedName) {
-				g.name = ""
-			}
-		case err != nil:
+		if err := r.importGroup(ctx, name); err != nil {
 			return err
-		default:
-			record.Name = g.name
-			if err := r.store(identity, have, want, func() error { return store.Import(ctx, record, want) }); err != nil {
-				return err
-			}
 		}
-		if record.Disabled {
-			g.problem = "MinIO refuses all requests of the members of the disabled " + identity
-		}
-		r.groups[name] = g
 	}
 	return nil
+}
+
+func (r *run) importGroup(ctx context.Context, name string) error {
+	store, attached := account.UserGroups{Session: r.session}, r.export.groupPolicies[name]
+	identity, g := "user group "+name, &group{grant: r.grantOf(attached)}
+	r.groups[name] = g
+	o := &original{basis: basis{Policies: g.names()}, isDisabled: !r.export.groups[name].Status.isEnabled()}
+	o.setProvenance(r.provenance("", o.Policies, o.isDisabled))
+	if o.isDisabled {
+		g.risks = append(g.risks, newRisk("MinIO refuses all requests of the members of the disabled "+identity, identity))
+	}
+	placed, have, lookup := r.place(ctx, "user group", name, account.CheckUserGroupName(name) == nil, store.Imported)
+	isRemoved := errors.Is(lookup, account.ErrRemovedName)
+	if slices.ContainsFunc(g.policies, func(p *policy) bool { return p.compiled.HasDeny() }) {
+		var problem string
+		if isRemoved {
+			problem = "a Deny of " + identity + " cannot be carried over"
+		}
+		g.risks = append(g.risks, newRisk(problem, identity, sortedSet(attached.names())))
+	}
+	switch {
+	case isRemoved:
+		r.reportf(Kept, identity, "the user group %s", removedText)
+		return nil
+	case lookup != nil && !isSettled(lookup):
+		return lookup
+	}
+	g.name = placed
+	replace := func(string) error {
+		return store.Import(ctx, account.UserGroup{Name: placed, Policies: o.Policies, Disabled: o.isDisabled}, o.provenance)
+	}
+	amend := func(change func(*account.Settings) bool) error { return store.Amend(ctx, placed, r.Source, change) }
+	out, err := r.follow(identity, o, have, lookup, replace, amend)
+	if err == nil && out.reason.problem != "" {
+		r.reportf(Access, identity, "the user group arrives disabled, because %s; check its policies, and run foci user-group enable %s", out.reason.problem, placed)
+	}
+	return err
 }

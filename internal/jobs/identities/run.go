@@ -25,6 +25,8 @@ type Options struct {
 	Pair account.Pair
 	// Buckets lists the buckets of the source.
 	Buckets []string
+	// AccountDetails returns the decrypted response of MinIO's call info-service-account. It must not be nil.
+	AccountDetails func(ctx context.Context, accessKey string) ([]byte, error)
 	// DryRun reports what a run would do, and changes nothing.
 	DryRun bool
 	// Report receives the findings. It must not be nil.
@@ -49,6 +51,9 @@ type run struct {
 	groups   map[string]*group
 	owners   map[string]*owner
 
+	// stored has the identities that were reported as copied or updated.
+	stored map[string]bool
+
 	guards  guards
 	holders []*holder // holders has the enabled key pairs.
 }
@@ -58,11 +63,11 @@ type run struct {
 func Run(ctx context.Context, s *client.Session, e *Export, o *Options) error {
 	r := &run{
 		Options: o, export: e, session: s, users: account.Users{Session: s},
-		policies: map[string]*policy{}, groups: map[string]*group{}, owners: map[string]*owner{},
+		policies: map[string]*policy{}, groups: map[string]*group{}, owners: map[string]*owner{}, stored: map[string]bool{},
 	}
 	// Each step needs the records of the steps before it. Revocations come first, so that no failure delays them.
 	for _, step := range []func(context.Context) error{
-		r.findEarlier, r.disableGone, r.importPolicies, r.importGroups, r.prepareGuards, r.importUsers, r.importKeys,
+		r.findEarlier, r.revoke, r.importPolicies, r.importGroups, r.prepareGuards, r.importUsers, r.importKeys,
 	} {
 		if err := step(ctx); err != nil {
 			return err
@@ -71,6 +76,16 @@ func Run(ctx context.Context, s *client.Session, e *Export, o *Options) error {
 	r.reportDifferences()
 	r.reportExternal()
 	return nil
+}
+
+// HasRun reports whether an earlier run has imported users from a source.
+func HasRun(ctx context.Context, s *client.Session, source string) (bool, error) {
+	for user, err := range (account.Users{Session: s}).All(ctx) {
+		if err != nil || user.Import.Source == source {
+			return err == nil, err
+		}
+	}
+	return false, nil
 }
 
 func (r *run) reportf(kind Kind, identity, format string, args ...any) {
@@ -145,8 +160,16 @@ func (r *run) store(identity string, have, want account.Import, write func() err
 	if have.Source == "" {
 		kind = Copied
 	}
-	r.Report(Finding{Kind: kind, Identity: identity})
+	r.reportStored(kind, identity)
 	return nil
+}
+
+// reportStored reports each identity once, although a run writes a revoked identity twice.
+func (r *run) reportStored(kind Kind, identity string) {
+	if !r.stored[identity] {
+		r.stored[identity] = true
+		r.Report(Finding{Kind: kind, Identity: identity})
+	}
 }
 
 // isSettled reports whether an error says that somebody has changed or removed an identity in Foci.
@@ -154,10 +177,12 @@ func isSettled(err error) bool {
 	return errors.Is(err, account.ErrChangedSinceImport) || errors.Is(err, account.ErrRemovedName)
 }
 
+const removedText = "was removed in Foci, and stays removed"
+
 // settledText describes an error for which isSettled is true.
 func settledText(err error) string {
 	if errors.Is(err, account.ErrRemovedName) {
-		return "was removed in Foci, and stays removed"
+		return removedText
 	}
 	return "was changed in Foci, and no longer follows the source"
 }

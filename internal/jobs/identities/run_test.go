@@ -1,16 +1,20 @@
 package identities
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/remote/table"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // rig is a cluster, and the export that the next run imports.
@@ -44,7 +48,8 @@ func (r *rig) run(wanted ...string) (lines []string) {
 	r.must(err)
 	r.must(Run(r.t.Context(), r.Session, e, &Options{
 		Source: "old", Pair: account.Pair{AccessKey: "root", SecretKey: "root's secret"}, Buckets: r.buckets,
-		Report: func(f Finding) { lines = append(lines, fmt.Sprintf("%s %s: %s", f.Kind, f.Identity, f.Text())) },
+		AccountDetails: func(context.Context, string) ([]byte, error) { return []byte(`{"parentUser":"ann"}`), nil },
+		Report:         func(f Finding) { lines = append(lines, fmt.Sprintf("%s %s: %s", f.Kind, f.Identity, f.Text())) },
 	}))
 	for _, want := range wanted {
 		if !slices.ContainsFunc(lines, func(line string) bool { return strings.HasPrefix(line, want) }) {
@@ -78,6 +83,16 @@ func (r *rig) wantEnabled(want ...string) {
 	}
 }
 
+// rewrite changes a stored record.
+func (r *rig) rewrite(prefix, name string, change func(record map[string]any)) {
+	r.t.Helper()
+	records := table.New[map[string]any](r.Session, reserved.Bucket, prefix)
+	r.must(records.Update(r.t.Context(), name, func(record *map[string]any, _ foci.Version) (table.Action, error) {
+		change(*record)
+		return table.Put, nil
+	}))
+}
+
 func (r *rig) keyOf(user string) account.Key {
 	r.t.Helper()
 	keys, err := r.Keys(r.t.Context(), user)
@@ -92,17 +107,25 @@ func TestRun(t *testing.T) {
 	for name, test := range map[string]func(*rig){
 		"source changes": followsTheSource, "revocations": keepsRevocations, "taken names": avoidsTakenNames,
 		"changed Deny": disablesWithoutDeny, "other parents": disablesWithoutParent, "other buckets": fencesOtherBuckets,
-		"full keyring": omitsKeysBeyondTheLimit, "unfinished key": ignoresUnfinishedKeys, "missed revocations": reportsMissedRevocations,
+		"full keyring": omitsKeysBeyondTheLimit, "unfinished key": ignoresUnfinishedKeys,
+		"changed and disabled": disablesChangedIdentities, "changed and removed": disablesRemovedIdentities,
+		"changed attachments": mergesAttachments, "changed key": narrowsChangedKeys, "changed secrets": replacesImportedSecrets,
+		"changed Allow": disablesAfterConflicts, "accepted risk": keepsCorrectedUsers, "stand-in": revokesKeysOfStandIns,
+		"earlier release": disablesWithoutBasis,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			bubble.Test(t, func(t *testing.T) {
-				c := testcluster.Start(t, testcluster.Config{Tables: testcluster.Nodes(1)})
-				s := client.Hosted(c.Nodes[0].Peer()).Session(client.SessionOptions{})
-				test(&rig{Users: account.Users{Session: s}, t: t, files: sampleFiles(), buckets: []string{"www"}})
-			})
+			runScenario(t, test)
 		})
 	}
+}
+
+func runScenario(t *testing.T, test func(*rig)) {
+	bubble.Test(t, func(t *testing.T) {
+		c := testcluster.Start(t, testcluster.Config{Tables: testcluster.Nodes(1)})
+		s := client.Hosted(c.Nodes[0].Peer()).Session(client.SessionOptions{})
+		test(&rig{Users: account.Users{Session: s}, t: t, files: sampleFiles(), buckets: []string{"www"}})
+	})
 }
 
 func followsTheSource(r *rig) {
@@ -139,14 +162,6 @@ func keepsRevocations(r *rig) {
 	r.edit("svcaccts.json", "ANNKEY", "NEWKEY")
 	r.run("kept user ann")
 	r.wantEnabled()
-}
-
-func reportsMissedRevocations(r *rig) {
-	r.run()
-	r.must(r.Change(r.t.Context(), "ann", func(a *account.Access) { a.Groups = nil }))
-	r.edit("users.json", "enabled", "disabled")
-	r.edit("svcaccts.json", `"on"`, `"off"`)
-	r.run("access user ann: the user is disabled in MinIO", "access service account ANNKEY: the key is disabled in MinIO")
 }
 
 func avoidsTakenNames(r *rig) {
@@ -198,10 +213,9 @@ func disablesWithoutParent(r *rig) {
 // The keys that a user has created in Foci must not stop the import, which would delay the revocation of other keys.
 func omitsKeysBeyondTheLimit(r *rig) {
 	r.run()
-	for i := range account.MaxKeys {
-		_, err := r.AddKey(r.t.Context(), "bob", account.KeySpec{Name: fmt.Sprint("own", i), Disabled: true}, account.NewSecret())
-		r.must(err)
-	}
+	_, err := r.AddKey(r.t.Context(), "bob", account.KeySpec{Name: "own", Disabled: true}, account.NewSecret())
+	r.must(err)
+	r.rewrite(reserved.AccessKeys, "bob", func(ring map[string]any) { ring["keys"] = slices.Repeat(ring["keys"].([]any), account.MaxKeys) })
 	r.edit("svcaccts.json", `"on"`, `"off"`)
 	r.edit("svcaccts.json", `"ANNKEY"`, `"AAAKEY":{"parent":"bob","secretKey":"key's secret","status":"on"},"ANNKEY"`)
 	r.run("omitted service account AAAKEY", "updated service account ANNKEY")
@@ -236,4 +250,30 @@ func fencesOtherBuckets(r *rig) {
 	r.run("access user bob: the user's policies also cover buckets that only Foci has: later")
 	r.buckets = append(r.buckets, "earlier")
 	r.run("access " + fenceIdentity)
+}
+
+func TestLargeInstallation(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	runScenario(t, importsLargeInstallations)
+}
+
+func importsLargeInstallations(r *rig) {
+	const statement = `{"Effect":"Allow","Action":["s3:Get*"],"Resource":["arn:aws:s3:::team-%d/*"]}`
+	var names, statements []string
+	for i := range 65 {
+		name := fmt.Sprint("team-", i)
+		names, statements = append(names, name), append(statements, fmt.Sprintf(statement, i))
+		r.edit("policies.json", "{", fmt.Sprintf(`{%q:{"Statement":[%s]},`, name, statements[i]))
+		r.edit("groups.json", "{", fmt.Sprintf(`{%q:{"status":"enabled","members":["bob"]},`, name))
+	}
+	r.edit("policies.json", "{", `{"long":{"Statement":[`+strings.Join(statements, ",")+"]},")
+	r.edit("user_mappings.json", "removed", strings.Join(names, ","))
+	r.edit("group_mappings.json", "careful", strings.Join(names, ","))
+	for _, line := range r.run() {
+		if strings.HasPrefix(line, string(Omitted)) {
+			r.t.Error(line)
+		}
+	}
+	r.wantEnabled("ann", "bob", "ANNKEY")
 }

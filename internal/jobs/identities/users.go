@@ -15,12 +15,12 @@ import (
 type owner struct {
 	name     string
 	policies []*translation // policies holds the policies of the parent and of the parent's groups.
-	// isSettled reports whether somebody has changed or removed the user in Foci. No key of the user is then written.
-	isSettled bool
-	// isDisabled reports whether the user is imported as disabled, which also disables the user's keys.
+	// isRemoved reports whether somebody has removed the user in Foci. No key of the user is then written.
+	isRemoved bool
+	// isDisabled reports whether the user is disabled, which also disables the user's keys.
 	isDisabled bool
-	// problem is empty, or says why the parent could not be carried over. The keys are then imported as disabled.
-	problem string
+	// risks has the risks of a stand-in, which apply to each of its keys.
+	risks []risk
 }
 
 func (r *run) importUsers(ctx context.Context) error {
@@ -36,43 +36,53 @@ func (r *run) importUser(ctx context.Context, name string) error {
 	identity, source := "user "+name, r.export.users[name]
 	refusal := cmp.Or(account.CheckNewName(name), account.CheckImportedSecret(source.SecretKey))
 	var have account.Import
+	var lookup error
 	if refusal == nil {
-		var err error
-		switch have, err = r.users.Imported(ctx, name, r.Source); {
-		case isSettled(err):
-			r.owners[name] = &owner{name: name, isSettled: true}
-			r.reportLoss(Kept, identity, r.keysOf(name), "the user %s; the same holds for the user's service accounts", settledText(err))
-			isEnabled := slices.ContainsFunc(r.earlierUsers, func(u *account.User) bool { return u.Name == name && !u.Disabled })
-			if isEnabled && !source.Status.isEnabled() {
-				r.reportf(Access, identity, "the user is disabled in MinIO, but not in Foci; run foci user disable %s", name)
-			}
-			return nil
-		case errors.Is(err, account.ErrNotImported):
-			refusal = errors.New("another user or key has that name in Foci")
-		case err != nil:
-			return err
-		}
+		have, lookup = r.users.Imported(ctx, name, r.Source)
+	}
+	switch {
+	case errors.Is(lookup, account.ErrRemovedName):
+		r.owners[name] = &owner{name: name, isRemoved: true}
+		r.reportLoss(Kept, identity, r.keysOf(name), "the user %s; the same holds for the user's service accounts", removedText)
+		return nil
+	case errors.Is(lookup, account.ErrNotImported):
+		refusal = errors.New("another user or key has that name in Foci")
+	case lookup != nil && !isSettled(lookup):
+		return lookup
 	}
 	if refusal != nil {
 		r.reportLoss(Omitted, identity, []string{name}, "the user and the user's key pair: %v", refusal)
 		return nil
 	}
-	own, groups := r.grantOf(r.export.userPolicies[name]), r.groupsOf(name)
-	o, a, problem, err := r.accessOf(ctx, name, own, groups)
+	owner, o, err := r.accessOf(ctx, name, r.grantOf(r.export.userPolicies[name]), r.groupsOf(name))
 	if err != nil {
 		return err
 	}
-	a.Disabled = !source.Status.isEnabled() || problem != ""
-	o.isDisabled, r.owners[name] = a.Disabled, o
-	if !a.Disabled {
-		r.holders = append(r.holders, &holder{accessKey: name, policies: o.policies})
-	} else if source.Status.isEnabled() {
+	o.secret, o.isDisabled = source.SecretKey, !source.Status.isEnabled()
+	out, err := r.storeUser(ctx, identity, name, o, have, lookup)
+	if err != nil {
+		return err
+	}
+	owner.isDisabled, r.owners[name] = out.isDisabled, owner
+	if !out.isDisabled {
+		r.holders = append(r.holders, &holder{accessKey: name, policies: owner.policies})
+	}
+	if problem := out.reason.problem; problem != "" {
 		r.reportLoss(Access, identity, r.keysOf(name), "the user arrives disabled, because %s; correct that, and run foci user enable %s", problem, name)
 	}
-	want := r.provenance(source.SecretKey, a.Policies, a.Groups, a.Disabled)
-	return r.store(identity, have, want, func() error {
-		return r.users.Import(ctx, name, a, secretFor(have, want, source.SecretKey), want)
-	})
+	return nil
+}
+
+// storeUser is like [run.follow] for a user. A new user without a secret gets a random one.
+func (r *run) storeUser(ctx context.Context, identity, name string, o *original, have account.Import, lookup error) (outcome, error) {
+	a := account.Access{Policies: o.Policies, Groups: o.Groups, Disabled: o.arrivesDisabled()}
+	o.setProvenance(r.provenance(o.secret, a.Policies, a.Groups, a.Disabled))
+	return r.follow(identity, o, have, lookup, func(secret string) error {
+		if secret == "" && have.Source == "" {
+			secret = account.NewSecret()
+		}
+		return r.users.Import(ctx, name, a, secret, o.provenance)
+	}, r.userAmender(ctx, name))
 }
 
 // keysOf returns the access keys of a user and of the user's service accounts.
@@ -95,29 +105,30 @@ func (r *run) groupsOf(user string) (groups []*group) {
 	return groups
 }
 
-// accessOf returns the settings of a user in Foci. The problem result is empty, or says why those settings could give
-// the user more access than in MinIO.
-func (r *run) accessOf(ctx context.Context, name string, own grant, groups []*group) (o *owner, a account.Access, problem string, err error) {
-	o = &owner{name: name}
+// accessOf returns a user with the given policies and user groups, as an owner of keys and as an original.
+func (r *run) accessOf(ctx context.Context, name string, own grant, groups []*group) (*owner, *original, error) {
+	user, o := &owner{name: name}, new(original)
 	all := slices.Clone(own.policies)
 	for _, g := range groups {
-		all, problem = append(all, g.policies...), cmp.Or(problem, g.problem)
+		all, o.risks = append(all, g.policies...), append(o.risks, g.risks...)
 		if g.name != "" {
-			a.Groups = append(a.Groups, g.name)
+			o.Groups = append(o.Groups, g.name)
 		}
 	}
-	if len(a.Groups) > account.MaxUserGroups {
-		problem = fmt.Sprintf("a user of Foci can be in at most %d user groups, but this user is in %d", account.MaxUserGroups, len(a.Groups))
-		a.Groups = nil // A subset of the user groups could allow requests that the remaining user groups deny.
+	if len(o.Groups) > account.MaxUserGroups {
+		problem := fmt.Sprintf("a user of Foci can be in at most %d user groups, but this user is in %d", account.MaxUserGroups, len(o.Groups))
+		o.risks = append(o.risks, newRisk(problem, o.Groups))
+		o.Groups = nil // A subset of the user groups could allow requests that the remaining user groups deny.
 	}
 	for _, p := range all {
-		o.policies = append(o.policies, p.translation)
+		user.policies = append(user.policies, p.translation)
 	}
-	if err := r.guard(ctx, name, &own, o.policies); err != nil {
-		return nil, a, "", err
+	if err := r.guard(ctx, name, &own, user.policies); err != nil {
+		return nil, nil, err
 	}
-	a.Policies = own.names()
-	return o, a, cmp.Or(own.problem, problem), nil
+	o.Policies = own.names()
+	o.risks = slices.Concat(own.risks, o.risks)
+	return user, o, nil
 }
 
 // ownerName returns the name of the user who gets a service account: its parent, or else a stand-in.
@@ -135,30 +146,32 @@ func (r *run) ownerOf(ctx context.Context, k *serviceAccount) (*owner, error) {
 		return o, nil
 	}
 	identity := "stand-in " + name
-	have, err := r.users.Imported(ctx, name, r.Source)
-	if isSettled(err) {
-		r.owners[name] = &owner{name: name, isSettled: true}
-		r.reportf(Kept, identity, "the user %s; the same holds for the service accounts of %s", settledText(err), k.Parent)
+	have, lookup := r.users.Imported(ctx, name, r.Source)
+	if errors.Is(lookup, account.ErrRemovedName) {
+		r.owners[name] = &owner{name: name, isRemoved: true}
+		r.reportf(Kept, identity, "the user %s; the same holds for the service accounts of %s", removedText, k.Parent)
 		return r.owners[name], nil
 	}
-	if err != nil {
-		return nil, err
+	if lookup != nil && !isSettled(lookup) {
+		return nil, lookup
 	}
 	own, groups, why, err := r.inheritance(ctx, k)
 	if err != nil {
 		return nil, err
 	}
-	o, a, problem, err := r.accessOf(ctx, name, own, groups)
+	standIn, o, err := r.accessOf(ctx, name, own, groups)
 	if err != nil {
 		return nil, err
 	}
-	o.problem, r.owners[name] = cmp.Or(why, problem), o
+	standIn.risks, o.risks = slices.Insert(o.risks, 0, newRisk(why, why)), nil
+	r.owners[name] = standIn
 	r.reportf(Note, identity, "this user owns the service accounts of %s, and has a secret that nobody knows", k.Parent)
-	want, secret := r.provenance("", a.Policies, a.Groups, false), ""
-	if have.Source == "" {
-		secret = account.NewSecret()
+	out, err := r.storeUser(ctx, identity, name, o, have, lookup)
+	standIn.isDisabled = out.isDisabled
+	if problem := out.reason.problem; err == nil && problem != "" {
+		r.reportf(Access, identity, "the user arrives disabled, because %s; correct that, and run foci user enable %s", problem, name)
 	}
-	return o, r.store(identity, have, want, func() error { return r.users.Import(ctx, name, a, secret, want) })
+	return standIn, err
 }
 
 func (r *run) standInName(k *serviceAccount) string {
@@ -186,46 +199,4 @@ func (r *run) inheritance(ctx context.Context, k *serviceAccount) (own grant, gr
 	p, err := r.addPolicy(ctx, "policy of the root user", r.alias("root", "all-buckets"), translate(rootPolicy, false, nil))
 	own.add(p)
 	return own, nil, "", err
-}
-
-// disableGone disables each user and key that an earlier run imported, if the source no longer has it.
-func (r *run) disableGone(ctx context.Context) error {
-	standIns := map[string]bool{}
-	for _, k := range r.export.keys {
-		standIns[r.standInName(&k)] = true
-	}
-	gone := r.provenance("", "gone")
-	disable := func(identity string, have account.Import, write func() error) error {
-		var err error
-		if !have.Changed {
-			err = r.store(identity, have, gone, write)
-		}
-		if have.Changed || isSettled(err) {
-			r.reportf(Kept, identity, "it is gone from the source, but is left as it is, because it or its owner was changed in Foci; remove it if it is not needed")
-			return nil
-		}
-		r.reportf(Extra, identity, "the source no longer has it, so it is disabled; remove it if it is not needed")
-		return err
-	}
-	for _, k := range r.earlierKeys {
-		// A service account that was created again for another parent is another key.
-		if now, ok := r.export.keys[k.AccessKey]; ok && (k.User == now.Parent && !now.isExternal() || k.User == r.standInName(&now)) {
-			continue
-		}
-		have, spec := k.Import, account.KeySpec{Name: k.Name, AccessKey: k.AccessKey, Policies: k.Policies, Expires: k.Expires, Disabled: true}
-		have.Changed = have.Changed || slices.ContainsFunc(r.earlierUsers, func(u *account.User) bool { return u.Name == k.User && u.Import.Changed })
-		if err := disable("service account "+k.AccessKey, have, func() error { return r.users.ImportKey(ctx, k.User, spec, "", gone) }); err != nil {
-			return err
-		}
-	}
-	for _, u := range r.earlierUsers {
-		if _, ok := r.export.users[u.Name]; ok || standIns[u.Name] {
-			continue
-		}
-		a := account.Access{Policies: u.Policies, Groups: u.Groups, Disabled: true}
-		if err := disable("user "+u.Name, u.Import, func() error { return r.users.Import(ctx, u.Name, a, "", gone) }); err != nil {
-			return err
-		}
-	}
-	return nil
 }

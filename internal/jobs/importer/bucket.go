@@ -32,6 +32,7 @@ type bucket struct {
 	sourceLocked    bool
 	versioned       bool // versioned reports that the bucket in Foci keeps versions, or would do so after a dry run.
 	sourceHasACLs   bool
+	owners          map[string]owner // owners caches the results of [bucket.ownerOf].
 
 	search    keySearch
 	failures  atomic.Int64
@@ -92,6 +93,9 @@ func (b *bucket) copyAll(ctx context.Context) error {
 		b.reportf(Access, "the imported policies also cover the objects that bucket %s had before the import", b.to)
 	}
 	if err := b.copyLayoutSettings(ctx, &want); err != nil {
+		return err
+	}
+	if err := b.copyAccess(ctx); err != nil {
 		return err
 	}
 	b.copyDocuments(ctx)

@@ -25,7 +25,7 @@ type history struct {
 	Shared bool `json:"shared,omitempty"`
 	// Reused reports that a removed bucket of the same name had received an import.
 	Reused bool `json:"reused,omitempty"`
-	// Settings has a hash of each setting as the import last stored it.
+	// Settings has a hash of each setting as the import last stored it, and the entry [policyStatements].
 	Settings map[string]string `json:"settings,omitempty"`
 }
 
@@ -77,16 +77,20 @@ func decodeHistories(bucket string, data []byte) (all histories, err error) {
 
 // remember records that Foci has the source's value of each given setting. An empty value means an absent setting.
 func (b *bucket) remember(ctx context.Context, settings map[string]string) error {
-	changed := map[string]string{}
+	hashes := map[string]string{}
 	for name, value := range settings {
-		if sum := settingHash(value); sum != b.history.Settings[name] {
-			changed[name] = sum
-		}
+		hashes[name] = settingHash(value)
 	}
-	if len(changed) == 0 {
+	return b.rememberHashes(ctx, hashes)
+}
+
+// rememberHashes is like [bucket.remember] for the hashes of the values. It changes the map.
+func (b *bucket) rememberHashes(ctx context.Context, hashes map[string]string) error {
+	maps.DeleteFunc(hashes, func(name, sum string) bool { return sum == b.history.Settings[name] })
+	if len(hashes) == 0 {
 		return nil
 	}
-	return b.saveHistory(ctx, changed)
+	return b.saveHistory(ctx, hashes)
 }
 
 // saveHistory adds the hashes of settings to the stored history. If another process has stored a history first, that

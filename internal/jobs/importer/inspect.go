@@ -4,10 +4,7 @@ import (
 	"bufio"
 	"compress/flate"
 	"context"
-	"crypto/aes"
-	"crypto/cipher"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
 	"net/url"
@@ -25,8 +22,6 @@ const (
 	// driveFile is a file that the archive has once for each drive.
 	driveFile = "/.minio.sys/format.json"
 )
-
-var errInspectFormat = errors.New("the response has an unknown format")
 
 // objectDirectories returns the directories of all objects in a folder of MinIO, relative to the bucket.
 func (s *source) objectDirectories(ctx context.Context, bucket, folder string) (map[string]bool, error) {
@@ -66,7 +61,7 @@ func directoriesOf(names []string, bucket string) (map[string]bool, error) {
 			end++
 		}
 		if end >= len(path) {
-			return nil, errInspectFormat
+			return nil, errUnknownFormat
 		}
 		directories[path[end:]] = true
 	}
@@ -89,7 +84,7 @@ func archiveNames(archive io.Reader) (names []string, err error) {
 			return names, err
 		}
 		if string(header[:4]) != fileSignature {
-			return nil, errInspectFormat
+			return nil, errUnknownFormat
 		}
 		nameSize, extraSize := int(binary.LittleEndian.Uint16(header[26:])), int(binary.LittleEndian.Uint16(header[28:]))
 		fields := make([]byte, nameSize+extraSize)
@@ -108,75 +103,4 @@ func archiveNames(archive io.Reader) (names []string, err error) {
 		}
 	}
 	return nil, fmt.Errorf("the drives have more than %d matching files", maxInspectedFiles)
-}
-
-// sealedReader decrypts the stream format of github.com/secure-io/sio-go: numbered fragments of 16 KiB in AES-GCM. The last
-// fragment is marked, so a truncated stream is an error.
-type sealedReader struct {
-	from   *bufio.Reader
-	aead   cipher.AEAD
-	number uint32 // number is the number of the last fragment that was read.
-	extra  []byte // extra is the associated data. Its first byte marks the last fragment.
-	buffer []byte
-	rest   []byte // rest is the unread part of the fragment.
-}
-
-const lastFragment = 0x80
-
-// newSealedReader reads the format byte and the key that precede the stream.
-func newSealedReader(from io.Reader) (*sealedReader, error) {
-	var header [1 + 32]byte
-	if _, err := io.ReadFull(from, header[:]); err != nil {
-		return nil, err
-	}
-	if header[0] != 1 {
-		return nil, errInspectFormat
-	}
-	block, err := aes.NewCipher(header[1:])
-	if err != nil {
-		return nil, err
-	}
-	aead, err := cipher.NewGCM(block)
-	if err != nil {
-		return nil, err
-	}
-	r := &sealedReader{from: bufio.NewReader(from), aead: aead, buffer: make([]byte, 16<<10+aead.Overhead())}
-	r.extra = aead.Seal([]byte{0}, r.nonce(), nil, nil)
-	return r, nil
-}
-
-func (r *sealedReader) nonce() []byte {
-	return binary.LittleEndian.AppendUint32(make([]byte, 8, 12), r.number)
-}
-
-func (r *sealedReader) Read(p []byte) (int, error) {
-	for len(r.rest) == 0 {
-		if r.extra[0] == lastFragment {
-			return 0, io.EOF
-		}
-		if err := r.readFragment(); err != nil {
-			return 0, err
-		}
-	}
-	n := copy(p, r.rest)
-	r.rest = r.rest[n:]
-	return n, nil
-}
-
-func (r *sealedReader) readFragment() error {
-	n, err := io.ReadFull(r.from, r.buffer)
-	if err == nil {
-		_, err = r.from.Peek(1)
-	}
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		r.extra[0] = lastFragment
-	} else if err != nil {
-		return err
-	}
-	r.number++
-	r.rest, err = r.aead.Open(r.buffer[:0], r.nonce(), r.buffer[:n], r.extra)
-	if err != nil {
-		return fmt.Errorf("the response is truncated or damaged: %w", err)
-	}
-	return nil
 }

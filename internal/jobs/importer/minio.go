@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -16,6 +15,7 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/jobs/identities"
+	"github.com/foci-store/foci/internal/remote/s3store"
 	"github.com/foci-store/foci/internal/s3/account"
 )
 
@@ -33,17 +33,30 @@ func (r *run) copyIdentities(ctx context.Context, buckets []string) {
 	report := func(f identities.Finding) {
 		r.report(Finding{Kind: Kind(f.Kind), Identity: f.Identity, Message: f.Text(), AccessKeys: f.AccessKeys, Actions: f.Actions})
 	}
-	switch isMinIO, err := r.importIdentities(ctx, buckets, report); {
+	isMinIO, err := r.importIdentities(ctx, buckets, report)
+	f := Finding{Identity: all}
+	switch {
 	case ctx.Err() != nil:
+		return
 	case isRefusal(err):
-		r.report(Finding{Kind: Omitted, Identity: all, Message: fmt.Sprintf("MinIO refuses to export them (%v); give the destination the key pair of MinIO's root user", err)})
+		f.Kind, f.Message = Omitted, fmt.Sprintf("MinIO refuses to export them (%v); give the destination the key pair of MinIO's root user", err)
 	case err != nil:
-		r.report(Finding{Kind: Failed, Identity: all, Message: err.Error()})
+		f.Kind, f.Message = Failed, err.Error()
 	case !isMinIO:
-		r.report(Finding{Kind: Note, Identity: all, Message: "they are not imported, because the source does not offer MinIO's administration API"})
+		f.Kind, f.Message = Note, "they are not imported, because the source does not offer MinIO's administration API"
 	default:
 		r.hasIdentities = true
+		return
 	}
+	if f.Kind != Failed {
+		switch hasRun, err := identities.HasRun(ctx, r.session, r.source.name); {
+		case err != nil:
+			f.Kind, f.Message = Failed, err.Error()
+		case hasRun:
+			f.Kind, f.Message = Failed, "the identities of an earlier run miss MinIO's revocations: "+f.Message
+		}
+	}
+	r.report(f)
 }
 
 func (r *run) importIdentities(ctx context.Context, buckets []string, report func(identities.Finding)) (isMinIO bool, err error) {
@@ -69,17 +82,43 @@ func (r *run) importIdentities(ctx context.Context, buckets []string, report fun
 	}
 	return true, identities.Run(ctx, r.session, export, &identities.Options{
 		Source: r.source.name, Pair: account.Pair{AccessKey: keys.AccessKeyID, SecretKey: keys.SecretAccessKey},
-		Buckets: buckets, DryRun: r.DryRun, Report: report,
+		Buckets: buckets, DryRun: r.DryRun, Report: report, AccountDetails: accountDetails(store, keys.SecretAccessKey),
 	})
+}
+
+// accountDetails returns a function for [identities.Options.AccountDetails]. The function sends no further request after
+// MinIO has failed to respond, so that a run does not wait for a timeout on each key.
+func accountDetails(store *s3store.Store, secretKey string) func(context.Context, string) ([]byte, error) {
+	var outage error
+	return func(ctx context.Context, accessKey string) ([]byte, error) {
+		if outage != nil {
+			return nil, outage
+		}
+		sealed, err := store.MinIODocument(ctx, "info-service-account", url.Values{"accessKey": {accessKey}}, maxDocument)
+		if err == nil {
+			return unseal(sealed, secretKey)
+		}
+		if _, hasResponded := errors.AsType[minio.ErrorResponse](err); !hasResponded {
+			outage = err
+		}
+		return nil, err
+	}
+}
+
+// isFromMinIO reports whether the source is MinIO, even behind a proxy. A store that fails the probe counts as another store.
+func (r *run) isFromMinIO() bool {
+	if r.source.isMinIO.Load() {
+		return true
+	}
+	isMinIO, _ := r.probeMinIO()
+	return isMinIO
 }
 
 // copyQuota gives the bucket its quota in MinIO. Call it after the objects are copied, because MinIO enforces a quota with a
 // delay, so that a bucket can exceed it.
 func (b *bucket) copyQuota(ctx context.Context) {
-	if !b.source.isMinIO.Load() {
-		if isMinIO, _ := b.probeMinIO(); !isMinIO { // A store that fails the probe has no quota to read either.
-			return
-		}
+	if !b.isFromMinIO() {
+		return
 	}
 	var quota struct{ Quota, Size int64 } // Newer clients of MinIO set Size instead of Quota.
 	text, err := b.source.store.MinIODocument(ctx, "get-bucket-quota", url.Values{"bucket": {b.from}}, maxDocument)
@@ -129,39 +168,4 @@ func (b *bucket) storeQuota(ctx context.Context, limit int64) error {
 		}
 	}
 	return b.remember(ctx, map[string]string{"quota": text(limit)})
-}
-
-// withoutIdleGrants returns a bucket policy of MinIO without the statements that grant access only to users, or nil if
-// no statement remains. MinIO applies a bucket policy only to anonymous requests, so it ignores those statements. In
-// Foci they would grant new access.
-func (b *bucket) withoutIdleGrants(text []byte) []byte {
-	var policy struct {
-		Version   string `json:",omitempty"`
-		ID        string `json:"Id,omitempty"`
-		Statement []json.RawMessage
-	}
-	if json.Unmarshal(text, &policy) != nil {
-		return text // MinIO prints no other form, and convertPolicy reports a malformed policy.
-	}
-	var kept []json.RawMessage
-	for i, raw := range policy.Statement {
-		var s statement
-		_ = json.Unmarshal(raw, &s) // convertPolicy reports a malformed statement.
-		isPublic := slices.Contains(strings.Split(listText(s.Principal), ", "), "*")
-		if s.Effect == "Allow" && (!isPublic || strings.Contains(strings.ToLower(string(raw)), "aws:username")) {
-			b.reportf(Omitted, "the policy's statement %d: it grants access to users, for whom MinIO ignores bucket policies", i+1)
-			continue
-		}
-		kept = append(kept, raw)
-		b.reportOnce(Access, "Foci also applies the bucket policy to signed requests, and MinIO only to anonymous ones")
-	}
-	switch len(kept) {
-	case 0:
-		return nil
-	case len(policy.Statement):
-		return text
-	}
-	policy.Statement = kept
-	text, _ = json.Marshal(policy) // The statements are valid JSON.
-	return text
 }

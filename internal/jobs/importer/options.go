@@ -47,13 +47,13 @@ const (
 	Copied       Kind = "copied"       // A version, an object or an identity was copied.
 	Updated      Kind = "updated"      // An identity, or the tags or the lock of a copy, were changed.
 	Removed      Kind = "removed"      // A copy was deleted because its original is gone.
-	Failed       Kind = "failed"       // Data is missing in Foci.
+	Failed       Kind = "failed"       // Data, an expiry or a revocation is missing in Foci.
 	Omitted      Kind = "omitted"      // A setting or a grant was not carried over.
 	Kept         Kind = "kept"         // A change in Foci took precedence over the source.
 	Extra        Kind = "extra"        // A copy stays although its original is gone.
 	Unverified   Kind = "unverified"   // The import cannot verify a copy's content, or that a listing is complete.
 	Public       Kind = "public"       // The source grants access to everybody.
-	Access       Kind = "access"       // Foci decides some requests differently from MinIO.
+	Access       Kind = "access"       // Foci decides some requests differently from the source.
 	Irreversible Kind = "irreversible" // A lock cannot be undone.
 	Note         Kind = "note"         // The administrator should check something.
 )

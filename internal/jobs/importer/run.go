@@ -30,6 +30,8 @@ type run struct {
 	probeMinIO func() (bool, error)
 	// hasIdentities reports whether the run has imported the users of the source.
 	hasIdentities bool
+	// account is nil until the run has tried to read the settings of an AWS account.
+	account *awsAccount
 
 	stop    context.CancelCauseFunc
 	outages atomic.Int64 // outages counts the consecutive failures that were not specific to one key.
@@ -65,7 +67,7 @@ func Run(ctx context.Context, store *s3store.Store, s *client.Session, o *Option
 		r.copyIdentities(ctx, names)
 	}
 	for _, name := range names {
-		b := &bucket{run: r, from: name, to: cmp.Or(o.Into, name)}
+		b := &bucket{run: r, from: name, to: cmp.Or(o.Into, name), owners: map[string]owner{}}
 		err := b.copyAll(ctx)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)

@@ -11,7 +11,6 @@ import (
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/s3/bucketadmin"
 	"github.com/foci-store/foci/internal/s3/catalog"
-	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
@@ -29,13 +28,8 @@ func (b *bucket) readDocument(ctx context.Context, what, subresource, root strin
 	return text, err == nil
 }
 
-// copyDocuments copies the settings that the gateway stores as documents.
+// copyDocuments copies the settings that the gateway stores as documents, except those of [bucket.copyAccess].
 func (b *bucket) copyDocuments(ctx context.Context) {
-	block, blockKnown := b.readDocument(ctx, "the public access block", "publicAccessBlock", "PublicAccessBlockConfiguration")
-	if blockKnown {
-		blockKnown = b.storeDocument(ctx, "public access block", catalog.PublicAccessBlock, block)
-	}
-	b.copyPolicy(ctx, block, blockKnown)
 	if text, ok := b.readDocument(ctx, "the CORS rules", "cors", "CORSConfiguration"); ok {
 		b.storeDocument(ctx, "CORS", catalog.CORS, text)
 	}
@@ -80,59 +74,6 @@ func (b *bucket) storeDocument(ctx context.Context, name string, d *catalog.Docu
 		b.reportf(Failed, "cannot store the setting %q: %v", name, err)
 	}
 	return err == nil
-}
-
-// copyPolicy copies the bucket policy, unless it could grant more in Foci than at the source. blockKnown reports
-// whether Foci has the source's public access block, which may restrict the policy. If the policy is left out, an
-// earlier copy is removed, because that copy may grant access that the source has revoked.
-func (b *bucket) copyPolicy(ctx context.Context, block []byte, blockKnown bool) {
-	text, ok := b.readDocument(ctx, "the policy", "policy", "")
-	if !ok {
-		return
-	}
-	var p convertedPolicy
-	var err error
-	if text != nil && b.source.isMinIO.Load() {
-		text = b.withoutIdleGrants(text)
-	}
-	if text != nil {
-		p, err = convertPolicy(text, b.from, b.to)
-	}
-	for _, grant := range p.public {
-		b.reportf(Public, "the policy's %s", grant)
-	}
-	switch {
-	case err != nil:
-		b.reportf(Omitted, "the policy: %s", faultText(err))
-	case p.text == nil:
-	case b.history.Shared:
-		b.reportf(Omitted, "the policy: it would also apply to the objects that bucket %s had before the import; set it with PutBucketPolicy", b.to)
-		p.text = nil
-	case len(p.public) > 0 && (!blockKnown || b.blocksPublicPolicy(ctx, block)):
-		b.reportf(Omitted, "the policy: it is public, and a public access block may forbid that; set it with PutBucketPolicy")
-		p.text = nil
-	default:
-		for _, grant := range p.named {
-			b.reportf(Note, "the policy's %s; the grant applies to Foci's users and roles of the same names", grant)
-		}
-		for _, warning := range iam.BucketPolicyWarnings(b.to, p.text) {
-			b.reportf(Note, "the policy: %v", warning)
-		}
-	}
-	for _, why := range p.omitted {
-		b.reportf(Omitted, "the policy's %s", why)
-	}
-	b.storeDocument(ctx, "policy", catalog.Policy, p.text)
-}
-
-// blocksPublicPolicy reports whether the source's or Foci's public access block may refuse a public policy.
-func (b *bucket) blocksPublicPolicy(ctx context.Context, sourceBlock []byte) bool {
-	var atSource iam.PublicAccessBlock
-	if sourceBlock != nil {
-		atSource, _ = s3xml.ReadPublicAccessBlock(bytes.NewReader(sourceBlock)) // storeDocument has validated the text.
-	}
-	inFoci, err := b.catalog.PublicAccessBlock(ctx, b.to)
-	return err != nil || inFoci.BlockPublicPolicy || atSource.BlockPublicPolicy
 }
 
 // copyLifecycle copies the lifecycle rules and disables them.

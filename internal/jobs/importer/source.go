@@ -27,7 +27,12 @@ type source struct {
 	lead  atomic.Int64 // lead is the largest observed offset by which the source's clock is ahead of this machine's clock.
 	// isMinIO reports that a response has named MinIO as the server.
 	isMinIO atomic.Bool
+	// namesAWS reports that a response has named Amazon S3 as the server.
+	namesAWS atomic.Bool
 }
+
+// isAWS reports whether the source is Amazon S3, possibly behind a proxy.
+func (s *source) isAWS() bool { return s.store.IsAWS() || s.namesAWS.Load() }
 
 var (
 	errDenied      = errors.New("the source denies access")
@@ -101,6 +106,9 @@ func (s *source) send(ctx context.Context, method, bucket, key string, query url
 	}
 	if strings.HasPrefix(res.Header.Get("Server"), "MinIO") {
 		s.isMinIO.Store(true)
+	}
+	if res.Header.Get("Server") == "AmazonS3" {
+		s.namesAWS.Store(true)
 	}
 	if date, err := http.ParseTime(res.Header.Get("Date")); err == nil {
 		if lead := int64(time.Until(date)); lead > s.lead.Load() {

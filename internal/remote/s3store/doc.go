@@ -14,7 +14,7 @@
 // The key pair comes only from the destination. The package reads no credential from the environment, from a
 // file or from a metadata service. If the destination names no region, the package asks the store for each bucket's
 // region. Requests go only to the destination's host or to a bucket's subdomain of it, except that a bucket at AWS is
-// addressed at the AWS host of its region.
+// addressed at the AWS host of its region, and that the settings of an AWS account come from STS and S3 Control (aws.go).
 //
 // Use [Store.List] instead of minio-go's listings, which end without an error when they are canceled, and mistake any
 // XML or HTML page for an empty bucket. Use [Store.Put] for uploads with bounded memory. [Classify] distinguishes an

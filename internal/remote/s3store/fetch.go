@@ -92,13 +92,16 @@ func (s *Store) sendSigned(ctx context.Context, method string, at location, quer
 	req.URL.RawQuery = s3utils.QueryEncode(query)
 	maps.Copy(req.Header, header)
 	req.Header.Set("X-Amz-Content-Sha256", emptySHA256)
-	res, err := s.transport.RoundTrip(signer.SignV4(*req, keys.AccessKeyID, keys.SecretAccessKey, keys.SessionToken, at.region))
+	res, err := s.transport.RoundTrip(signer.SignV4WithServiceType(*req, keys.AccessKeyID, keys.SecretAccessKey, keys.SessionToken, at.region, cmp.Or(at.service, "s3")))
 	if err != nil || res.StatusCode/100 == 2 {
 		return res, err
 	}
 	defer res.Body.Close()
 	var failure minio.ErrorResponse
-	_ = xml.NewDecoder(io.LimitReader(res.Body, bufferSize)).Decode(&failure) // A response to HEAD has no body.
+	body, _ := io.ReadAll(io.LimitReader(res.Body, bufferSize)) // A response to HEAD has no body.
+	if xml.Unmarshal(body, &failure) != nil {                   // The other services of AWS wrap the error in another element.
+		_ = xml.Unmarshal(body, &struct{ Error *minio.ErrorResponse }{&failure})
+	}
 	failure.StatusCode, failure.Message = res.StatusCode, cmp.Or(failure.Message, http.StatusText(res.StatusCode))
 	failure.Server = res.Header.Get("Server")
 	return nil, failure
@@ -106,8 +109,9 @@ func (s *Store) sendSigned(ctx context.Context, method string, at location, quer
 
 // location says where the requests for a bucket go.
 type location struct {
-	url    string // url ends with a slash.
-	region string
+	url     string // url ends with a slash.
+	region  string
+	service string // service is the name of the service in a signature. It is empty for S3.
 }
 
 // locate asks minio-go for the address of a bucket. The library reveals an address only as a presigned URL, which

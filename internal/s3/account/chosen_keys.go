@@ -163,7 +163,7 @@ func (u Users) RenewKey(ctx context.Context, user, name, secret string) error {
 		return err
 	}
 	return u.editKey(ctx, user, name, func(k *storedKey) error {
-		k.Import.noteChange()
+		k.Import.noteRotation()
 		return u.renewKey(ctx, user, k, secret, Import{})
 	})
 }

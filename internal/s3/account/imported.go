@@ -29,8 +29,12 @@ type Import struct {
 	Source string `json:"source"` // Source identifies the other store.
 	// State is the importer's digest of the imported settings. It is not encrypted.
 	State string `json:"state,omitempty"`
-	// Changed reports whether somebody has changed the identity in Foci. No import changes the identity again.
+	// Basis is the importer's record of the imported settings, with which it can tell them from the changes in Foci.
+	Basis string `json:"basis,omitempty"`
+	// Changed reports whether somebody has changed the identity in Foci. An import can then only amend the identity; see amend.go.
 	Changed bool `json:"changed,omitempty"`
+	// Rotated reports whether somebody has replaced the secret in Foci. No import replaces the secret again.
+	Rotated bool `json:"rotated,omitempty"`
 }
 
 // The causes of a refusal to import an identity, besides [ErrRemovedName].
@@ -40,6 +44,11 @@ var (
 )
 
 func (m *Import) noteChange() { m.Changed = m.Source != "" }
+
+func (m *Import) noteRotation() {
+	m.noteChange()
+	m.Rotated = m.Changed
+}
 
 // noteRemoval keeps later imports from recreating the record with the given key. Call it before the removal.
 func (m Import) noteRemoval(ctx context.Context, s *client.Session, key string) error {
@@ -225,16 +234,21 @@ func (u Users) ImportedKey(ctx context.Context, owner, access, source string) (I
 	return k.Import, nil
 }
 
-// importableKey returns the key that an import may write, or nil if the import may create the key. The import must also
-// be allowed to write the owner, because the key acts with the owner's access.
+// importableKey returns the key that an import may write, or nil if the import may create the key. The owner must come
+// from the same source, because the key acts with the owner's access. An owner whose secret was replaced in Foci gets no
+// new keys, because a thief of the imported secret can create keys at the source.
 func (u Users) importableKey(ctx context.Context, owner, access, source string) (*storedKey, error) {
 	if err := CheckAccessKey(access); err != nil {
 		return nil, err
 	}
-	if _, err := u.importable(ctx, owner, source); err != nil {
+	user, err := u.importable(ctx, owner, source)
+	if err != nil && !errors.Is(err, ErrChangedSinceImport) {
 		return nil, err
 	}
 	record, _, err := u.read(ctx, access)
+	if err == nil && record == nil && user != nil && user.provenance().Rotated {
+		err = refuseImport("user "+owner, ErrChangedSinceImport)
+	}
 	if err != nil || record == nil {
 		return nil, err
 	}

@@ -30,7 +30,7 @@ func (u Users) Renew(ctx context.Context, name, secret string, r Rotation) error
 	if err != nil {
 		return err
 	}
-	user.Import.noteChange()
+	user.Import.noteRotation()
 	return u.renew(ctx, user, secret, r, Import{})
 }
 
