@@ -34,7 +34,7 @@ func (r *restoring) noteAncestor(ctx context.Context) error {
 }
 
 // confirmedAncestor returns the cluster's ancestor. It returns nil if there is none, or if a restored item still waits
-// for confirmation. After a trial restore nobody confirms the restored jobs, so a trial cluster has no ancestor.
+// for confirmation. A trial waits for the item [held.Takeover], so a trial has no ancestor.
 //
 // An error must not fail the backup. The only effect of a missing ancestor is that [Choose] asks the user for a backup
 // ID.

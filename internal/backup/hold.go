@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/backup/held"
@@ -153,6 +154,19 @@ func isAdministrator(ctx context.Context, users account.Users, name string) (boo
 	}
 	has, err := rights.Parse(user.Rights)
 	return has.Allows(rights.Admin, "") && !user.Held, err
+}
+
+// beginTrial keeps the cluster away from the original's destinations and credentials, until the owner declares that the
+// original is gone. A cluster without jobs and without authentication has neither.
+func (r *restoring) beginTrial(ctx context.Context) error {
+	if r.m.Jobs == nil && r.peer.IsUnauthenticated() {
+		return nil
+	}
+	t := job.Trial{Saved: r.m.Began, Restored: time.Now().UTC()}
+	if t.Restored.Before(r.m.Ended) { // This machine's clock is behind, and the restored destinations must not count as new.
+		t.Restored = r.m.Ended
+	}
+	return job.Store{Session: r.done.s}.BeginTrial(ctx, t)
 }
 
 // holdJobs lets the confirmation resume the restored jobs, except for those that were paused in the original cluster.

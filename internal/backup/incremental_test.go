@@ -344,8 +344,8 @@ func TestRestoredJobsArePaused(t *testing.T) {
 		if jobs, err := (job.Store{Session: restored}).List(ctx); err != nil || len(jobs) != 1 || !jobs[0].Paused {
 			t.Errorf("%v restores the jobs %+v, %v", source, jobs, err)
 		}
-		if all := stateOf(t, restored, job.Bucket); len(all.items) != 2 || len(all.history[job.Definitions.Key]) != 1 || len(all.history[ancestorRecord.Key]) != 1 {
-			t.Errorf("%v restores more than the paused definitions and the ancestor: %+v", source, all.history)
+		if all := stateOf(t, restored, job.Bucket); len(all.items) != 3 || len(all.history[job.Definitions.Key]) != 1 || len(all.history[ancestorRecord.Key]) != 1 {
+			t.Errorf("%v restores more than the paused definitions, the trial and the ancestor: %+v", source, all.history)
 		}
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/remote/backupplan"
+	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/s3/account"
 )
 
@@ -49,10 +50,13 @@ func ownRecords(ctx context.Context, s *client.Session) (keys []string, err erro
 	return keys, nil
 }
 
-// ownIDs returns the IDs of the restore's marker, of [ancestorRecord], of the list of repositories, and of the given keys in the
+// ownIDs returns the IDs of the restore's marker, of its records in the bucket of jobs, and of the given keys in the
 // reserved bucket.
 func ownIDs(own []string) map[foci.ID]bool {
-	ids := map[foci.ID]bool{markerID: true, foci.ObjectID(ancestorRecord): true, foci.ObjectID(backupplan.Repositories): true}
+	ids := map[foci.ID]bool{markerID: true}
+	for _, n := range []foci.Name{ancestorRecord, job.TrialRecord, backupplan.Repositories} {
+		ids[foci.ObjectID(n)] = true
+	}
 	for _, key := range own {
 		ids[foci.ObjectID(foci.Name{Bucket: reserved.Bucket, Key: key})] = true
 	}

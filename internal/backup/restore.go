@@ -131,6 +131,9 @@ func (r *restoring) finish(ctx context.Context) error {
 	if err := r.restoreDefaults(ctx); err != nil {
 		return orCanceled(ctx, err)
 	}
+	if err := r.beginTrial(ctx); err != nil {
+		return orCanceled(ctx, err)
+	}
 	if err := r.restoreJobs(ctx); err != nil {
 		return err
 	}

@@ -23,6 +23,7 @@ import (
 
 // runJobs runs the node's share of the jobs until ctx ends. The argument dir is the node's directory.
 func runJobs(ctx context.Context, n *node.Node, fsys vfs.FS, dir string, own *client.Client, keys *auth.Keys, log *slog.Logger) {
+	n.Peer().TakeOverIf(job.Store{Session: own.Session(client.SessionOptions{})}.CheckTakeover)
 	for n.Layout() == nil || n.Layout().Node(n.ID()) == nil { // A node gets its name when it joins a layout.
 		select {
 		case <-time.After(time.Second):

@@ -99,7 +99,7 @@ func TestClusterKeyCommands(t *testing.T) {
 	retired, _ := filepath.Glob(h.path("state/cluster.key.replaced-*"))
 	key(restored, "add --old-key "+strings.Join(retired, " "))
 	restored.foci("restore " + backup)
-	restored.foci("confirm-restore --yes --old-key-safe")
+	restored.foci("confirm-restore --yes --old-key-safe --original-gone")
 	key(restored, "retire")
 	restored.foci("invite --dir " + restored.path("state"))
 	restored.stop(t)

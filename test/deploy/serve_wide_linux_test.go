@@ -109,7 +109,7 @@ func restoreElsewhere(t *testing.T, from *host, data *shelf) {
 	}
 	b.start([]string{"--name", "b"})
 	b.foci("restore " + backup)
-	b.foci("confirm-restore --yes")
+	b.foci("confirm-restore --yes --original-gone")
 	check(t, contains(b.foci("bucket stat docs"), "8+4"))
 	b.awaitSpace("photos", 1.7)
 	for key, want := range data.objects {

@@ -127,7 +127,7 @@ func (l *life) checkBackup(r *rand.Rand, b backup) {
 	if l.tryUser(r, m, clientUser) {
 		l.fail("access", "a restored user has access before the confirmation")
 	}
-	l.require("restore", s.run("confirm-restore", "--yes", "--old-key-safe", "--skip", "job", "--dir", m.system.dir))
+	l.require("restore", s.run("confirm-restore", "--yes", "--old-key-safe", "--dir", m.system.dir))
 	time.Sleep(revokeTime) // The gateway has cached the refusal.
 	for _, user := range b.revokedUsers {
 		if l.tryUser(r, m, user) {

@@ -71,7 +71,7 @@ func TestRestoredAccessWaitsForTheConfirmation(t *testing.T) {
 		}
 		s.want(200, s.admin, "docs/open/a")
 		s.want(404, s.admin, "docs?lifecycle=")
-		const all = "policy/docs ownership/docs token/ci secret/admin user/ann user/bob user/cat lifecycle/docs"
+		const all = "policy/docs ownership/docs token/ci secret/admin user/ann user/bob user/cat lifecycle/docs takeover/original"
 		s.wantHeld(all)
 
 		// The backup of an unconfirmed cluster has the held items.
@@ -88,7 +88,7 @@ func TestRestoredAccessWaitsForTheConfirmation(t *testing.T) {
 		must(t, account.Users{Session: s.session}.Change(ctx, "cat", func(a *account.Access) { a.Disabled = true }))
 		for range 2 {
 			s.confirm(held.Choice{Revoke: []string{"user/bob"}, Skip: []string{"lifecycle"}})
-			s.wantHeld("lifecycle/docs")
+			s.wantHeld("lifecycle/docs takeover/original")
 		}
 		for _, by := range []account.Pair{anonymous, ann, annsKey, adminsKey, s.admin} {
 			s.want(200, by, "docs/open/a")
@@ -97,7 +97,7 @@ func TestRestoredAccessWaitsForTheConfirmation(t *testing.T) {
 		s.want(403, ann, "docs/secret/a")
 		s.want(403, bob, "docs/secret/a")
 		s.want(403, cat, "docs/secret/a")
-		s.confirm(held.Choice{})
+		s.confirm(held.Choice{OriginalGone: true})
 		s.wantHeld("")
 		if !s.hasToken(token) {
 			t.Error("the token is missing")
@@ -120,7 +120,7 @@ func TestInterruptedConfirmationContinues(t *testing.T) {
 		runs := 0
 		for limit := 10 * time.Microsecond; runs == 0 || err != nil; limit += limit / 4 {
 			ctx, cancel := context.WithTimeout(t.Context(), limit)
-			err = held.Confirm(ctx, s.session, held.Choice{Revoke: []string{"user/bob"}})
+			err = held.Confirm(ctx, s.session, held.Choice{Revoke: []string{"user/bob"}, OriginalGone: true})
 			cancel()
 			if runs++; limit > time.Minute {
 				t.Fatal(err)

@@ -33,6 +33,9 @@ const (
 type Choice struct {
 	// Skip and Revoke hold kinds, and items in the form KIND/NAME. An item takes precedence over a kind.
 	Skip, Revoke []string
+	// OriginalGone declares that the original cluster will never run again. Without it, a trial stays a trial, and its
+	// jobs are skipped.
+	OriginalGone bool
 	// ResumeJob resumes a job. If it is nil, the jobs are skipped.
 	ResumeJob func(ctx context.Context, name string) error
 	// OldKey is called with the content of the [ClusterKey] item. If it is nil, that item is skipped.
@@ -60,8 +63,13 @@ func Plan(ctx context.Context, s *client.Session, c Choice) (steps []Step, err e
 			return nil, err
 		}
 	}
+	staysTrial := !c.OriginalGone && slices.ContainsFunc(items, func(it Item) bool { return it.Kind == Takeover })
 	for _, it := range items {
-		steps = append(steps, Step{it, c.action(it)})
+		action := c.action(it)
+		if staysTrial && action == SwitchOn && (it.Kind == Takeover || it.Kind == Job) {
+			action = Skip
+		}
+		steps = append(steps, Step{it, action})
 	}
 	return steps, nil
 }
@@ -70,6 +78,14 @@ func (c *Choice) check(ctx context.Context, s *client.Session, name string, item
 	where := "item " + foci.Clip(name)
 	if slices.Contains(c.Skip, name) && slices.Contains(c.Revoke, name) {
 		return &foci.Error{Kind: foci.Invalid, Where: where, Msg: "it cannot be both skipped and revoked", Fix: "name it only once"}
+	}
+	if name == string(Takeover) || name == takeover.String() {
+		switch {
+		case slices.Contains(c.Revoke, name):
+			return &foci.Error{Kind: foci.Invalid, Where: where, Msg: "it cannot be revoked", Fix: "to keep the cluster a trial, leave out --original-gone"}
+		case c.OriginalGone:
+			return &foci.Error{Kind: foci.Invalid, Where: where, Msg: "it cannot be skipped if the original cluster is gone", Fix: "leave out --skip or --original-gone"}
+		}
 	}
 	if slices.Contains(Kinds, Kind(name)) || slices.ContainsFunc(items, func(it Item) bool { return it.String() == name }) {
 		return nil
@@ -150,6 +166,8 @@ func (c *Choice) apply(ctx context.Context, s *client.Session, step *Step) (err 
 		if err == nil {
 			err = c.revoke(ctx, s, it)
 		}
+	case it.Kind == Takeover:
+		return job.Store{Session: s}.EndTrial(ctx)
 	case it.Kind == ObjectACLs:
 		return discard(ctx, s, it, func(content []byte) error { return grantObjectACL(ctx, s, it.Name, content) })
 	default:

@@ -13,6 +13,9 @@
 //   - A user group's record has the flag [account.UserGroup.Held], which leaves only its Deny statements.
 //   - A bucket's policy has only its Deny statements.
 //
+// The item [Takeover] has no held record. It stands for the [job.Trial] of a restored cluster, and switching it on declares
+// that the original cluster is gone. Until then, the jobs stay paused.
+//
 // These invariants hold:
 //
 //  1. A stand-in is stored before its held record.

@@ -42,13 +42,14 @@ const (
 	UserGroup  Kind = "user-group"
 	Logging    Kind = "logging"
 	Lifecycle  Kind = "lifecycle"
+	Takeover   Kind = "takeover" // Takeover ends the trial of a restored cluster.
 	Job        Kind = "job"
 
 	SnapshotSchedule Kind = "snapshot-schedule" // See [StoreSchedule].
 )
 
 // Kinds lists the kinds in the order in which they are switched on. Logs and jobs come last, because they need their owners.
-var Kinds = []Kind{Policy, ACL, Ownership, ObjectACLs, CORS, Website, Export, ClusterKey, Provider, Token, UserGroup, Secret, User, Logging, Lifecycle, SnapshotSchedule, Job}
+var Kinds = []Kind{Policy, ACL, Ownership, ObjectACLs, CORS, Website, Export, ClusterKey, Provider, Token, UserGroup, Secret, User, Logging, Lifecycle, SnapshotSchedule, Takeover, Job}
 
 // settings lists the kinds that are records of a bucket.
 var settings = []Kind{Policy, ACL, Ownership, CORS, Website, Logging, Lifecycle}

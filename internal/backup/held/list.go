@@ -36,6 +36,11 @@ type Item struct {
 // String returns KIND/NAME, which selects the item in a [Choice].
 func (it Item) String() string { return string(it.Kind) + "/" + it.Name }
 
+var takeover = Item{
+	Kind: Takeover, Name: "original",
+	Effect: "takes the original cluster's place: jobs may use its destinations, and its credentials are renewed for this cluster",
+}
+
 // List returns the items that wait for a confirmation, in the order of [Kinds].
 func List(ctx context.Context, s *client.Session) (items []Item, err error) {
 	for it, err := range all(ctx, s) {
@@ -50,19 +55,24 @@ func List(ctx context.Context, s *client.Session) (items []Item, err error) {
 	return items, nil
 }
 
-// Any reports whether an item waits for a confirmation.
-func Any(ctx context.Context, s *client.Session) (bool, error) {
+// Any reports whether an item waits for a confirmation. It ignores the given kinds.
+func Any(ctx context.Context, s *client.Session, ignored ...Kind) (bool, error) {
 	for it, err := range all(ctx, s) {
-		if err != nil || it.Effect != "" {
+		if err != nil || it.Effect != "" && !slices.Contains(ignored, it.Kind) {
 			return err == nil, err
 		}
 	}
 	return false, nil
 }
 
-// all yields the items of all held records. A stale item has no Effect.
+// all yields the takeover of a trial, and the items of all held records. A stale item has no Effect.
 func all(ctx context.Context, s *client.Session) iter.Seq2[Item, error] {
 	return func(yield func(Item, error) bool) {
+		if trial, err := (job.Store{Session: s}).Trial(ctx); trial != nil || err != nil {
+			if !yield(takeover, err) || err != nil {
+				return
+			}
+		}
 		in := &inspector{s: s}
 		var previous string
 		for listed, err := range s.List(ctx, reserved.Bucket, client.ListOptions{Prefix: Prefix}) {
@@ -75,7 +85,7 @@ func all(ctx context.Context, s *client.Session) iter.Seq2[Item, error] {
 			if it.Kind == ObjectACLs {
 				it.Name, _, _ = strings.Cut(name, "/")
 			}
-			if it.String() == previous || !slices.Contains(Kinds, it.Kind) {
+			if it.String() == previous || it.Kind == Takeover || !slices.Contains(Kinds, it.Kind) {
 				continue
 			}
 			previous = it.String()

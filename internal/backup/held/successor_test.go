@@ -44,6 +44,9 @@ func TestOnlyASuccessorIsChosen(t *testing.T) {
 		wantRefusal(origin, save(s, origin)) // The restore is not confirmed.
 
 		s.confirm(held.Choice{})
+		wantRefusal(origin, save(s, origin)) // The cluster is a trial.
+
+		s.confirm(held.Choice{OriginalGone: true})
 		wantChosen(origin, save(s, origin))
 		wantRefusal(earlier, save(s, earlier, "docs")) // Only the original has a backup of the whole cluster.
 		wantChosen(earlier, save(s, earlier))

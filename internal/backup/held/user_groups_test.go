@@ -36,7 +36,7 @@ func TestRestoredUserGroupsWaitForTheConfirmation(t *testing.T) {
 		_, err = s.restore(dir)
 		must(t, err)
 		s.want(403, key, "docs/open")
-		s.confirm(held.Choice{Skip: []string{"user-group"}})
+		s.confirm(held.Choice{Skip: []string{"user-group"}, OriginalGone: true})
 		s.wantHeld("user-group/bound user-group/former user-group/staff")
 		s.want(403, erin, "docs/open")
 		s.want(200, cat, "docs/open")

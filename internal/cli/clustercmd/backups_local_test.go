@@ -271,7 +271,7 @@ func TestRestoredLocalScheduleWaitsForItsDisk(t *testing.T) {
 		clitest.StartServers(t, 1)
 		clitest.MustRun(t, "restore", disk)
 		remount := unmount(t, disk)
-		clitest.MustRun(t, "backups", "schedule", "resume", "daily")
+		clitest.MustRun(t, "confirm-restore", "--yes", "--original-gone")
 		clitest.WantOutput(t, false, "has vanished", "backups", "schedule", "run", "daily")
 		remount()
 		runSchedule(t)

@@ -161,6 +161,7 @@ func TestRestoreFromASchedule(t *testing.T) {
 	}
 	awaitBackupAdvice(t, `foci jobs resume daily`)
 	clitest.WantOutput(t, false, `the job is paused`, "backups", "schedule", "run", "daily")
+	clitest.MustRun(t, "confirm-restore", "--yes", "--original-gone", "--skip", "job")
 	clitest.MustRun(t, "jobs", "resume", "daily")
 	runSchedule(t)
 	clitest.WantOutput(t, true, `daily: removed`, "backups", "schedule", "rm", "daily")

@@ -65,6 +65,7 @@ var provenBy = map[doctor.Code]string{
 	doctor.DenyListInvalid:      "TestBrokenKeyFilesAsAdvised",
 	doctor.RestartWouldFail:     "TestBrokenConfigurationAsAdvised",
 	doctor.RestoreUnfinished:    "TestUnfinishedRestoreAsAdvised",
+	doctor.RestoreTrial:         "TestHeldAccessAsAdvised",
 	doctor.AccessHeld:           "TestHeldAccessAsAdvised",
 	doctor.JobStuck:             "TestLapsedAlertsAsAdvised",
 	doctor.JobPaused:            "TestLapsedMirrorAsAdvised",

@@ -11,7 +11,10 @@ import (
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
-const confirmAdvice = "switch them on with foci confirm-restore"
+const (
+	confirmAdvice = "switch them on with foci confirm-restore"
+	trialAdvice   = "once the original cluster is gone for good, run foci confirm-restore --original-gone"
+)
 
 func TestHeldAccessAsAdvised(t *testing.T) {
 	testmain.Slow(t)
@@ -43,12 +46,14 @@ func TestHeldAccessAsAdvised(t *testing.T) {
 		want(false, "confirm-restore", "pass --yes")
 		want(false, "confirm-restore --yes --revoke bob", "no such item")
 		want(true, "confirm-restore --dry-run --json", `"kind":"user","name":"ann".*"action":"switch on"`)
-		want(true, "confirm-restore --yes --skip job --revoke user/bob", `revoke +user/bob .*\nskip +job/photos/running .*destination hook\n`)
+		want(true, advisedCommand(&found[0], confirmAdvice)+" --yes --revoke user/bob", `revoke +user/bob .*\nskip +takeover/original .*\nskip +job/photos/running .*destination hook\n`)
 		want(true, "user ls", `bob .*\(disabled\)`)
 		want(true, "jobs show photos/running", "restored from a backup")
 
-		w.await("switched off")
-		clitest.MustRun(t, strings.Fields(advisedCommand(&found[0], confirmAdvice)+" --yes")...)
+		w.await("")
+		w.kind = doctor.TrialRestore
+		found = w.await("these jobs stay paused: photos/paused, photos/running")
+		clitest.MustRun(t, strings.Fields(advisedCommand(&found[0], trialAdvice)+" --yes")...)
 		w.await("")
 		if out, _ := clitest.MustRun(t, "jobs", "show", "photos/running"); strings.Contains(out, "restored from a backup") {
 			t.Errorf("the job is not resumed: %s", out)

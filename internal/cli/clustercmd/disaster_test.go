@@ -117,10 +117,10 @@ func TestRecoveryKeyAloneBringsBackALostServer(t *testing.T) {
 		clitest.WantOutput(t, true, "^"+payslip+"$", "get", "docs/payslip")
 		clitest.MustRun(t, "destination", "check", "site-b")
 		o.wantMount(o.path("pc"), false)
-		clitest.WantOutput(t, true, "stay off until you give --old-key-safe", "confirm-restore", "--yes", "--skip", "job")
+		clitest.WantOutput(t, true, "stay off until you give --old-key-safe", "confirm-restore", "--yes")
 		o.wantMount(o.path("pc"), false)
 
-		clitest.MustRun(t, "confirm-restore", "--yes", "--old-key-safe")
+		clitest.MustRun(t, "confirm-restore", "--yes", "--old-key-safe", "--original-gone")
 		o.wantMount(o.path("pc"), true)
 		o.wantMount(o.path("fired"), false)
 		o.wantMount(oldKey, false)

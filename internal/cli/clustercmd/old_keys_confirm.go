@@ -21,6 +21,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/inspect"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/report"
+	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/remote/recovery"
 	"github.com/foci-store/foci/internal/server/s3ca"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -156,10 +157,13 @@ func (k *oldKeyStep) trust(ctx context.Context, cl *client.Client, content []byt
 	if err := node.write(path, old.Succession); err != nil {
 		return err
 	}
+	if err := noteOldCredentials(ctx, cl, true); err != nil {
+		return err
+	}
 	wait.For(ctx, auth.ReloadInterval) // Wait, so that the node has loaded the file before the command reports success.
-	k.a.Message("the old credentials of mounts and clients work again; each renews itself under the new key when it connects")
+	k.a.Message("the old credentials of mounts and clients work again")
 	if len(peer.Of(cl).Layout().Nodes) > 1 {
-		k.a.Message("copy %s to the same place on the other machines; until then, an old client must first connect to this machine", path)
+		k.a.Message("copy %s to the same place on the other machines; until then, only this machine accepts the old credentials", path)
 	}
 	k.a.Message("share links, temporary credentials and the key pairs of foci access-key derive must be created again")
 	if old.S3Authority != nil {
@@ -169,6 +173,11 @@ func (k *oldKeyStep) trust(ctx context.Context, cl *client.Client, content []byt
 		k.a.Message("S3 clients that use HTTPS must trust this cluster's authority, which foci s3-ca prints")
 	}
 	return nil
+}
+
+// noteOldCredentials tells foci status whether a trial has credentials that will expire.
+func noteOldCredentials(ctx context.Context, cl *client.Client, areAccepted bool) error {
+	return job.Store{Session: cl.Session(client.SessionOptions{})}.NoteOldCredentials(ctx, areAccepted)
 }
 
 // restoreS3Authority gives the node the old authority for S3, and waits until the node has picked up the file.
@@ -217,6 +226,9 @@ func (k *oldKeyStep) finish(ctx context.Context, cl *client.Client) error {
 	}
 	if node != nil {
 		if err := k.distrust(ctx, node); err != nil {
+			return err
+		}
+		if err := noteOldCredentials(ctx, cl, false); err != nil {
 			return err
 		}
 	}

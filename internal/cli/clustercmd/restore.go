@@ -29,7 +29,7 @@ content stays unless you pass --overwrite or --delete.
 
 Without --bucket, restore everything into a new cluster that has never held an object. Run the command
 on a node, as root or as the node's user, and let nothing else write meanwhile. Then run foci
-confirm-restore to switch on the users and jobs.
+confirm-restore to switch on the users and, if the original cluster is gone, the jobs.
 
 If items are damaged, the command restores the rest, lists those items and exits with status 1.
 

@@ -42,13 +42,16 @@ func TestRestoredJobsAsAdvised(t *testing.T) {
 		t.Cleanup(hook.Close)
 		clitest.MustRun(t, "restore", dir)
 		findings := awaitKeyFindings(t, 1)
-		for _, remedy := range []string{"destination set hook --secret FILE", "jobs resume photos/kept", "jobs rm photos/dropped"} {
+		for _, remedy := range []string{"destination set hook --secret FILE", "confirm-restore --original-gone", "jobs resume photos/kept", "jobs rm photos/dropped"} {
 			if !strings.Contains(findings, "foci "+remedy) {
 				t.Fatalf("foci doctor does not advise foci %s:\n%s", remedy, findings)
 			}
 			args := strings.Fields(remedy)
 			if last := len(args) - 1; args[last] == "FILE" {
 				args[last] = secret
+			}
+			if args[0] == "confirm-restore" {
+				args = append(args, "--yes", "--skip", "job")
 			}
 			clitest.MustRun(t, args...)
 		}

@@ -34,7 +34,9 @@ func TestRestoredMirrorAsAdvised(t *testing.T) {
 		clitest.MustRun(t, "restore", dir)
 		clitest.MustRun(t, "destination", "set", "site-b", "--secret", second.Credential()) // The new cluster has another key.
 		clitest.WantOutput(t, false, `foci mirror failback photos, and continue with foci mirror resume photos`, "doctor")
-		clitest.WantOutput(t, false, `(?s)has changes that bucket photos lacks.*foci mirror failback photos.*--overwrite`, "jobs", "resume", "photos")
+		const refusal = `(?s)has changes that bucket photos lacks.*foci mirror failback photos.*--overwrite`
+		clitest.WantOutput(t, false, refusal, "confirm-restore", "--yes", "--original-gone")
+		clitest.WantOutput(t, false, refusal, "jobs", "resume", "photos")
 		clitest.WantOutput(t, true, `(?s)fetched +doc\n.*nothing was changed; 1 fetched`, "mirror", "failback", "photos", "--dry-run")
 		clitest.WantOutput(t, true, `^yesterday$`, "get", "photos/doc")
 		clitest.WantOutput(t, true, `"kind":"summary","fetched":1`, "mirror", "failback", "photos", "--json")

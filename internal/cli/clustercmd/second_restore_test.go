@@ -29,7 +29,7 @@ func TestRestoredServerIsLostToo(t *testing.T) {
 			clitest.WantOutput(t, true, `cluster: \w+\nrestored \d+ objects, counting Foci's own records: `, "restore", repository, key)
 			clitest.WantOutput(t, true, "^"+announced+"$", "get", "docs/latest")
 			clitest.WantOutput(t, false, "run foci confirm-restore", "doctor")
-			clitest.WantOutput(t, true, announced, "confirm-restore", "--yes", "--old-key-safe")
+			clitest.WantOutput(t, true, announced, "confirm-restore", "--yes", "--old-key-safe", "--original-gone")
 			for _, secret := range secrets {
 				clitest.Until(t, "each secret of the administrator to work", func() error { return listBuckets(t, o.Cluster, admin, secret) })
 			}

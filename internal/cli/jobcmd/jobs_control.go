@@ -46,7 +46,7 @@ func resumeJob(a *command.App) *cobra.Command {
 		Use: "resume NAME", Short: "Continue a paused job",
 		Long: `Continue a paused job from its position. A job that was restored from a backup, or whose bucket was
 removed and created again, has no position: a mirror compares its whole bucket, and a notification
-rule sends a gap event.
+rule sends a gap event. A restored job stays paused until foci confirm-restore --original-gone.
 
 The destination of such a mirror may hold the only copy of newer data. The command therefore first
 compares both sides from this machine, and refuses if the destination has changes that the bucket

@@ -90,6 +90,9 @@ func New(cfg Config) (*Peer, error) {
 	return p, nil
 }
 
+// TakeOverIf calls [renewal.Renewal.TakeOverIf].
+func (p *Peer) TakeOverIf(check renewal.TakeoverCheck) { p.renewal.TakeOverIf(check) }
+
 // wire creates the components of the peer and connects them.
 func (p *Peer) wire() (err error) {
 	p.paths = pathfinder.New(pathfinder.Config{Self: p.cfg.Mesh.Node, Membership: p, Host: pathsHost{p}, Unlisted: p.isUnlisted})

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -36,7 +37,16 @@ type Renewal struct {
 	log      *slog.Logger
 	kick     chan struct{} // capacity 1; tells Run to check the certificate now
 	renewing chan struct{} // capacity 1; acts as a lock while a renewal runs
+
+	takeover atomic.Pointer[TakeoverCheck] // takeover is the argument of [Renewal.TakeOverIf], or nil.
 }
+
+// TakeoverCheck returns nil if the cluster has taken the place of the cluster from whose backup it was restored.
+type TakeoverCheck func(context.Context) error
+
+// TakeOverIf lets this process renew the credentials of a former cluster key whenever the check succeeds. Until this
+// call the process renews none of them, because the former cluster may still run and would refuse the result.
+func (r *Renewal) TakeOverIf(check TakeoverCheck) { r.takeover.Store(&check) }
 
 // New returns a Renewal for the certificates of a process. certs may be nil.
 func New(certs *auth.Certificates, log *slog.Logger) *Renewal {
@@ -198,6 +208,27 @@ func (r *Renewal) Serve(in *mesh.Incoming, q *wire.Renew) {
 		in.Fail(foci.Errorf(foci.Denied, "this process uses no certificates"))
 		return
 	}
+	if !r.certs.IsFormer(in.Certificate()) {
+		r.sign(in, q)
+		return
+	}
+	check := r.takeover.Load()
+	if check == nil {
+		in.Fail(foci.Errorf(foci.NotReady, "this process does not renew the credentials of a former cluster key"))
+		return
+	}
+	go func() { // The check reads from the cluster, and a handler must not block.
+		ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
+		defer cancel()
+		if err := (*check)(ctx); err != nil {
+			in.Fail(err)
+			return
+		}
+		r.sign(in, q)
+	}()
+}
+
+func (r *Renewal) sign(in *mesh.Incoming, q *wire.Renew) {
 	a, err := r.certs.Renew(in.Certificate(), q)
 	if err != nil {
 		in.Fail(err)

@@ -61,7 +61,7 @@ func (a Admin) Add(ctx context.Context, d Definition) (j job.Job, notes []string
 	if err = cmp.Or(err, j.Validate(), check(others)); err != nil {
 		return j, nil, err
 	}
-	c, err := connect(ctx, a.Client, a.Destinations, &j, nil)
+	c, err := a.connectToWrite(ctx, &j)
 	if err != nil {
 		return j, nil, err
 	}
@@ -70,6 +70,14 @@ func (a Admin) Add(ctx context.Context, d Definition) (j job.Job, notes []string
 		j, err = jobs.Create(ctx, j, check)
 	}
 	return j, notes, err
+}
+
+// connectToWrite opens the destination of a mirror for [Target.Prepare], which a trial restore must not call.
+func (a Admin) connectToWrite(ctx context.Context, j *job.Job) (*connection, error) {
+	if err := a.jobs().CheckMayRun(ctx, j); err != nil {
+		return nil, err
+	}
+	return connect(ctx, a.Client, a.Destinations, j, nil)
 }
 
 // newID returns a value for [Spec.ID].

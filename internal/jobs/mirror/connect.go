@@ -75,6 +75,12 @@ func connect(ctx context.Context, c *client.Client, all *destination.Store, j *j
 	if err != nil {
 		return nil, err
 	}
+	if env == nil { // The runner never gets a job that a trial holds back.
+		err := job.Store{Session: c.Session(client.SessionOptions{})}.CheckMayRun(ctx, j)
+		if spec.isTrial = isKind(foci.PreconditionFailed, err); err != nil && !spec.isTrial {
+			return nil, err
+		}
+	}
 	conn := &connection{spec: spec, destination: d, src: NewSource(c, j.Bucket)}
 	conn.src.prefix = spec.Prefix
 	var log *slog.Logger

@@ -143,6 +143,7 @@ func TestResumeAfterRestore(t *testing.T) {
 		s3Must(t, err)
 		_, err = backup.RestoreFrom(t.Context(), restored.client, saved, backup.Options{})
 		s3Must(t, err)
+		s3Must(t, Admin{Client: restored.client}.jobs().EndTrial(t.Context()))
 		restored.runJobs(t)
 		pictures := map[*drill]string{}
 		each(func(d *drill) {

@@ -104,6 +104,8 @@ func (t *fociTarget) Check(ctx context.Context) error {
 	}
 	source, change := t.src.Settings(), client.BucketSettings{Why: fociWhy}
 	switch {
+	case t.spec.isTrial:
+		return nil
 	case source.ObjectLock != nil && has.ObjectLock == nil:
 		change.Versioning, change.ObjectLock = client.VersioningEnabled, &client.BucketLock{}
 	case source.Versioning != client.VersioningOff && has.Versioning == client.VersioningOff:
@@ -163,7 +165,7 @@ func (t *fociTarget) Sync(ctx context.Context, w Work) (err error) {
 		} else {
 			err = k.syncObject(ctx)
 		}
-		if !errors.Is(err, errMoved) {
+		if !errors.Is(err, errMoved) && !errors.Is(err, errChanged) {
 			break
 		}
 	}

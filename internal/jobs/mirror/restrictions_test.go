@@ -134,6 +134,7 @@ func TestWiderPrefixAfterRestore(t *testing.T) {
 		s3Must(t, err)
 		_, err = backup.RestoreFrom(ctx, restored.client, saved, backup.Options{})
 		s3Must(t, err)
+		s3Must(t, Admin{Client: restored.client}.jobs().EndTrial(ctx))
 		restored.runJobs(t)
 		d.src, d.from.Store = NewSource(restored.client, d.from.name), restored.gateway.store(t)
 		d.admin = Admin{restored.client, destination.OnNode(d.src.Session, nil)}

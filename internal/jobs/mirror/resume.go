@@ -18,6 +18,9 @@ import (
 func (a Admin) Resume(ctx context.Context, name string, overwrite bool) error {
 	jobs := a.jobs()
 	j, err := jobs.Get(ctx, name)
+	if err == nil && j.Restored { // The store refuses too, but only after the steps below have changed the mirror's settings.
+		err = jobs.CheckMayRun(ctx, &j)
+	}
 	switch {
 	case err != nil:
 	case j.Kind != job.Mirror && overwrite:
@@ -111,7 +114,7 @@ func (a Admin) Resync(ctx context.Context, name string, overwrite bool) (notes [
 	if j.Spec, err = spec.encode(); err != nil {
 		return nil, err
 	}
-	c, err := connect(ctx, a.Client, a.Destinations, &j, nil)
+	c, err := a.connectToWrite(ctx, &j)
 	if err != nil {
 		return nil, err
 	}

@@ -39,6 +39,9 @@ type Spec struct {
 	BytesPerSecond int64 `json:"bytes_per_second,omitempty"`
 
 	failback job.Failback // failback comes from the job.
+	// isTrial reports that the destination may belong to the original of a restored cluster. A verification or a failback
+	// must then leave the destination's settings alone.
+	isTrial bool
 }
 
 // Target is the destination bucket of one mirror. Its methods are safe for concurrent use, but the caller

@@ -169,10 +169,22 @@ func (r *reader) checkRestore(ctx context.Context) ([]doctor.Finding, error) {
 	case !errors.Is(err, foci.NotFound):
 		return nil, err
 	}
-	if waits, err := held.Any(ctx, r.session); !waits {
+	jobs := job.Store{Session: r.session}
+	trial, err := jobs.Trial(ctx)
+	if err != nil {
 		return nil, err
 	}
-	return []doctor.Finding{doctor.UnconfirmedFinding()}, nil
+	var found []doctor.Finding
+	var covered []held.Kind // covered lists the kinds that the finding about the trial describes.
+	if trial != nil {
+		all, _ := jobs.List(ctx) // The check of the jobs reports the error.
+		found, covered = append(found, doctor.TrialFinding(trial, all)), []held.Kind{held.Takeover, held.Job}
+	}
+	waits, err := held.Any(ctx, r.session, covered...)
+	if waits {
+		found = append(found, doctor.UnconfirmedFinding())
+	}
+	return found, err
 }
 
 func (r *reader) checkSchedules(ctx context.Context) ([]doctor.Finding, error) {

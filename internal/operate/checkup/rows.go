@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/core/healing"
 	"github.com/foci-store/foci/internal/manage"
+	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/remote/backupplan"
 )
 
@@ -42,6 +43,10 @@ func (s *Summary) Rows() []Row {
 		{"scrub", s.Scrub.text()},
 		{"backup", s.backupText()},
 	})
+	// The list of findings is abridged, and the owner must see all paused jobs and the expiry of the credentials.
+	if i := slices.IndexFunc(s.Findings, func(f doctor.Finding) bool { return f.Code == doctor.RestoreTrial }); i >= 0 {
+		rows = append(rows, Row{"trial", s.Findings[i].Why + "; to end the trial, run foci confirm-restore --original-gone"})
+	}
 	if len(s.Skipped) > 0 {
 		rows = append(rows, Row{"not checked", s.skippedText()})
 	}

@@ -70,6 +70,7 @@ const (
 	HistoryKept          Code = "history-kept"
 	RestoreUnfinished    Code = "restore-unfinished"
 	AccessHeld           Code = "access-held"
+	RestoreTrial         Code = "restore-trial"
 	JobRestored          Code = "job-restored"
 	JobStuck             Code = "job-stuck"
 	JobPaused            Code = "job-paused"
@@ -135,6 +136,7 @@ const (
 	Retention         Kind = "retention"
 	UnfinishedRestore Kind = "unfinished restore"
 	HeldAccess        Kind = "held access"
+	TrialRestore      Kind = "trial restore"
 	StuckJob          Kind = "stuck job"
 	PausedJob         Kind = "paused job"
 	LaggingMirror     Kind = "lagging mirror"
@@ -220,6 +222,7 @@ var Catalog = []Entry{
 	{HistoryKept, Retention, false, "Migrated data keeps all its history, because `[retention]` is not set."},
 	{RestoreUnfinished, UnfinishedRestore, false, "The restore of a whole backup is running or was interrupted."},
 	{AccessHeld, HeldAccess, false, "Restored access, lifecycle rules or jobs wait for `foci confirm-restore`."},
+	{RestoreTrial, TrialRestore, false, "Nobody has declared that the original of this restored cluster is gone, so jobs stay paused and old credentials expire."},
 	{JobRestored, StuckJob, false, "A restore has left a job paused."},
 	{JobStuck, StuckJob, false, "A mirror, a notification rule or the alerts make no progress."},
 	{JobPaused, PausedJob, false, "A job other than a backup schedule is paused."},

@@ -40,13 +40,13 @@ func restoredRemedy(s *job.Status) remedy.Steps {
 	remove := do("or run %v", run("foci jobs rm %s", name))
 	if s.Kind == job.Mirror && !s.Job.Failback.Complete {
 		return remedy.Steps{
-			do("the destination may have the only copy of newer data; once the original cluster has stopped, fetch that data with %v, and continue with %v",
-				run("foci mirror failback %s", name), run("foci mirror resume %s", name)),
+			do("the destination may have the only copy of newer data; once the original cluster is gone, run %v, fetch that data with %v, and continue with %v",
+				declareGone, run("foci mirror failback %s", name), run("foci mirror resume %s", name)),
 			remove,
 		}
 	}
 	return remedy.Steps{
-		do("once the original cluster has stopped using the destination, run %v", confirmRestore),
+		do("once the original cluster is gone for good, run %v", declareGone),
 		do("if the job stays paused, run %v", run("foci jobs resume %s", name)),
 		remove,
 	}

@@ -5,6 +5,7 @@
 //
 //	definitions   all definitions, changed by compare-and-set
 //	repositories  the repositories of backups; see package backupplan
+//	trial         marks a restored cluster whose original may still run; see trial.go
 //	state/ID      a job's cursor and status, written with the fence of the job's lock
 //	retry/ID      a job's failing keys, written with the same fence
 //	alerts/ID     the findings that alerts have reported, changed by compare-and-set

@@ -78,9 +78,13 @@ var errUnchanged = errors.New("unchanged")
 // edit changes the definitions atomically. It may call change several times.
 func (s Store) edit(ctx context.Context, change func(all []Job) ([]Job, error)) error {
 	_, err := s.Session.Update(ctx, Definitions, client.UpdateOptions{}, func(old []byte, _ *client.Info) ([]byte, error) {
-		all, err := parseDefinitions(old)
+		before, err := parseDefinitions(old)
+		if err != nil {
+			return nil, err
+		}
+		all, err := change(slices.Clone(before))
 		if err == nil {
-			all, err = change(all)
+			err = s.checkStarted(ctx, before, all)
 		}
 		if err != nil {
 			return nil, err

@@ -24,7 +24,8 @@ import (
 //  3. A node presents the endorsement with its own certificate, so that an old client trusts the node. The node in turn
 //     accepts the client's certificate from the old authority.
 //  4. The client notices that the node's authority differs from its own, and renews its credential as it would after a
-//     key rotation.
+//     key rotation. The old cluster refuses the renewed credential, so a trial restore renews none; see
+//     [Certificates.IsFormer].
 //
 // These invariants keep the old key from regaining its former power:
 //
@@ -150,6 +151,14 @@ func (l *certSet) endorsed() tls.Certificate {
 		own.Certificate = append(slices.Clip(own.Certificate), s.endorsement.Raw)
 	}
 	return own
+}
+
+// IsFormer reports whether a former cluster key has signed a peer's certificate. Both c and peer may be nil.
+func (c *Certificates) IsFormer(peer *PeerCertificate) bool {
+	if c == nil || peer == nil || len(peer.chain) == 0 {
+		return false
+	}
+	return slices.ContainsFunc(c.current().successions, func(s succession) bool { return peer.chain[0].CheckSignatureFrom(s.former) == nil })
 }
 
 // isInherited reports whether a succession makes a certificate chain valid, although no trusted authority has signed

@@ -95,6 +95,6 @@ func opensForeignData(t *testing.T, writer, reader string) {
 	restored := newCluster(t, reader, everything, c.keys, len(c.Nodes))
 	restored.start(reader)
 	restored.run(reader, nil, "restore", backup)
-	restored.run(reader, nil, "confirm-restore", "--yes", "--skip", "job")
+	restored.run(reader, nil, "confirm-restore", "--yes")
 	compare(restored)
 }

@@ -77,7 +77,7 @@ func restoresBackups(a *archive, current string) {
 			continue
 		}
 		c, d := a.startEmpty(current), a.data()
-		c.commands(current, "backups verify "+a.path(dir), "restore "+a.path(dir), "confirm-restore --yes --skip job")
+		c.commands(current, "backups verify "+a.path(dir), "restore "+a.path(dir), "confirm-restore --yes --original-gone --skip job")
 		c.awaitMigration(current) // A restore brings the old formats back.
 		if f := a.features(); f != nil {
 			f.compare(c, current)

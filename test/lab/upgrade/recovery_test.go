@@ -53,7 +53,7 @@ func keepsRecoveryData(a *archive, current string) {
 
 	restored := a.startEmpty(current)
 	restored.run(current, nil, "restore", d.repository)
-	restored.run(current, nil, "confirm-restore", "--yes", "--skip", "job")
+	restored.run(current, nil, "confirm-restore", "--yes")
 	restored.hasMedia(current, "media", d.stages)
 	restored.hasReport(current, "", d.stages[1].liveReport())
 	d.access.compare(restored, current)
