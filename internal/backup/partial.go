@@ -18,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/remote/job"
 )
 
 // Request says what [RestorePart] restores, and where to.
@@ -168,6 +169,7 @@ type partial struct {
 	Request
 	session *client.Session
 	large   *semaphore.Weighted
+	mirrors []job.Job // mirrors lists the mirrors of the target bucket.
 
 	preparing wait.Once // preparing prepares the bucket when the first object is found. It guards the next four fields.
 	prepared  error
@@ -182,6 +184,9 @@ type partial struct {
 }
 
 func (p *partial) restoreObjects(ctx context.Context) error {
+	if err := p.findMirrors(ctx); err != nil {
+		return err
+	}
 	if !p.Delete {
 		return p.storeObjects(ctx)
 	}
@@ -219,6 +224,7 @@ func (p *partial) storeObjects(ctx context.Context) error {
 	if n := p.omittedVersions.Load(); n > 0 {
 		p.warn("bucket %s is not versioned, so %d noncurrent versions and delete markers are not restored: enable versioning and run the command again, or choose a new bucket", p.ToBucket, n)
 	}
+	p.warnOfMirrors()
 	if p.DryRun {
 		return nil
 	}

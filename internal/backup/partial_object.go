@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -280,6 +281,9 @@ func (r *objectRestore) putVersion(ctx context.Context, v *savedVersion, id foci
 	if id.Less(v.Written) {
 		o.Written = v.Written
 	}
+	if err := r.announce(ctx, v, id, nil); err != nil {
+		return err
+	}
 	return r.withContent(ctx, v, func(content io.Reader) error {
 		stored, err := r.session.PutVersion(peer.WithWriter(ctx, v.writer), r.name, content, v.size, o)
 		if stored {
@@ -336,7 +340,13 @@ func (r *objectRestore) makeCurrent(ctx context.Context, v *savedVersion) error 
 // put writes a version's content as the current content.
 func (r *objectRestore) put(ctx context.Context, v *savedVersion, ifAbsent bool) error {
 	return r.withContent(ctx, v, func(content io.Reader) error {
-		_, err := r.session.Put(peer.WithWriter(ctx, v.writer), r.name, content, v.size, client.PutOptions{Meta: client.Meta(v.meta), Encryption: v.encryption, IfAbsent: ifAbsent})
+		o := client.PutOptions{Meta: client.Meta(v.meta), Encryption: v.encryption, IfAbsent: ifAbsent}
+		if len(r.mirrors) > 0 { // Put calls Meta after it has read the content, and before it writes the object.
+			sum := sha256.New()
+			content = io.TeeReader(content, sum)
+			o.Meta = func() ([]byte, error) { return v.meta, r.announce(ctx, v, foci.Version{}, sum.Sum(nil)) }
+		}
+		_, err := r.session.Put(peer.WithWriter(ctx, v.writer), r.name, content, v.size, o)
 		if err != nil {
 			return err
 		}

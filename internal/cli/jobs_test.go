@@ -9,7 +9,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/jobs/mirror"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
@@ -51,7 +50,7 @@ func TestJobsCommands(t *testing.T) {
 		clitest.WantOutput(t, false, `a mirror cannot skip`, "jobs", "skip", "photos", "--all")
 		clitest.WantOutput(t, true, `when it is resumed`, "jobs", "retry", "photos")
 		clitest.WantOutput(t, true, `"state":"waiting"`, "jobs", "resume", "photos", "--json")
-		copied := foci.Name{Bucket: mirror.LedgerBucket, Key: "01/copy"}
+		copied := foci.Name{Bucket: job.LedgerBucket, Key: "01/copy"}
 		if _, err := store.Session.Put(ctx, copied, strings.NewReader(""), 0, client.PutOptions{}); err != nil {
 			t.Fatal(err)
 		}

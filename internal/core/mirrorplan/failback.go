@@ -26,6 +26,8 @@ type Local struct {
 	Written int64
 	// Arrived reports that the destination has certainly had this version.
 	Arrived bool
+	// Restored reports that the content comes from a backup, and that an unversioned destination has a newer copy.
+	Restored bool
 }
 
 // Remote is a version or a delete marker at the destination of a failback.
@@ -101,6 +103,8 @@ func (f *Failback) PlanCurrent() (p FailbackPlan) {
 		fetch = !f.Copies[c].Own || f.Revives
 	case f.Copies[c].Holds == s:
 		p.Pairs = []Pair{{Source: s, Copy: c}}
+	case f.Source[s].Restored: // The write is later than the copy, but its content is older.
+		fetch = true
 	case f.Source[s].Arrived:
 		fetch, p.Reverts = true, f.Copies[c].Own || f.Copies[c].latest() < f.Source[s].Written
 	case f.Copies[c].Own:

@@ -188,6 +188,7 @@ func TestFailbackOfCurrentVersions(t *testing.T) {
 		state Failback
 		want  FailbackPlan
 	}{
+		"a restored object":            {Failback{Source: []Local{{Written: 5, Restored: true}}, Copies: []Remote{{Holds: -1, Own: true}}}, fetch},
 		"a new object":                 {Failback{Copies: older}, fetch},
 		"a replaced object":            {Failback{Source: arrived, Copies: newer}, fetch},
 		"an older object":              {Failback{Source: arrived, Copies: older}, FailbackPlan{Fetches: fetch.Fetches, Reverts: true}},

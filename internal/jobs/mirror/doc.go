@@ -8,7 +8,8 @@
 //
 //  1. Only a successful quorum read of a key can cause a deletion or a delete marker. A listing never does.
 //  2. Without [Spec.Delete], no content at the destination is destroyed. The one exception is an unversioned
-//     destination, where the source's new content overwrites the mirror's own earlier copy.
+//     destination, where the source's new content overwrites the mirror's own earlier copy. Content from a
+//     backup does not count as new (restored.go).
 //  3. Content that the mirror did not write is never deleted or overwritten, unless the mirror has inherited it
 //     (inherit.go).
 //  4. A sync writes nothing if the destination already matches. Repeating a sync is therefore harmless, and mirrors

@@ -82,7 +82,21 @@ func (s *fociSite) read(ctx context.Context, key string) (*remoteKey, error) {
 	if s.run.versioned {
 		return k.view, k.matchVersions(ctx)
 	}
-	return k.view, k.matchCurrent(ctx)
+	if err := k.matchCurrent(ctx); err != nil {
+		return nil, err
+	}
+	return k.view, k.findRestored(ctx)
+}
+
+// findRestored sets [mirrorplan.Local.Restored].
+func (k *fociReturn) findRestored(ctx context.Context) (err error) {
+	if k.site.run.keeps || len(k.versions) == 0 || len(k.copies) == 0 || k.entries[0] == nil || k.view.Copies[0].Holds >= 0 {
+		return nil
+	}
+	if p := (versionPair{&k.versions[0], &k.copies[0]}); isLive(p.src) && isLive(p.dst) {
+		k.view.Source[0].Restored, err = k.hasNewerCopy(ctx, p, k.entries[0])
+	}
+	return err
 }
 
 // list returns the versions that the failback compares, oldest first.

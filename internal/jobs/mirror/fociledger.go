@@ -6,7 +6,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
-	"fmt"
 	"slices"
 	"time"
 
@@ -14,7 +13,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/remote/table"
 )
 
@@ -22,9 +21,6 @@ import (
 // therefore keeps a ledger in the source's cluster, and deletes or replaces only what the ledger lists. An entry is
 // written before its copy. A source that is restored from a backup has the ledger of that backup, so the mirror leaves
 // alone the copies that it made after the backup.
-
-// LedgerBucket is the reserved bucket of all ledgers.
-const LedgerBucket = rights.Reserved + "copies"
 
 // ledger lists the copies of one mirror. It has one record for each version, and one for each key of an
 // unversioned destination.
@@ -62,20 +58,11 @@ type page struct {
 	entries []entry
 }
 
-// pageKey returns the key of a version's record, or of the object's own record if id is zero.
-func pageKey(key string, id foci.Version) string {
-	sum := sha256.Sum256([]byte(key))
-	if id.IsZero() {
-		return fmt.Sprintf("%x", sum[:20])
-	}
-	return fmt.Sprintf("%x/%s", sum[:20], id.String())
-}
-
 // maxEntries limits the entries of a record. A record has several entries only after unfinished puts.
 const maxEntries = 16
 
 func (l ledger) table() table.Table[[]entry] {
-	t := table.New[[]entry](l.session, LedgerBucket, l.mirror+"/")
+	t := table.New[[]entry](l.session, job.LedgerBucket, l.mirror+"/")
 	t.Decode, t.MaxSize = decodeEntries, maxEntries<<10
 	return t
 }
@@ -88,7 +75,7 @@ func decodeEntries(_ string, data []byte) (entries []entry, _ error) {
 }
 
 func (l ledger) read(ctx context.Context, key string, id foci.Version) (p *page, err error) {
-	p = &page{key: pageKey(key, id)}
+	p = &page{key: job.LedgerKey(key, id)}
 	p.entries, p.version, err = l.table().Get(ctx, p.key)
 	return p, err
 }

@@ -47,6 +47,12 @@ func (k *fociKey) syncObject(ctx context.Context) error {
 	case own.Source == p.src.Written && own.Size == p.src.Size:
 		return nil
 	}
+	switch newer, err := k.hasNewerCopy(ctx, p, own); {
+	case err != nil:
+		return err
+	case newer:
+		return errNewerCopy
+	}
 	return k.updateObject(ctx, p, record, own)
 }
 

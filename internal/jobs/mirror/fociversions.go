@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/jobs/runner"
+	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
@@ -235,7 +236,7 @@ func (k *fociKey) copyVersion(ctx context.Context, v *client.ObjectVersion, id f
 
 // putVersion enters a version in the ledger and stores it. The content is nil for a delete marker.
 func (k *fociKey) putVersion(ctx context.Context, c *fociContent, e entry, o client.PutVersionOptions) (err error) {
-	record := &page{key: pageKey(k.to.Key, o.ID)}
+	record := &page{key: job.LedgerKey(k.to.Key, o.ID)}
 	if err := k.ledger.write(ctx, record, client.Encryption{}, e); err != nil && err != errMoved {
 		return err
 	}

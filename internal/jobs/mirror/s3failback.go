@@ -132,7 +132,11 @@ func (s *s3SecondSite) read(ctx context.Context, key string) (*remoteKey, error)
 		k.matchVersions()
 		return k.view, nil
 	}
-	return k.view, k.matchCurrent(ctx)
+	if err := k.matchCurrent(ctx); err != nil || len(k.Source) == 0 || len(k.Copies) == 0 || k.view.Copies[0].Holds >= 0 {
+		return k.view, err
+	}
+	k.view.Source[0].Restored, err = k.hasNewerCopy(ctx)
+	return k.view, err
 }
 
 // describeSource adds the source's versions to the view. With onlyCurrent, the mirror may have sent only current content.

@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/core/mirrorplan"
 	"github.com/foci-store/foci/internal/jobs/importer"
+	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/remote/table"
 	"github.com/foci-store/foci/internal/s3/objmeta"
 )
@@ -99,9 +100,9 @@ func storedHeaderSum(response http.Header) mirrorplan.Sum {
 const maxInheritance = 32 << 20
 
 func (k *s3Key) inheritanceTable() (t table.Table[[]inheritedCopy], key string) {
-	t = table.New[[]inheritedCopy](k.src.Session, LedgerBucket, k.spec.ID+"/")
+	t = table.New[[]inheritedCopy](k.src.Session, job.LedgerBucket, k.spec.ID+"/")
 	t.Decode, t.MaxSize, t.Encryption = decodeInheritance, maxInheritance, k.src.Settings().Encryption
-	return t, pageKey(k.work.Key, foci.Version{}) + "/s3"
+	return t, job.LedgerKey(k.work.Key, foci.Version{}) + "/s3"
 }
 
 func decodeInheritance(_ string, data []byte) (all []inheritedCopy, _ error) {

@@ -30,6 +30,9 @@ func (k *s3Key) sync(ctx context.Context) error {
 	if err := k.refuseOrphans(ctx, &plan); err != nil {
 		return err
 	}
+	if err := k.refuseRestored(ctx, &plan); err != nil {
+		return err
+	}
 	if len(plan.Steps) > 0 {
 		if err := k.confirmVersioning(ctx); err != nil {
 			return err

@@ -1,11 +1,22 @@
 package job
 
 import (
+	"cmp"
 	"encoding/json"
 	"reflect"
 )
 
 // This file reads the few settings of a mirror that the store needs. Package mirror defines them.
+
+// MirrorID returns the ID that names a mirror's ledger. It is empty if the settings are malformed.
+func (j *Job) MirrorID() string {
+	var spec struct {
+		ID           string `json:"id"`
+		RestrictedID string `json:"restricted_id"`
+	}
+	_ = json.Unmarshal(j.Spec, &spec) // A mirror with malformed settings does not run.
+	return cmp.Or(spec.ID, spec.RestrictedID)
+}
 
 // keyPrefix returns the prefix of the keys that a job delivers. A mirror's prefix can change, so it is a setting and
 // does not restrict the feed.
