@@ -84,7 +84,7 @@ func TestTrialRunsNoJobAtTheOriginalsDestinations(t *testing.T) {
 		wantLine(t, false, "confirm-restore --original-gone", "pass --yes")
 		wantLine(t, true, "bucket set books --versioning enabled", "")
 		clitest.Run(t, "mirror", "verify", "books")
-		wantInStatus(t, "these jobs stay paused: alerts-hook, books, books/events, daily, home")
+		wantInStatus(t, "paused jobs alerts-hook, books, books/events, daily, home")
 		bubble.Sleep(time.Minute)
 		if out, _ := clitest.MustRun(t, strings.Fields("bucket ls --json"+at(site))...); strings.Contains(out, "other") {
 			t.Errorf("the trial has created a bucket at the destination: %s", out)
@@ -128,8 +128,9 @@ func TestTrialRenewsNoOldCredential(t *testing.T) {
 			t.Fatal("the trial has renewed the credential")
 		}
 		wantLine(t, true, "fs stat home --credential "+pc+" --remote "+original.Addrs[0], "")
-		last := time.Now().AddDate(0, 0, 90).UTC().Format(time.DateOnly)
-		wantInStatus(t, " and "+last+"; to end the trial, run foci confirm-restore --original-gone")
+		now := time.Now().UTC()
+		first, last := now.AddDate(0, 0, 30).Format(time.DateOnly), now.AddDate(0, 0, 90).Format(time.DateOnly)
+		wantInStatus(t, "expire between "+first+" and "+last)
 
 		wantLine(t, true, "confirm-restore --yes --original-gone", `switch on +takeover/original`)
 		o.wantMount(pc, true)

@@ -36,6 +36,7 @@ const readTimeout = 5 * time.Second
 type Records struct {
 	jobs         []job.Status
 	repositories backupplan.Known
+	trial        *doctor.Trial           // trial is nil unless the cluster is a trial restore.
 	healing      *manage.HealingStatus   // healing is nil if the check of healing has failed.
 	usage        map[string]client.Usage // usage is nil unless a bucket has versions or a quota, and the usage could be read.
 	results      []result                // results has one entry for each row of the checks table.
@@ -178,7 +179,8 @@ func (r *reader) checkRestore(ctx context.Context) ([]doctor.Finding, error) {
 	var covered []held.Kind // covered lists the kinds that the finding about the trial describes.
 	if trial != nil {
 		all, _ := jobs.List(ctx) // The check of the jobs reports the error.
-		found, covered = append(found, doctor.TrialFinding(trial, all)), []held.Kind{held.Takeover, held.Job}
+		r.trial = doctor.DescribeTrial(trial, all)
+		found, covered = append(found, r.trial.Finding()), []held.Kind{held.Takeover, held.Job}
 	}
 	waits, err := held.Any(ctx, r.session, covered...)
 	if waits {

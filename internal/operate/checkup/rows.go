@@ -36,19 +36,30 @@ func (s *Summary) Rows() []Row {
 	if s.Placement != nil && s.Health != Critical {
 		rows = slices.Insert(rows, 1, Row{"keeps data", "through " + s.toleranceText(&s.KeepsData)})
 	}
-	rows = slices.Concat(rows, s.placementRows(), []Row{
+	rows = slices.Concat(s.trialRows(), rows, s.placementRows(), []Row{
 		{"growth", growthText(s.Growth)},
 		{"repairs", s.repairsText()},
 		{"healing", healingText(s.Healing)},
 		{"scrub", s.Scrub.text()},
 		{"backup", s.backupText()},
 	})
-	// The list of findings is abridged, and the owner must see all paused jobs and the expiry of the credentials.
-	if i := slices.IndexFunc(s.Findings, func(f doctor.Finding) bool { return f.Code == doctor.RestoreTrial }); i >= 0 {
-		rows = append(rows, Row{"trial", s.Findings[i].Why + "; to end the trial, run foci confirm-restore --original-gone"})
-	}
 	if len(s.Skipped) > 0 {
 		rows = append(rows, Row{"not checked", s.skippedText()})
+	}
+	return rows
+}
+
+// trialRows repeats the finding about a trial restore, because the list of findings is abridged.
+func (s *Summary) trialRows() []Row {
+	if s.Trial == nil {
+		return nil
+	}
+	rows := []Row{{"trial", "if the original is gone, run " + string(doctor.DeclareGone)}}
+	if jobs := s.Trial.JobsText(); jobs != "" {
+		rows = append(rows, Row{"paused jobs", jobs})
+	}
+	if expiry := s.Trial.ExpiryText(); expiry != "" {
+		rows = append(rows, Row{"credentials", "not renewed; the old ones expire " + expiry})
 	}
 	return rows
 }

@@ -50,10 +50,12 @@ type Summary struct {
 	// Healing is nil if the state of healing could not be read.
 	Healing *manage.HealingStatus `json:"healing"`
 	// Backups has an entry for each backup schedule and for each series of manual backups. It is nil if the schedules could not be read.
-	Backups  []backupplan.Report `json:"backups"`
-	Findings []doctor.Finding    `json:"findings"`
-	Notes    []doctor.Finding    `json:"notes"`
-	Skipped  []Skipped           `json:"skipped"`
+	Backups []backupplan.Report `json:"backups"`
+	// Trial is nil unless the cluster was restored, and nobody has declared that the original is gone.
+	Trial    *doctor.Trial    `json:"trial,omitempty"`
+	Findings []doctor.Finding `json:"findings"`
+	Notes    []doctor.Finding `json:"notes"`
+	Skipped  []Skipped        `json:"skipped"`
 
 	// Hidden counts the findings that [Summary.HideClusterFindings] has removed.
 	Hidden int `json:"-"`
@@ -115,7 +117,7 @@ func (o *Observation) Summarize(d *Diagnosis) *Summary {
 	s := &Summary{
 		Cluster: o.Snapshot.Cluster, Epoch: o.Snapshot.Epoch, Tolerates: Tolerance{Disks: t.Disks, Nodes: t.Nodes, Bucket: safety.Bucket},
 		Nodes: o.countUp(o.Snapshot.NodeIDs()), Keepers: o.countUp(o.Snapshot.KeeperIDs()), Disks: Count{safety.Working, safety.Disks},
-		Capacity: o.capacity(), Repairs: o.repairs(), Scrub: o.scrub(), Healing: o.Records.healing,
+		Capacity: o.capacity(), Repairs: o.repairs(), Scrub: o.scrub(), Healing: o.Records.healing, Trial: o.Records.trial,
 		Findings: append([]doctor.Finding{}, d.Findings...), Notes: append([]doctor.Finding{}, d.Notes...), Skipped: append([]Skipped{}, d.Skipped...),
 	}
 	s.Capacity.UserData, s.Capacity.Room = o.content(), o.room(s.Disks)

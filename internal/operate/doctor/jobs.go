@@ -41,12 +41,12 @@ func restoredRemedy(s *job.Status) remedy.Steps {
 	if s.Kind == job.Mirror && !s.Job.Failback.Complete {
 		return remedy.Steps{
 			do("the destination may have the only copy of newer data; once the original cluster is gone, run %v, fetch that data with %v, and continue with %v",
-				declareGone, run("foci mirror failback %s", name), run("foci mirror resume %s", name)),
+				DeclareGone, run("foci mirror failback %s", name), run("foci mirror resume %s", name)),
 			remove,
 		}
 	}
 	return remedy.Steps{
-		do("once the original cluster is gone for good, run %v", declareGone),
+		do("once the original cluster is gone for good, run %v", DeclareGone),
 		do("if the job stays paused, run %v", run("foci jobs resume %s", name)),
 		remove,
 	}

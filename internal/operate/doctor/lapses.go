@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/bits"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -15,7 +14,6 @@ import (
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/remedy"
 	"github.com/foci-store/foci/internal/remote/job"
-	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 // These limits match the Prometheus alerts FociReplicasDiffer and FociJobBehind. Each is added to the task's own interval.
@@ -132,38 +130,7 @@ func RestoreFinding() Finding {
 		do("if that backup is gone, restore another backup into a new cluster"))
 }
 
-const (
-	confirmRestore remedy.Command = "foci confirm-restore"
-	declareGone    remedy.Command = "foci confirm-restore --original-gone"
-)
-
-// maxNamedJobs limits the jobs that [TrialFinding] names. Each job also has a finding of its own.
-const maxNamedJobs = 10
-
-// TrialFinding returns the finding for a restored cluster whose original may still run. The jobs are all jobs of the cluster.
-func TrialFinding(t *job.Trial, jobs []job.Job) Finding {
-	var paused []string
-	for _, j := range jobs {
-		if j.Restored {
-			paused = append(paused, display.Text(j.Name))
-		}
-	}
-	if more := len(paused) - maxNamedJobs; more > 0 {
-		paused = append(paused[:maxNamedJobs], fmt.Sprintf("and %d more", more))
-	}
-	problem := "nobody has declared that the original cluster is gone"
-	if len(paused) > 0 {
-		problem += "; these jobs stay paused: " + strings.Join(paused, ", ")
-	}
-	if t.OldCredentials {
-		// The original renews a credential that is in use after two thirds of its lifetime, so the credential had at least
-		// a third left at the time of the backup.
-		first, last := t.Saved.Add(auth.MaxLifetime/3), t.Restored.Add(auth.MaxLifetime)
-		problem += fmt.Sprintf("; the old credentials of mounts and clients are not renewed, and with the default lifetime expire between %s and %s",
-			first.UTC().Format(time.DateOnly), last.UTC().Format(time.DateOnly))
-	}
-	return New(RestoreTrial, cluster, problem, do("once the original cluster is gone for good, run %v", declareGone))
-}
+const confirmRestore remedy.Command = "foci confirm-restore"
 
 // UnconfirmedFinding returns the finding for a cluster in which restored access, rules or jobs are switched off.
 func UnconfirmedFinding() Finding {
