@@ -57,7 +57,7 @@ func (f *listeners) s3URL(c *settings.S3, addr string) (func() *url.URL, error) 
 		u, err := sharelink.ParseEndpoint(c.PublicURL)
 		return func() *url.URL { return u }, err
 	}
-	return func() *url.URL { // The cluster's choice can change while the node runs.
+	return func() *url.URL { // A pod's scheme can change while the node runs.
 		if c.Cert != "" || f.tls.requiresHTTPS() {
 			return &url.URL{Scheme: "https", Host: addr}
 		}
