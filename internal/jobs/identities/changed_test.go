@@ -2,7 +2,6 @@ package identities
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/foci-store/foci/internal/protocol/reserved"
@@ -92,9 +91,7 @@ func mergesAttachments(r *rig) {
 	r.must(err)
 	r.wantNames(staff.Policies, "c", "careful")
 	r.wantEnabled("ann", "bob", "ANNKEY")
-	if lines := r.run(); slices.ContainsFunc(lines, func(line string) bool { return strings.HasPrefix(line, string(Updated)) }) {
-		r.t.Errorf("a repeated run reports %q", lines)
-	}
+	r.wantNoChanges()
 }
 
 func narrowsChangedKeys(r *rig) {

@@ -46,7 +46,8 @@ func (r *run) prepareGuards(ctx context.Context) error {
 	stored, err := account.Policies{Session: r.session}.Get(ctx, name)
 	switch {
 	case err == nil:
-		r.guards.fence = &policy{translation: &translation{compiled: stored.Compile()}, identity: fenceIdentity, name: name}
+		t := &translation{text: []byte(stored.Text), compiled: stored.Compile()}
+		r.guards.fence = &policy{translation: t, identity: fenceIdentity, name: name}
 		if fenced := slices.DeleteFunc(slices.Clone(r.Buckets), r.guards.isOpen); len(fenced) > 0 {
 			r.reportf(Access, fenceIdentity, "the policy %s denies access to buckets that now also exist in MinIO: %s; remove them from the policy with foci policy set", name, nameSome(fenced))
 		}

@@ -59,6 +59,16 @@ func (r *rig) run(wanted ...string) (lines []string) {
 	return lines
 }
 
+// wantNoChanges checks that another run changes nothing.
+func (r *rig) wantNoChanges() {
+	r.t.Helper()
+	for _, line := range r.run() {
+		if strings.HasPrefix(line, string(Updated)) || strings.HasPrefix(line, string(Extra)) {
+			r.t.Errorf("a repeated run reports: %s", line)
+		}
+	}
+}
+
 // wantEnabled checks which users and keys exist and are enabled. It leaves out the stand-ins.
 func (r *rig) wantEnabled(want ...string) {
 	r.t.Helper()
@@ -203,11 +213,7 @@ func disablesWithoutParent(r *rig) {
 	r.files["svcaccts.json"] = fmt.Sprintf("{"+key+","+key+","+key+"}", "ROOT", "root", "", "GHOST", "ghost", "", "LDAP", "bob", `,"ldapUser":"bob"`)
 	r.run("access service account GHOST", "access service account LDAP", "note user root")
 	r.wantEnabled("ann", "bob", "ROOT")
-	for _, line := range r.run() {
-		if strings.HasPrefix(line, string(Updated)) || strings.HasPrefix(line, string(Extra)) {
-			r.t.Errorf("a repeated run reports: %s", line)
-		}
-	}
+	r.wantNoChanges()
 }
 
 // The keys that a user has created in Foci must not stop the import, which would delay the revocation of other keys.
@@ -245,6 +251,7 @@ func fencesOtherBuckets(r *rig) {
 	_, err := r.RegisterBucket(r.t.Context(), "earlier")
 	r.must(err)
 	r.run("note " + fenceIdentity)
+	r.wantNoChanges()
 	_, err = r.RegisterBucket(r.t.Context(), "later")
 	r.must(err)
 	r.run("access user bob: the user's policies also cover buckets that only Foci has: later")

@@ -89,7 +89,7 @@ func TestTranslate(t *testing.T) {
 		"too large": {
 			statements: append([]string{`{"Effect":"Deny","Action":"s3:PutObject","Resource":"@www/*"}`, allowAll},
 				slices.Repeat([]string{`{"Sid":"` + strings.Repeat("x", iam.MaxIdentityPolicy/2) + `",` + allowAll[1:]}, 2)...),
-			refused:    "GetObject www/a", lostDeny: true, says: "larger than",
+			refused: "GetObject www/a", lostDeny: true, says: "larger than",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
