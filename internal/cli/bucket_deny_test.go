@@ -1,15 +1,18 @@
 package cli_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func TestObjectCommandsHonorADenyForEveryone(t *testing.T) {
@@ -66,5 +69,27 @@ func TestObjectCommandsHonorADenyForEveryone(t *testing.T) {
 		wantKeys(t, "-r docs", "kept/a new secret/a")
 		wantRefused(t, "rm -r docs --yes"+cron, command.StatusFailed, "policy denies")
 		wantKeys(t, "-r docs", "kept/a")
+	})
+}
+
+// The lookups before a write must not need more nodes than the write itself.
+func TestSafeguardsWorkWithoutAQuorum(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := clitest.StartServers(t, 3)
+		runLine(t, "bucket create docs --replicas 3")
+		c.Settle()
+		runLine(t, "put docs/a --encrypt --ack all")
+		const policy = `{"Statement": {"Effect": "Deny", "Principal": "*", "Action": "s3:DeleteObject", "Resource": "arn:aws:s3:::docs/*"}}`
+		buckets := catalog.New(c.Client().Session(client.SessionOptions{Ack: foci.All}), time.Now)
+		if err := errors.Join(buckets.Store(t.Context(), "docs", catalog.Policy, []byte(policy)), c.Stop(1), c.Stop(2)); err != nil {
+			t.Fatal(err)
+		}
+		wantRefused(t, "rm docs/a", command.StatusFailed, "policy denies")
+		wantRefused(t, "rm docs/a --ack one", command.StatusFailed, "policy denies")
+		wantRefused(t, "put docs/a", command.StatusFailed, "put docs/a: ")
+		runLine(t, "put docs/a --ack one")
+		clitest.WantOutput(t, true, "master key default", "stat", "docs/a", "--read", "one")
 	})
 }

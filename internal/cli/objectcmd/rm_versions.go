@@ -118,7 +118,7 @@ func purge(ctx context.Context, a *command.App, s *client.Session, guard *transf
 	case res.Listed == 0:
 		return none
 	case res.Denied > 0:
-		return fmt.Errorf("deleted %s, and was refused for %s: %w", done.text(), command.Plural(int(res.Denied), "object"), res.Denial)
+		return fmt.Errorf("%s were deleted, but the deletion was refused for %s: %w", done.text(), command.Plural(int(res.Denied), "object"), res.Denial)
 	case res.Damaged > 0:
 		return fmt.Errorf("%s were deleted, but a damaged current version kept the old versions of %s: %w", done.text(), command.Plural(int(res.Damaged), "object"), res.Damage)
 	case res.Locked > 0 && o.oldVersions:

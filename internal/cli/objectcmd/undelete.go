@@ -104,7 +104,7 @@ func undeleteBelow(ctx context.Context, a *command.App, s *client.Session, guard
 	case err != nil:
 		return fmt.Errorf("stopped after %s below %s; run the command again for the rest: %w", command.Plural(int(done.Objects), "object"), command.Printable(done.Prefix), err)
 	case res.Denied > 0:
-		return fmt.Errorf("undeleted %s, and was refused for %d: %w", command.Plural(int(done.Objects), "object"), res.Denied, res.Denial)
+		return fmt.Errorf("%s came back, but the change was refused for %s: %w", command.Plural(int(done.Objects), "object"), command.Plural(int(res.Denied), "object"), res.Denial)
 	case res.Listed == 0:
 		return noneBelow(done.Prefix)
 	}
