@@ -176,9 +176,9 @@ type blockSetting struct {
 
 func blockSettings(b *iam.PublicAccessBlock) []blockSetting {
 	return []blockSetting{
-		{"BlockPublicPolicy", "Refuses a new policy that is public.", &b.BlockPublicPolicy},
+		{"BlockPublicPolicy", "Refuses a policy that adds public access.", &b.BlockPublicPolicy},
 		{"RestrictPublicBuckets", "Ignores the public statements of the policy.", &b.RestrictPublicBuckets},
-		{"BlockPublicAcls", "Refuses a new ACL that is public, for the bucket or for an object.", &b.BlockPublicAcls},
+		{"BlockPublicAcls", "Refuses an ACL that adds public access, for the bucket or for an object.", &b.BlockPublicAcls},
 		{"IgnorePublicAcls", "Ignores the public grants of all ACLs.", &b.IgnorePublicAcls},
 	}
 }

@@ -8,8 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/delivery"
 	"github.com/foci-store/foci/internal/s3/iam"
 )
 
@@ -203,15 +205,40 @@ func keyRemoval(name, cancel string) confirmation {
 	}
 }
 
+// offerRemoval lists the notification rules and access logs of keys that are about to end, and offers to remove them. An
+// error of the listing is only shown, because it must not keep a stolen key alive.
+func (c *confirmation) offerRemoval(all []delivery.Delivery, err error) {
+	for _, d := range all {
+		c.Items = append(c.Items, "This continues with the user's rights: "+d.String()+".")
+	}
+	if err != nil && foci.KindOf(err) != foci.NotFound {
+		c.Items = append(c.Items, "Some notification rules or access logs could not be listed.")
+	}
+	if len(c.Items) > 0 {
+		c.Option = "Also remove these rules and logs, because the key may be stolen"
+	}
+}
+
+// removedWith completes the notice for the removal of a key.
+func removedWith(r *http.Request, all []delivery.Delivery) string {
+	if len(all) == 0 || !choseOption(r) {
+		return ""
+	}
+	return " Also removed the notification rules and access logs that the key has set."
+}
+
 func (h *keyHandlers) removeOwnKey(w http.ResponseWriter, r *http.Request) error {
-	name := r.PostForm.Get("key")
-	if ok, err := h.ui.confirmed(w, r, keyRemoval(name, "/keys")); !ok {
+	visit, name := visitOf(r.Context()), r.PostForm.Get("key")
+	c := keyRemoval(name, "/keys")
+	c.offerRemoval(visit.KeyDeliveries(r.Context(), name))
+	if ok, err := h.ui.confirmed(w, r, c); !ok {
 		return err
 	}
-	if err := visitOf(r.Context()).RemoveKey(r.Context(), name); err != nil {
+	all, err := visit.RemoveKey(r.Context(), name, choseOption(r))
+	if err != nil {
 		return err
 	}
-	return h.ui.redirect(w, r, "/keys", "Removed the key "+name+".")
+	return h.ui.redirect(w, r, "/keys", "Removed the key "+name+"."+removedWith(r, all))
 }
 
 // keySwitch returns the confirmation for disabling or enabling a named key, and the start of the notice that follows.

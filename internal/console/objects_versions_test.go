@@ -173,7 +173,10 @@ func testPublicFolder(t *testing.T, _ *testCluster, f *fixture) {
 	f.get(t, "/buckets").want(t, http.StatusOK, "Public<")
 	f.get(t, "/buckets/browse?bucket=site&prefix=a*/b/").want(t, http.StatusOK, "Public<")
 	f.get(t, "/buckets/browse?bucket=site&prefix=ab/").wantNot(t, "Public<")
+	f.confirm(t, "/buckets/publish?bucket=site&prefix=b", nil).want(t, http.StatusSeeOther)
+	f.post(t, "/buckets/public?bucket=site", url.Values{"BlockPublicPolicy": {"on"}, "version": {versionUnread}}).want(t, http.StatusSeeOther)
 	f.confirm(t, "/buckets/unpublish?bucket=site&prefix=a*/", nil).want(t, http.StatusSeeOther)
+	f.confirm(t, "/buckets/unpublish?bucket=site&prefix=b/", nil).want(t, http.StatusSeeOther)
 	for _, setting := range []string{"BlockPublicPolicy", "RestrictPublicBuckets"} {
 		f.post(t, "/buckets/public?bucket=site", url.Values{setting: {"on"}, "version": {versionUnread}}).want(t, http.StatusSeeOther)
 		f.confirm(t, "/buckets/publish?bucket=site", nil).want(t, http.StatusConflict, "public access block")

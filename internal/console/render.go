@@ -157,6 +157,7 @@ type confirmation struct {
 	Items  []string // Items lists further consequences.
 	Button string   // Button is the label of the button that confirms.
 	Cancel string   // Cancel is the path to which the user returns without confirming.
+	Option string   // Option is the label of a check box, or empty. See [choseOption].
 	Type   string   // Type is a word that the user must type, or empty.
 }
 
@@ -176,6 +177,9 @@ func (ui *renderer) confirmed(w http.ResponseWriter, r *http.Request, c confirma
 	}{c, r.URL.RequestURI(), ownFields(r.PostForm), asked}})
 }
 
+// choseOption reports whether the user has checked the option of a confirmation.
+func choseOption(r *http.Request) bool { return r.PostForm.Has("option") }
+
 // confirmedFor is like [renderer.confirmed], but asks again if the state argument has changed since the user was asked.
 // The state must cover the facts that the confirmation relies on.
 func (ui *renderer) confirmedFor(w http.ResponseWriter, r *http.Request, state string, c confirmation) (bool, error) {
@@ -191,7 +195,7 @@ func (ui *renderer) confirmedFor(w http.ResponseWriter, r *http.Request, state s
 func ownFields(form url.Values) url.Values {
 	own := url.Values{}
 	for name, values := range form {
-		if name != csrfField && name != "confirmed" && name != "typed" {
+		if name != csrfField && name != "confirmed" && name != "typed" && name != "option" {
 			own[name] = values
 		}
 	}

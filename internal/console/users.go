@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/delivery"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -262,6 +263,7 @@ func (h *userHandlers) rotate(w http.ResponseWriter, r *http.Request) error {
 	case "on":
 		key.RevokeAll = true
 		c.Text = "The user's secret keys, named keys, sessions and share links stop working within two seconds. The named keys cannot be restored."
+		c.offerRemoval(delivery.OfUser(r.Context(), users.Session, row.Name))
 	default:
 		return invalidf("the choice %.80q for the existing keys is unknown; reload the page and try again", choice)
 	}
@@ -271,7 +273,16 @@ func (h *userHandlers) rotate(w http.ResponseWriter, r *http.Request) error {
 	if err := users.Renew(r.Context(), row.Name, key.SecretKey, key.Rotation); err != nil {
 		return err
 	}
-	return h.revealKey(w, r, key, "Rotated the key of "+row.Name+".")
+	notice := "Rotated the key of " + row.Name + "."
+	if key.RevokeAll && choseOption(r) {
+		all, err := delivery.OfUser(r.Context(), users.Session, row.Name)
+		if err := errors.Join(err, delivery.Remove(r.Context(), users.Session, all)); err != nil {
+			notice += " Some notification rules or access logs were not removed, so review them." // An error must not hide the new secret.
+		} else {
+			notice += removedWith(r, all)
+		}
+	}
+	return h.revealKey(w, r, key, notice)
 }
 
 func (h *userHandlers) remove(w http.ResponseWriter, r *http.Request) error {
@@ -299,13 +310,16 @@ func (h *userHandlers) remove(w http.ResponseWriter, r *http.Request) error {
 func (h *userHandlers) removeKey(w http.ResponseWriter, r *http.Request) error {
 	user, name := r.FormValue("name"), r.PostForm.Get("key")
 	page := link("/users/user", "name", user)
-	if ok, err := h.ui.confirmed(w, r, keyRemoval(name, page)); !ok {
+	c := keyRemoval(name, page)
+	c.offerRemoval(delivery.OfKey(r.Context(), h.users.Session, user, name))
+	if ok, err := h.ui.confirmed(w, r, c); !ok {
 		return err
 	}
-	if err := h.users.RemoveKey(r.Context(), user, name); err != nil {
+	all, err := delivery.RemoveKey(r.Context(), h.users.Session, user, name, choseOption(r))
+	if err != nil {
 		return err
 	}
-	return h.ui.redirect(w, r, page, "Removed the key "+name+" of "+user+".")
+	return h.ui.redirect(w, r, page, "Removed the key "+name+" of "+user+"."+removedWith(r, all))
 }
 
 // setKeyDisabled returns the handler with which an administrator disables or enables a named key of a user.

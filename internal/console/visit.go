@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/access"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/bucketadmin"
+	"github.com/foci-store/foci/internal/s3/delivery"
 	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/request"
 )
@@ -62,11 +63,12 @@ type Visit interface {
 	Client() *account.Client
 	// Denied returns an error if the node's deny list names a client.
 	Denied(p rights.Principal) error
-	// Keys, AddKey, RemoveKey and SetKeyDisabled manage the person's own named keys. They fail with Denied unless
-	// [account.Client.MayManageKeys] is true.
+	// Keys, AddKey, KeyDeliveries, RemoveKey and SetKeyDisabled manage the person's own named keys. They fail with Denied
+	// unless [account.Client.MayManageKeys] is true.
 	Keys(ctx context.Context) ([]account.Key, error)
 	AddKey(ctx context.Context, k account.KeySpec) (account.Pair, error)
-	RemoveKey(ctx context.Context, name string) error
+	KeyDeliveries(ctx context.Context, name string) ([]delivery.Delivery, error)
+	RemoveKey(ctx context.Context, name string, withDeliveries bool) ([]delivery.Delivery, error)
 	SetKeyDisabled(ctx context.Context, name string, disabled bool) error
 	// S3Endpoint returns the URL of the node's S3 gateway, or "" if the node has none.
 	S3Endpoint() string

@@ -53,6 +53,7 @@ func TestPrivateObjectStaysPrivateInASharedBucket(t *testing.T) {
 		d := newDoor(t)
 		for bucket, c := range map[string]struct{ header, reader string }{"acl-public": {"X-Amz-Acl: public-read", ""}, "acl-shared": {"X-Amz-Grant-Read: id=ben", "ben"}} {
 			d.want(d.do("PUT", "/"+bucket, "", c.header), 200, "")
+			d.plantOldACL(bucket)
 			for _, name := range []string{"private", "bucket-owner-read", "bucket-owner-full-control"} {
 				for _, key := range d.writeEachWay(bucket, name) {
 					d.expect(403, "", d.readsOf(c.reader, key))
@@ -125,6 +126,7 @@ func TestObjectACLAndNativeWrites(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		d := newDoor(t)
 		d.want(d.do("PUT", "/acl-native", "", "X-Amz-Acl: public-read"), 200, "")
+		d.plantOldACL("acl-native")
 		ctx, n := t.Context(), foci.Name{Bucket: "acl-native", Key: "k"}
 		d.putNative(n.Bucket, n.Key)
 		d.want(d.do("GET", "/acl-native/k?acl", ""), 200, "AllUsers")
@@ -173,6 +175,7 @@ func TestPrivateUploadStaysPrivateInABucketThatBecamePublic(t *testing.T) {
 		part := d.part("/acl-later/k", id, 1, "secret")
 		d.want(d.do("DELETE", "/acl-later?ownershipControls", ""), 204, "")
 		d.want(d.do("PUT", "/acl-later?acl", "", "X-Amz-Acl: public-read"), 200, "")
+		d.plantOldACL("acl-later")
 		d.want(d.do("POST", "/acl-later/k?uploadId="+id, complete(part)), 200, "ETag")
 		d.want(d.unsigned("/acl-later/k"), 403, "AccessDenied")
 	})
@@ -196,6 +199,7 @@ func TestEnforcedOwnershipDisablesTheACL(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		d := newDoor(t)
 		d.want(d.do("PUT", "/acl-enforced", "", "X-Amz-Acl: public-read"), 200, "")
+		d.plantOldACL("acl-enforced")
 		d.want(d.do("PUT", "/acl-enforced/k", "x"), 200, "")
 		d.want(d.unsigned("/acl-enforced/k"), 200, "x")
 		d.want(d.do("PUT", "/acl-enforced?ownershipControls", enforcedOwnership), 400, "InvalidBucketAclWithObjectOwnership")
@@ -219,6 +223,7 @@ func TestPrivateACLIsAcceptedWhileACLsAreDisabled(t *testing.T) {
 
 		d.want(d.do("DELETE", "/acl-disabled?ownershipControls", ""), 204, "")
 		d.want(d.do("PUT", "/acl-disabled?acl", "", "X-Amz-Acl: public-read"), 200, "")
+		d.plantOldACL("acl-disabled")
 		d.want(d.unsigned(key), 403, "AccessDenied")
 	})
 }
@@ -235,5 +240,34 @@ func TestRefusedACLNamesTheSetting(t *testing.T) {
 			"copy": d.do("PUT", key+"2", "", public, "X-Amz-Copy-Source: "+key),
 		})
 		d.want(d.do("PUT", "/acl-remedy?acl", "", public), 400, "put-bucket-ownership-controls.</Reason>")
+	})
+}
+
+// plantOldACL stores the ACL of a bucket as release 0.9.0 did, so that its READ grants cover the objects.
+func (d *door) plantOldACL(bucket string) {
+	d.t.Helper()
+	d.plant("acl/"+bucket, d.want(d.do("GET", "/"+bucket+"?acl", ""), 200, "").body)
+}
+
+func TestBucketACLGrantsNoReadingOfObjects(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		for bucket, c := range map[string]struct{ header, reader string }{
+			"/list-public": {"X-Amz-Acl: public-read", ""}, "/list-shared": {"X-Amz-Grant-Full-Control: id=ben", "ben"},
+		} {
+			d.want(d.do("PUT", bucket, "", c.header), 200, "")
+			d.store(bucket+"/k", "x")
+			d.expect(403, "", d.readsOf(c.reader, bucket+"/k"))
+			d.want(d.readsOf(c.reader, bucket+"/none")["get "+bucket+"/none"], 404, "NoSuchKey")
+			if acl := d.want(d.do("GET", bucket+"/k?acl", ""), 200, "").body; strings.Contains(acl, "READ") {
+				t.Errorf("the object has the ACL %s", acl)
+			}
+			d.plantOldACL(bucket[1:])
+			d.expect(200, "", d.readsOf(c.reader, bucket+"/k"))
+			d.want(d.do("PUT", bucket+"?acl", "", c.header), 200, "")
+			d.expect(403, "", d.readsOf(c.reader, bucket+"/k"))
+		}
+		d.want(d.unsigned("/list-public"), 200, "<Key>k</Key>")
 	})
 }

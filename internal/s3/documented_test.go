@@ -129,7 +129,7 @@ var callNotes = map[string]string{
 	"GetBucketNotificationConfiguration": "Sorted by ID.",
 	"GetObject": "Supports one range per request. " +
 		"`partNumber` works unless the size changes from one part to the next 100 times or more.",
-	"GetObjectAcl": "Includes inherited grants.",
+	"GetObjectAcl": "Includes the grants that the object inherits from a bucket ACL of a release before 0.10.0.",
 	"GetObjectAttributes": "Needs a signature, and both `s3:GetObjectAttributes` and `s3:GetObject`. " +
 		"The checksums of parts are kept only if they total at most 2 KiB: 512 parts with CRC32, or 64 with SHA-256.",
 	"ListBuckets": "Lists the buckets in which a right or an identity policy could allow something, or all buckets with `s3:ListAllMyBuckets`. " +

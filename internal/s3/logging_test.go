@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/manage"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/s3/accesslog"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/testing/bubble"
@@ -220,6 +221,8 @@ func TestLogsFollowTheRightsOfTheirOwner(t *testing.T) {
 		d.check(err)
 		d.want(d.with(key).putLogging(source, loggingXML(target, "")), 200, "")
 		d.wantOutcome(source, "delivered")
+		// Release 0.9.0 stored no name of the key. Such a log ends with its key.
+		d.check(accesslog.EditOwner(ctx, d.s.s, source, func(o *job.Owner) { o.KeyName = "" }))
 		d.check(u.RemoveKey(ctx, name, "k"))
 		d.wantOutcome(source, "denied")
 		if text, _ := d.readLogs(target); strings.Count(text, "\n") != 3 {

@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/foci-store/foci/internal/protocol/rights"
@@ -23,6 +24,7 @@ func TestPublicAccessBlockOfACLs(t *testing.T) {
 		d := newDoor(t)
 		const bucket, public, block = "/block-acls", "X-Amz-Acl: public-read", "/block-acls?publicAccessBlock"
 		d.want(d.do("PUT", bucket, "", public), 200, "")
+		d.plantOldACL("block-acls")
 		d.want(d.do("GET", block, ""), 404, "NoSuchPublicAccessBlockConfiguration")
 		d.want(d.do("PUT", bucket+"/own", "x", public), 200, "")
 		d.want(d.do("PUT", bucket+"/inherits", "x"), 200, "")
@@ -35,8 +37,8 @@ func TestPublicAccessBlockOfACLs(t *testing.T) {
 		d.blockPublic("block-acls", "BlockPublicAcls")
 		d.want(d.do("GET", block, ""), 200, "<BlockPublicAcls>true</BlockPublicAcls><IgnorePublicAcls>false</IgnorePublicAcls>")
 		d.expect(403, "BlockPublicAcls", map[string]answer{
-			"bucket":   d.do("PUT", bucket+"?acl", "", public),
-			"object":   d.do("PUT", bucket+"/own?acl", "", public),
+			"bucket":   d.do("PUT", bucket+"?acl", "", public+"-write"),
+			"object":   d.do("PUT", bucket+"/inherits?acl", "", public),
 			"put":      d.do("PUT", bucket+"/k", "x", public),
 			"grant":    d.do("PUT", bucket+"/k", "x", `X-Amz-Grant-Read: uri="http://acs.amazonaws.com/groups/global/AllUsers"`),
 			"copy":     d.do("PUT", bucket+"/k", "", public, "X-Amz-Copy-Source: "+bucket+"/own"),
@@ -74,8 +76,34 @@ func TestPublicAccessBlockOfPolicies(t *testing.T) {
 		d.want(d.as("ben", rights.Rights{}).do("GET", "/block-policy/k", ""), 200, "x")
 		d.blockPublic("block-policy", "BlockPublicPolicy")
 		d.want(d.unsigned("/block-policy/k"), 200, "x")
-		d.want(d.do("PUT", "/block-policy?policy", policyOf("block-policy", allowPublicRead)), 403, "BlockPublicPolicy")
+		d.want(d.do("PUT", "/block-policy?policy", policyOf("block-policy", strings.Replace(allowPublicRead, "GetObject", "*", 1))), 403, "BlockPublicPolicy")
 		d.putPolicy("block-policy", allowBen, `{"Effect":"Deny","Principal":"*","Action":"s3:PutBucketPublicAccessBlock","Resource":"ARN"}`)
 		d.want(d.do("DELETE", "/block-policy?publicAccessBlock", ""), 403, "explicit deny")
+	})
+}
+
+func TestPublicAccessCanShrinkDespiteTheBlock(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t).as("admin", rights.Full())
+		const bucket, everybody = "shrinking", `uri="http://acs.amazonaws.com/groups/global/AllUsers"`
+		folder := func(name string) string { return strings.Replace(allowPublicRead, "ARN/", "ARN/"+name, 1) }
+		d.want(d.do("PUT", "/"+bucket, "", "X-Amz-Acl: public-read-write"), 200, "")
+		d.want(d.do("PUT", "/"+bucket+"/k", "x", "X-Amz-Grant-Full-Control: "+everybody), 200, "")
+		d.putPolicy(bucket, folder("a/"), folder("b/"))
+
+		d.blockPublic(bucket, "BlockPublicPolicy")
+		deny := strings.Replace(folder("a/x/secret/"), "Allow", "Deny", 1)
+		d.putPolicy(bucket, folder("a/"))
+		d.putPolicy(bucket, folder("a/x/"), deny)
+		for _, wider := range [][]string{{folder("a/"), deny}, {folder("a/x/")}, {folder("a/x/"), folder("b/"), deny}} {
+			d.want(d.do("PUT", "/"+bucket+"?policy", policyOf(bucket, wider...)), 403, "BlockPublicPolicy")
+		}
+
+		d.blockPublic(bucket, "BlockPublicAcls")
+		for _, target := range []string{"/" + bucket + "?acl", "/" + bucket + "/k?acl"} {
+			d.want(d.do("PUT", target, "", "X-Amz-Acl: public-read"), 200, "")
+			d.want(d.do("PUT", target, "", "X-Amz-Acl: public-read-write"), 403, "BlockPublicAcls")
+		}
 	})
 }

@@ -302,6 +302,7 @@ func TestSessionsCannotOwnNotificationRules(t *testing.T) {
 		if owner := d.ruleJobs(bucket)[0].Owner; owner.Name != "events-ann" || owner.Key == "" {
 			t.Errorf("the rule does not belong to the named key: %+v", owner)
 		}
+		d.want(put(user, ""), 200, "")
 		d.want(put(user, rule), 200, "")
 		d.want(put(key, rule), 200, "")
 		if owner := d.ruleJobs(bucket)[0].Owner; owner.Key != "" {

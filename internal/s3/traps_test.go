@@ -165,11 +165,11 @@ func TestPublicBuckets(t *testing.T) {
 		d.want(d.do("PUT", "/public-test?acl", "", "X-Amz-Acl: public-read"), 400, "AccessControlListNotSupported")
 		d.want(d.do("PUT", "/public-test?ownershipControls", "<OwnershipControls><Rule><ObjectOwnership>ObjectWriter</ObjectOwnership></Rule></OwnershipControls>"), 200, "")
 		d.want(d.do("PUT", "/public-test?acl", "", "X-Amz-Acl: public-read"), 200, "")
-		d.want(get("/public-test/b"), 200, "y")
+		d.want(get("/public-test/b"), 403, "AccessDenied")
 		d.want(get("/public-test"), 200, "<Key>b</Key>")
 		d.want(d.send(d.request("PUT", "/public-test/b", "z")), 403, "AccessDenied")
 		d.want(d.do("PUT", "/public-test?acl", "", "X-Amz-Acl: private"), 200, "")
-		d.want(get("/public-test/b"), 403, "AccessDenied")
+		d.want(get("/public-test"), 403, "AccessDenied")
 	})
 }
 

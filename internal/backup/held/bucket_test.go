@@ -6,9 +6,11 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup"
 	"github.com/foci-store/foci/internal/backup/held"
 	"github.com/foci-store/foci/internal/backup/repo"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/testing/testserver"
 )
@@ -116,12 +118,20 @@ func TestCopyKeepsItsDenies(t *testing.T) {
 	})
 }
 
+// publishWithOldACL stores the ACL public-read as release 0.9.0 did, so that it covers the bucket's objects.
+func (s *site) publishWithOldACL(bucket string) {
+	s.do("PUT", bucket+"?acl=", "", "X-Amz-Acl", "public-read")
+	text := s.do("GET", bucket+"?acl=", "")
+	_, err := s.session.Put(s.t.Context(), reserved.Name(reserved.ACL, bucket), strings.NewReader(text), int64(len(text)), client.PutOptions{})
+	must(s.t, err)
+}
+
 func TestOverwriteKeepsLaterRestrictions(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		s := start(t, testserver.Config{})
 		s.do("PUT", "docs", "")
 		s.do("PUT", "docs?ownershipControls=", enableACLs)
-		s.do("PUT", "docs?acl=", "", "X-Amz-Acl", "public-read")
+		s.publishWithOldACL("docs")
 		for _, key := range []string{"open", "private", "hidden", "tagged"} {
 			s.do("PUT", "docs/"+key, "saved")
 		}

@@ -11,8 +11,10 @@ import (
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/timearg"
+	"github.com/foci-store/foci/internal/protocol/remedy"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/delivery"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -278,20 +280,43 @@ seconds, and work again after foci access-key enable. If the key has leaked, rem
 
 func accessKeyRemove(a *command.App) *cobra.Command {
 	var r command.Remote
+	var removeRules bool
 	c := &cobra.Command{
 		Use:   "rm USER NAME",
 		Short: "Remove a named key",
 		Long: `Remove a named key. The key and its temporary credentials are rejected within two seconds.
 
+The command lists the notification rules and access logs that the key has set. They continue with
+the user's rights, unless you give --remove-rules.
+
   # Remove the key backup of the user alice
-  foci access-key rm alice backup`,
+  foci access-key rm alice backup
+  # Remove a stolen key, and the rules and logs that it has set
+  foci access-key rm alice backup --remove-rules`,
 		Args: checkedArgs(cobra.ExactArgs(2), auth.CheckClientName, account.CheckKeyName),
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return r.Session(c.Context(), a, func(s *client.Session) error {
-			return account.Users{Session: s}.RemoveKey(c.Context(), args[0], args[1])
+			all, err := delivery.RemoveKey(c.Context(), s, args[0], args[1], removeRules)
+			reportDeliveries(a, all, removeRules && err == nil)
+			return err
 		})
 	}
+	c.Flags().BoolVar(&removeRules, "remove-rules", false, "also remove the notification rules and access logs that the key has set")
 	r.Add(a, c)
 	return c
+}
+
+// reportDeliveries lists the notification rules and access logs of keys that have ended.
+func reportDeliveries(a *command.App, all []delivery.Delivery, areRemoved bool) {
+	for _, d := range all {
+		switch {
+		case areRemoved:
+			a.Message("removed %v", d)
+		case d.Rule == "":
+			a.Message("%v, continues; if a thief has set it, run foci bucket logging %s --off", d, d.Bucket)
+		default:
+			a.Message("%v, continues; if a thief has set it, run %s", d, remedy.Run("foci notify rm %s %s", d.Bucket, remedy.Word(d.Rule)))
+		}
+	}
 }

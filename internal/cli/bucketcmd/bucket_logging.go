@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/s3/accesslog"
 )
 
@@ -105,9 +106,9 @@ func showLog(ctx context.Context, a *command.App, s *client.Session, bucket stri
 
 // warnOfEndedLogs names the access logs of a removed user. An error is only printed, because the removal has succeeded.
 func warnOfEndedLogs(ctx context.Context, a *command.App, s *client.Session, user string) {
-	buckets, err := accesslog.OwnedBy(ctx, s, user)
-	for _, bucket := range buckets {
-		a.Message("the access log of bucket %s used this user's rights, and has ended: restart it with foci bucket logging %[1]s --user USER", bucket)
+	logs, err := accesslog.Find(ctx, s, func(o job.Owner) bool { return o.Name == user })
+	for _, l := range logs {
+		a.Message("the access log of bucket %s used this user's rights, and has ended: restart it with foci bucket logging %[1]s --user USER", l.Bucket)
 	}
 	if err != nil {
 		a.Message("cannot check which access logs have ended with the user, so run foci doctor: %v", err)

@@ -2,6 +2,7 @@ package bucketcmd
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -9,13 +10,14 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/delivery"
 )
 
 func userKey(a *command.App) *cobra.Command {
 	var r command.Remote
 	var secret secretFlag
 	var grace time.Duration
-	var only, revokeAll bool
+	var only, revokeAll, removeRules bool
 	c := &cobra.Command{
 		Use:   "rotate-secret NAME",
 		Short: "Rotate a user's secret key",
@@ -24,7 +26,8 @@ period, in which you can update your programs. The command prints the end of tha
 that is still in an earlier grace period stops working at once.
 
 Temporary credentials and console logins end within two seconds of the key that requested them. The
-user's named keys stay valid, unless you give --revoke-all.
+user's named keys stay valid, unless you give --revoke-all. That flag also lists the notification
+rules and access logs that use the user's rights. They continue, unless you add --remove-rules.
 
   # Rotate the key, and keep the previous key valid for 24 hours
   foci user rotate-secret alice
@@ -40,6 +43,8 @@ user's named keys stay valid, unless you give --revoke-all.
 			return command.Usagef("--grace is negative: want a duration such as 12h or 7d")
 		case (only || revokeAll) && c.Flags().Changed("grace"):
 			return command.Usagef("--only and --revoke-all end the previous key at once, so leave out --grace")
+		case removeRules && !revokeAll:
+			return command.Usagef("--remove-rules is for a stolen key, so add --revoke-all")
 		}
 		pair := account.Pair{AccessKey: args[0]}
 		var err error
@@ -55,12 +60,21 @@ user's named keys stay valid, unless you give --revoke-all.
 				return err
 			}
 			reportRotation(c.Context(), a, users, pair.AccessKey, rotation)
-			return printPair(a, pair)
+			if err := printPair(a, pair); err != nil || !revokeAll {
+				return err
+			}
+			all, err := delivery.OfUser(c.Context(), s, pair.AccessKey)
+			if removeRules {
+				err = errors.Join(err, delivery.Remove(c.Context(), s, all))
+			}
+			reportDeliveries(a, all, removeRules && err == nil)
+			return delivery.Unfinished(err)
 		})
 	}
 	command.DurationVar(c.Flags(), &grace, "grace", account.DefaultGrace, "time for which the previous key stays valid")
 	c.Flags().BoolVar(&only, "only", false, "revoke the previous key at once")
 	c.Flags().BoolVar(&revokeAll, "revoke-all", false, "revoke the previous key at once, and remove the user's named keys")
+	c.Flags().BoolVar(&removeRules, "remove-rules", false, "with --revoke-all, also remove the user's notification rules and access logs")
 	secret.add(c)
 	r.Add(a, c)
 	return c

@@ -74,6 +74,7 @@ var provenBy = map[doctor.Code]string{
 	doctor.BackupDamaged:        "TestLostBackupsAsAdvised",
 	doctor.BackupVanished:       "TestLostBackupsAsAdvised",
 	doctor.AccessLogBroken:      "TestEndedAccessLogsAsAdvised",
+	doctor.ACLCoversObjects:     "TestOldBucketACLAsAdvised",
 	doctor.PrefixQuotaFull:      "TestNearlyFullQuotaAsAdvised",
 	doctor.BucketQuotaFull:      "TestNearlyFullQuotaAsAdvised",
 	doctor.RetentionUnlimited:   "TestLongRetentionsAsAdvised",

@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/operate/declare"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/delivery"
 )
 
 // key describes a named key.
@@ -63,7 +64,7 @@ func keyOf(k *account.Key) *key {
 	sum := sha256.Sum256(state)
 	out := &key{
 		Name: k.Name, Version: fmt.Sprintf("%.12x", sum[:]), AccessKey: k.AccessKey, Policies: append([]string{}, k.Policies...),
-		Created: k.Created, Expires: k.Expires, Expired: !k.Expires.IsZero() && !k.Expires.After(time.Now()), LastUsed: k.LastUsed,
+		Created: k.Created, Expires: k.Expires, Expired: k.IsExpired(time.Now()), LastUsed: k.LastUsed,
 		Disabled: k.Disabled,
 	}
 	if k.Limit != nil {
@@ -255,8 +256,25 @@ func updateKey(ctx context.Context, c *call) (any, error) {
 func removeKey(ctx context.Context, c *call) (any, error) {
 	ctx, cancel := c.detach(ctx)
 	defer cancel()
-	plan := func(*key) *preview { return newPreview(declare.Remove) }
-	return c.changeKey(ctx, plan, func(u account.Users) error { return u.RemoveKey(ctx, c.name, c.key) })
+	plan := func(*key) *preview {
+		p := newPreview(declare.Remove)
+		all, err := delivery.OfKey(ctx, c.session(), c.name, c.key)
+		for _, d := range all {
+			if c.removeRules {
+				p.warn(fmt.Sprintf("%v, is removed with the key", d))
+			} else {
+				p.warn(fmt.Sprintf("the key has set %v; it continues unless the request has remove_rules=true", d))
+			}
+		}
+		if err != nil { // The error must not keep a stolen key alive.
+			p.warn("some notification rules or access logs could not be listed")
+		}
+		return p
+	}
+	return c.changeKey(ctx, plan, func(u account.Users) error {
+		_, err := delivery.EndKey(ctx, c.session(), c.name, c.key, c.removeRules, func() error { return u.RemoveKey(ctx, c.name, c.key) })
+		return err
+	})
 }
 
 // changeKey checks the call's conditions and the risks of the planned change, and calls write unless the call is a dry run.

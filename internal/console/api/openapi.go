@@ -14,6 +14,7 @@ var queryParameters = map[string]schema{
 	"after":        {"type": "string", "description": "The value of next from the previous page."},
 	"limit":        {"type": "integer", "minimum": 1, "maximum": maxLimit, "default": defaultLimit, "description": "The largest number of items."},
 	"accept_risks": {"type": "boolean", "description": "Permit a change that has risks."},
+	"remove_rules": {"type": "boolean", "description": "Also remove the notification rules and access logs that the key has set. A dry run lists them."},
 }
 
 // errorStatuses describes the statuses whose body has the Error schema. Each status is listed separately, because some

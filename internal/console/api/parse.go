@@ -34,6 +34,7 @@ type options struct {
 	limit       int
 	dryRun      bool
 	acceptRisks bool
+	removeRules bool
 }
 
 // parse reads the query, the conditions and the body of a request.
@@ -92,6 +93,8 @@ func (o *options) parseQuery(raw string, known []string) error {
 			return invalid(name, "want true or false")
 		case name == "dry_run":
 			o.dryRun = strings.EqualFold(value, "true")
+		case name == "remove_rules":
+			o.removeRules = strings.EqualFold(value, "true")
 		default:
 			o.acceptRisks = strings.EqualFold(value, "true")
 		}

@@ -150,7 +150,7 @@ Bucket BucketCreate BucketUpdate:
   ownership:
     description: The S3 object ownership. The default, BucketOwnerEnforced, disables ACLs. The value none removes the setting.
     enum: [BucketOwnerEnforced, BucketOwnerPreferred, ObjectWriter, none]
-  acl: The grants of the bucket's ACL, except the owner's grant.
+  acl: The grants of the bucket's ACL, except the owner's grant. READ allows listing, but no reading of objects.
   tags: The bucket's tags. A change replaces all tags.
   cors: The rules for cross-origin requests.
   lifecycle: The rules that expire objects, versions and unfinished uploads.
@@ -169,9 +169,9 @@ Quota:
   bytes: The largest size of the bucket, or 0 for no limit.
   objects: The largest number of objects, or 0 for no limit.
 PublicBlock:
-  block_public_acls: Whether new public ACLs are refused.
+  block_public_acls: Whether an ACL that adds public access is refused.
   ignore_public_acls: Whether the public grants of ACLs are ignored.
-  block_public_policy: Whether a new public bucket policy is refused.
+  block_public_policy: Whether a bucket policy that adds public access is refused.
   restrict_public_buckets: Whether the statements that make the bucket policy public are ignored.
 Grant:
   grantee: The name of a user, or "http://acs.amazonaws.com/groups/global/AllUsers" for everybody.

@@ -26,6 +26,8 @@ type Route struct {
 	action      string // action names a change in the audit log. It is empty for a GET.
 	paged       bool
 	preview     bool // preview makes every request to the route a dry run.
+	// options lists the query parameters that only this route has.
+	options []string
 	// request and response describe the bodies, and are nil if there is no body. A paged route describes one item.
 	request, response describer
 	handle            handler
@@ -37,9 +39,9 @@ func (route Route) parameters() []string {
 	case route.paged:
 		return []string{"after", "limit"}
 	case route.preview:
-		return []string{"accept_risks"}
+		return append([]string{"accept_risks"}, route.options...)
 	case route.Method != http.MethodGet:
-		return []string{"accept_risks", "dry_run"}
+		return append([]string{"accept_risks", "dry_run"}, route.options...)
 	}
 	return nil
 }
@@ -117,7 +119,7 @@ func keyRoutes() []Route {
 			Method: http.MethodPatch, Path: one, id: "updateKey", summary: "Disable or enable a named key", action: "key.change",
 			request: typeOf[keyUpdate], response: typeOf[key], handle: updateKey,
 		},
-		{Method: http.MethodDelete, Path: one, id: "deleteKey", summary: "Remove a named key", action: "key.remove", handle: removeKey},
+		{Method: http.MethodDelete, Path: one, id: "deleteKey", summary: "Remove a named key", action: "key.remove", options: []string{"remove_rules"}, handle: removeKey},
 	}
 }
 

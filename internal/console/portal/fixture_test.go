@@ -424,6 +424,7 @@ func TestPortal(t *testing.T) {
 		{"LastAdministratorFromProvider", testLastAdministratorFromProvider},
 		{"AdministratorsRemoveEachOther", testAdministratorsRemoveEachOther},
 		{"RevokeAllKeys", testRevokeAllKeys},
+		{"RulesOfRemovedKey", testRulesOfRemovedKey},
 		{"DisableKey", testDisableKey},
 	}))
 	runSlow(t, "policies", onSite(1, []siteTest{

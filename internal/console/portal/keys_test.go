@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"testing"
 
+	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/s3/accesslog"
 	"github.com/foci-store/foci/internal/s3/account"
 )
 
@@ -36,6 +38,23 @@ func testRevokeAllKeys(t *testing.T, s *site) {
 	rotate("revoke", "secret").want(http.StatusOK, "Named keys stay valid")
 	own.wantNoSession()
 	app.wantSession()
+}
+
+func testRulesOfRemovedKey(t *testing.T, s *site) {
+	ctx := t.Context()
+	s.addUser(t, "lea", "*=rw")
+	s.put(t, "logged", "a", "a")
+	check(t, accesslog.Set(ctx, s.admin, "logged", accesslog.Setting{TargetBucket: "logged"}, "lea"))
+	check(t, accesslog.EditOwner(ctx, s.admin, "logged", func(o *job.Owner) { o.KeyName = "app" }))
+	own := s.browser(t).login("lea")
+	for _, option := range [][]string{nil, {"option", "on"}} {
+		must(s.users.AddKey(ctx, "lea", account.KeySpec{Name: "app"}, account.NewSecret()))
+		own.post("/keys/remove", "key", "app").want(http.StatusOK, "the access log of bucket logged", `name="option"`)
+		own.post("/keys/remove", append(option, "key", "app", "confirmed", "yes")...).wantRedirect("/keys")
+		if log := must(accesslog.Get(ctx, s.admin, "logged")); (log == nil) != (option != nil) {
+			t.Errorf("the form %q leaves the log %+v", option, log)
+		}
+	}
 }
 
 func testDisableKey(t *testing.T, s *site) {

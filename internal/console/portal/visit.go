@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/console"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/delivery"
 	"github.com/foci-store/foci/internal/s3/request"
 )
 
@@ -154,12 +155,20 @@ func (v *visit) AddKey(ctx context.Context, k account.KeySpec) (account.Pair, er
 	return v.users.AddOwnKey(ctx, v.client, k, account.NewSecret())
 }
 
-// RemoveKey implements [console.Visit].
-func (v *visit) RemoveKey(ctx context.Context, name string) error {
+// KeyDeliveries implements [console.Visit].
+func (v *visit) KeyDeliveries(ctx context.Context, name string) ([]delivery.Delivery, error) {
 	if !v.client.MayManageKeys() {
-		return errKeysOfApplication
+		return nil, errKeysOfApplication
 	}
-	return v.users.RemoveKey(ctx, v.client.Identity.Owner(), name)
+	return delivery.OfKey(ctx, v.users.Session, v.client.Identity.Owner(), name)
+}
+
+// RemoveKey implements [console.Visit].
+func (v *visit) RemoveKey(ctx context.Context, name string, withDeliveries bool) ([]delivery.Delivery, error) {
+	if !v.client.MayManageKeys() {
+		return nil, errKeysOfApplication
+	}
+	return delivery.RemoveKey(ctx, v.users.Session, v.client.Identity.Owner(), name, withDeliveries)
 }
 
 // SetKeyDisabled implements [console.Visit].

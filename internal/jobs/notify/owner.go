@@ -56,7 +56,7 @@ func (o *ownerCheck) permit(ctx context.Context) error {
 			Kind: foci.Denied, Msg: fmt.Sprintf("the rule's owner %s was removed, and a new user of that name does not inherit the rule", o.job.Owner.Name),
 			Fix: "remove the rule and add it again, or take it over by adding the same rule with foci notify add",
 		}
-	case o.job.Owner.Key != "" && (errors.Is(err, account.ErrRevoked) || errors.Is(err, account.ErrExpired)):
+	case o.job.Owner.RequiredKey() != "" && (errors.Is(err, account.ErrRevoked) || errors.Is(err, account.ErrExpired)):
 		return &foci.Error{
 			Kind: foci.Denied, Msg: fmt.Sprintf("the access key with which %s added the rule was removed or has expired, or the user is disabled", o.job.Owner.Name),
 			Fix: "put the rule again with another key, remove the rule, or take it over by adding the same rule with foci notify add",

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/held"
@@ -26,10 +28,15 @@ import (
 	"github.com/foci-store/foci/internal/remote/openid"
 	"github.com/foci-store/foci/internal/s3/accesslog"
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/catalog"
+	"github.com/foci-store/foci/internal/s3/iam"
 )
 
 // readTimeout keeps a bucket without a quorum from delaying the other findings.
 const readTimeout = 5 * time.Second
+
+// aclsAtOnce is how many ACLs are read concurrently.
+const aclsAtOnce = 32
 
 // Records holds the results of the checks that make requests of their own. The zero value means that no such check has
 // run.
@@ -75,6 +82,7 @@ var checks = []struct {
 	{listingsCheck, false, (*reader).checkListings},
 	{"snapshot schedules", true, (*reader).checkSchedules},
 	{"access logs", true, (*reader).checkAccessLogs},
+	{"ACLs", true, (*reader).checkACLs},
 	{"quotas", true, (*reader).checkQuotas},
 	{"sizes of buckets", true, (*reader).checkBuckets},
 	{"restores", true, (*reader).checkRestore},
@@ -155,6 +163,28 @@ func (r *reader) checkSecrets(ctx context.Context) ([]doctor.Finding, error) {
 func (r *reader) checkAccessLogs(ctx context.Context) ([]doctor.Finding, error) {
 	problems, more, err := accesslog.Check(ctx, r.session, doctor.CheckedLogs, time.Now())
 	return doctor.AccessLogs(problems, more), err
+}
+
+func (r *reader) checkACLs(ctx context.Context) ([]doctor.Finding, error) {
+	settings := catalog.New(r.session, time.Now)
+	buckets, err := settings.WithOldACLs(ctx)
+	acls := make([]iam.ACL, len(buckets))
+	var eg errgroup.Group
+	eg.SetLimit(aclsAtOnce)
+	for i, bucket := range buckets {
+		eg.Go(func() (err error) {
+			acls[i], err = settings.InheritedACL(ctx, bucket)
+			return err
+		})
+	}
+	err = errors.Join(err, eg.Wait())
+	var found []doctor.BucketACL
+	for i, acl := range acls {
+		if len(acl) > 0 {
+			found = append(found, doctor.BucketACL{Bucket: buckets[i], IsPublic: acl.Public()})
+		}
+	}
+	return doctor.BucketACLs(found), err
 }
 
 func (r *reader) checkQuotas(ctx context.Context) ([]doctor.Finding, error) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/delivery"
 )
 
 // accessKey is a named key whose access key an administrator has chosen. That access key is the resource's name. Other named
@@ -144,10 +146,12 @@ func (k accessKeys) plan(ctx context.Context, p *Plan, e *entry, old, next acces
 	if secret != nil {
 		e.risk("the key's present secret and sessions stop working")
 		p.add(narrowing, e, func(ctx context.Context) error {
-			if err := (account.Users{Session: p.session}).RenewKey(ctx, old.User, old.Name, *secret); err != nil {
-				return err
-			}
-			return k.remember(ctx, p, e, old.User, *secret)
+			return p.endKey(ctx, old, func() error {
+				if err := (account.Users{Session: p.session}).RenewKey(ctx, old.User, old.Name, *secret); err != nil {
+					return err
+				}
+				return k.remember(ctx, p, e, old.User, *secret)
+			})
 		})
 	}
 	old.Secret, next.Secret = nil, nil
@@ -242,11 +246,21 @@ func findKey(ctx context.Context, s *client.Session, user, access string) (*acco
 func (accessKeys) remove(p *Plan, name string) (phase, action) {
 	k := p.old.AccessKeys[name]
 	return narrowing, func(ctx context.Context) error {
-		if err := (account.Users{Session: p.session}).RemoveKey(ctx, k.User, k.Name); foci.KindOf(err) != foci.NotFound {
+		err := p.endKey(ctx, k, func() error { return account.Users{Session: p.session}.RemoveKey(ctx, k.User, k.Name) })
+		if foci.KindOf(err) != foci.NotFound {
 			return err
 		}
 		return nil // The key was removed together with its user.
 	}
+}
+
+// endKey calls a function that removes a key or replaces its secret, and names the rules and logs that continue.
+func (p *Plan) endKey(ctx context.Context, k accessKey, end func() error) error {
+	all, err := delivery.EndKey(ctx, p.session, k.User, k.Name, false, end)
+	for _, d := range all {
+		p.options.Notify(fmt.Sprintf("the key %s of user %s has set %v; it continues, so remove it if the key was stolen", k.Name, k.User, d))
+	}
+	return err
 }
 
 // dropKeysOfRemovedUsers drops the keys of removed users from the next state, unless those keys are declared.

@@ -40,12 +40,16 @@ func (c *cluster) readAccess(ctx context.Context, name string, b *bucket) error 
 	text, errText := settings.Read(ctx, name, catalog.Policy)
 	block, errBlock := settings.PublicAccessBlock(ctx, name)
 	ownership, errOwnership := settings.Ownership(ctx, name)
-	stored, errACL := settings.Setting(ctx, name, catalog.ACL)
-	if err := cmp.Or(errText, errBlock, errOwnership, errACL); err != nil {
+	acl, errACL := settings.StoredACL(ctx, name)
+	inherited, errInherited := settings.InheritedACL(ctx, name)
+	if err := cmp.Or(errText, errBlock, errOwnership, errACL, errInherited); err != nil {
 		return err
 	}
 	b.Policy, b.PublicAccessBlock, b.Ownership = storedPolicy(text), publicBlock(block), cmp.Or(ownership, none)
-	acl, _ := stored.(iam.ACL)
+	b.hasOldACL = len(inherited) > 0
+	if b.hasOldACL {
+		c.note("the ACL of bucket %s comes from an earlier release, and also grants the reading of objects; in another cluster it would allow only listing", name)
+	}
 	for _, g := range acl {
 		b.ACL = append(b.ACL, grant(g))
 	}
@@ -53,6 +57,9 @@ func (c *cluster) readAccess(ctx context.Context, name string, b *bucket) error 
 		return nil
 	}
 	policy, err := settings.Policy(ctx, name)
+	if policy.HasLimited() {
+		c.note("the policy of bucket %s has statements from users who may not weaken the bucket; review them, because another cluster would take them for an administrator's", name)
+	}
 	b.degradedPolicy = policy.Degraded()
 	if b.degradedPolicy {
 		c.note("the policy of bucket %s has elements that are not in force; another cluster would refuse or activate them", name)
@@ -60,14 +67,19 @@ func (c *cluster) readAccess(ctx context.Context, name string, b *bucket) error 
 	return err
 }
 
-func (b *bucketChange) planPolicy(context.Context) error {
+func (b *bucketChange) planPolicy(ctx context.Context) error {
 	old, next := b.old.Policy, b.next.Policy
-	switch {
-	case old == next:
+	if old == next {
 		return nil
-	case next == "":
+	}
+	// The statements take their ranks from the policy before the plan, because the meet may lack some of them.
+	former, err := catalog.New(b.p.session, time.Now).Policy(ctx, b.name)
+	if err != nil {
+		return err
+	}
+	if next == "" {
 		b.risk("the setting policy is removed")
-	default:
+	} else {
 		parsed, err := iam.CheckBucketPolicy(b.name, []byte(next))
 		if problem, ok := errors.AsType[iam.Problem](err); ok {
 			return b.p.failInDocument(b.entry, "policy", problem)
@@ -76,7 +88,7 @@ func (b *bucketChange) planPolicy(context.Context) error {
 			return b.fail("policy", err)
 		}
 		b.p.review(b.entry, "policy", iam.BucketPolicyWarnings(b.name, []byte(next)))
-		if err := b.checkPublic("policy", parsed.Public(), b.next.PublicAccessBlock.BlockPublicPolicy, "block_public_policy"); err != nil {
+		if err := b.checkPublic("policy", parsed.AddsPublicTo(former), b.next.PublicAccessBlock.BlockPublicPolicy, "block_public_policy"); err != nil {
 			return err
 		}
 	}
@@ -88,7 +100,7 @@ func (b *bucketChange) planPolicy(context.Context) error {
 		if to == "" {
 			return catalog.New(s, time.Now).Remove(ctx, b.name, catalog.Policy)
 		}
-		return catalog.New(s, time.Now).Store(ctx, b.name, catalog.Policy, iam.TrimPolicy([]byte(to)))
+		return catalog.New(s, time.Now).StorePolicy(ctx, b.name, iam.TrimPolicy([]byte(to)), former)
 	})
 	return nil
 }
@@ -125,8 +137,11 @@ func (b *bucketChange) planACL(context.Context) error {
 	changeAccess(b.p, b.entry, "public access block", x, block, y, func(ctx context.Context, s *client.Session, _, to publicBlock) error {
 		return catalog.New(s, time.Now).StoreXML(ctx, b.name, catalog.PublicAccessBlock, &s3xml.PublicAccessBlock{PublicAccessBlock: iam.PublicAccessBlock(to)})
 	})
+	if old.hasOldACL && !equal(old.ACL, next.ACL) && len(aclOf(next.ACL).Inherited()) > 0 {
+		b.risk("the changed ACL allows only listing, and stops granting the reading of objects")
+	}
 	changeAccess(b.p, b.entry, "ACL", old.ACL, common(old.ACL, next.ACL), next.ACL, func(ctx context.Context, s *client.Session, _, to []grant) error {
-		return catalog.New(s, time.Now).StoreXML(ctx, b.name, catalog.ACL, catalog.ACLSetting(aclOf(to)))
+		return catalog.New(s, time.Now).StoreACL(ctx, b.name, aclOf(to))
 	})
 	ownership := old.Ownership
 	if next.Ownership == s3xml.Enforced {
@@ -161,5 +176,5 @@ func (b *bucketChange) checkACL() error {
 	if _, err := b.marshal(catalog.ACL, s3xml.NewACL(s3xml.ClusterOwner, acl)); err != nil {
 		return b.fail("acl", err)
 	}
-	return b.checkPublic("acl", aclOf(without(next.ACL, b.old.ACL)).Public(), next.PublicAccessBlock.BlockPublicAcls, "block_public_acls")
+	return b.checkPublic("acl", acl.AddsPublicTo(aclOf(b.old.ACL)), next.PublicAccessBlock.BlockPublicAcls, "block_public_acls")
 }

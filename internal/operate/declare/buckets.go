@@ -59,6 +59,7 @@ type bucket struct {
 	Notifications []eventRule       `yaml:"notifications"`
 
 	creating       bool // creating is true while the bucket is not usable yet.
+	hasOldACL      bool // hasOldACL reports whether the ACL also grants the reading of objects.
 	degradedPolicy bool // degradedPolicy reports whether the gateways cannot enforce the policy as it is written.
 }
 

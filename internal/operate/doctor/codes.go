@@ -85,6 +85,7 @@ const (
 	BackupNeverRemoved   Code = "backup-never-removed"
 	BackupPlain          Code = "backup-plain"
 	AccessLogBroken      Code = "access-log-broken"
+	ACLCoversObjects     Code = "acl-covers-objects"
 	PrefixQuotaFull      Code = "prefix-quota-full"
 	BucketQuotaFull      Code = "bucket-quota-full"
 	RetentionUnlimited   Code = "retention-unlimited"
@@ -142,6 +143,7 @@ const (
 	LaggingMirror     Kind = "lagging mirror"
 	Snapshots         Kind = "snapshots"
 	Backup            Kind = "backup"
+	BucketAccess      Kind = "bucket access"
 	AccessLog         Kind = "access log"
 	Quota             Kind = "quota"
 	Outage            Kind = "outage"
@@ -237,6 +239,7 @@ var Catalog = []Entry{
 	{BackupNeverRemoved, Backup, false, "The key pair of a repository may not delete, so no backup expires."},
 	{BackupPlain, Backup, false, "A repository is not encrypted."},
 	{AccessLogBroken, AccessLog, false, "A bucket's access log has ended, or has lost lines."},
+	{ACLCoversObjects, BucketAccess, false, "A bucket's ACL from an earlier release also grants the reading of its objects."},
 	{PrefixQuotaFull, Quota, false, "The buckets of a prefix use 90% of a quota."},
 	{BucketQuotaFull, Quota, false, "A bucket uses 90% of its quota."},
 	{RetentionUnlimited, Quota, false, "A tenant can lock data for longer than a quota should allow."},

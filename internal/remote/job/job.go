@@ -98,6 +98,9 @@ type Owner struct {
 	Rights string `json:"rights,omitempty"`
 	// Key is the ID of the named access key that signed the request, if any.
 	Key string `json:"key,omitempty"`
+	// KeyName is the name of that key. Releases before 0.10.0 stored no name. Their jobs work only while the key does,
+	// because otherwise an upgrade would revive the jobs of keys that were revoked.
+	KeyName string `json:"key_name,omitempty"`
 	// Conditions holds the request's values for the condition keys of a bucket policy, such as the source address.
 	Conditions map[string]string `json:"conditions,omitempty"`
 }
@@ -107,6 +110,14 @@ const removedKey = "removed"
 
 // IsRemoved reports whether [Store.EndOwner] has permanently ended the owner's access.
 func (o *Owner) IsRemoved() bool { return o.Key == removedKey }
+
+// RequiredKey returns the ID of the named key without which the owner has no access, or "".
+func (o *Owner) RequiredKey() string {
+	if o.KeyName != "" {
+		return ""
+	}
+	return o.Key
+}
 
 // Bind ties a new job to its destination. If the job is already tied, Bind fails unless d is the same destination.
 // Removing a destination is not atomic with creating a job, so a job can outlive its destination.

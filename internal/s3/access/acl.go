@@ -19,7 +19,11 @@ func (c *Checker) aclAllows(q *access, r *iam.Request) (bool, error) {
 	if owns, err := c.catalog.Ownership(c.req.Context(), bucket); err != nil || owns == s3xml.Enforced {
 		return false, err
 	}
-	if q.object == nil && (c.req.Op.Name == "GetObject" || c.req.Op.Name == "HeadObject") && acl.Allows(r) {
+	inherited, err := c.catalog.InheritedACL(c.req.Context(), bucket)
+	if err != nil {
+		return false, err
+	}
+	if q.object == nil && (c.req.Op.Name == "GetObject" || c.req.Op.Name == "HeadObject") && inherited.AllowsOnObject(r) {
 		q.provisional = true // A read from a public bucket needs no extra lookup, because Confirm checks the object later.
 		return true, nil
 	}
@@ -51,5 +55,5 @@ func (c *Checker) NewObjectACL() (string, error) {
 	if err := c.MayOnNewObject("PutObjectAcl"); err != nil {
 		return "", err
 	}
-	return acl.Encode(), c.catalog.CheckPublicACL(c.req.Context(), c.req.Bucket, acl)
+	return acl.Encode(), c.catalog.CheckPublicACL(c.req.Context(), c.req.Bucket, acl, nil)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/iam"
@@ -16,7 +17,14 @@ import (
 // maxCondition limits a value of [Checker.Conditions], in bytes.
 const maxCondition = 512
 
-// Conditions returns the values of the condition keys that describe the client and its connection, for [MayStillList].
+// Owner returns the client as the owner of a notification rule or an access log. The owner's conditions describe the
+// client and its connection, for [MayStillList].
+func (c *Checker) Owner() job.Owner {
+	client := c.req.Client
+	return job.Owner{Name: client.Name, Rights: client.Rights.String(), Key: client.Identity.KeyID, KeyName: client.Identity.Key, Conditions: c.Conditions()}
+}
+
+// Conditions returns the values of the condition keys that describe the client and its connection.
 func (c *Checker) Conditions() map[string]string {
 	all := map[string]string{iam.TLSVersion: c.tlsVersion()}
 	for _, key := range [...]string{"aws:sourceip", "aws:securetransport", "aws:useragent", "aws:referer"} {

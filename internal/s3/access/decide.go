@@ -132,6 +132,7 @@ func (c *Checker) decideInBucket(q *access, r *iam.Request, granted bool) error 
 		}
 		r.RestrictPublic = block.RestrictPublicBuckets
 	}
+	r.Weakens = q.weakening() != ""
 	d, by := policy.Explain(r)
 	byPolicy := cause{source: ByBucketPolicy, match: iam.Match{Statement: by}}
 	switch {
@@ -142,8 +143,10 @@ func (c *Checker) decideInBucket(q *access, r *iam.Request, granted bool) error 
 		return c.explicitDeny(policy, r)
 	case granted:
 		return nil
-	case q.weakening() != "" && (d != iam.Allowed || policy.Author.IsLimited || strings.HasSuffix(q.call, "BucketPolicy")):
-		return q.refuseWeakening(r)
+	case r.Weakens && strings.HasSuffix(q.call, "BucketPolicy"):
+		return q.refuseWeakening(r, nil)
+	case r.Weakens && d != iam.Allowed:
+		return q.refuseWeakening(r, policy)
 	case d == iam.Allowed && strings.HasSuffix(q.call, "BucketPolicy"):
 		q.why = cause{source: ByGateway, note: "a bucket policy cannot grant access to itself"}
 		return s3err.MethodNotAllowed

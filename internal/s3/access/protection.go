@@ -16,7 +16,7 @@ import (
 // This file decides who may weaken a lock or a protection of a bucket. Package catalog decides which changes weaken a bucket.
 //
 // An access that weakens a bucket is authorized like any other access, except that these grants do not count: the write right
-// without the admin right, an ACL, and a bucket policy whose author could not weaken the bucket. A restricted key is always
+// without the admin right, an ACL, and a statement of the bucket policy whose author could not weaken the bucket. A restricted key is always
 // refused.
 
 // LiftsHold is the value of [Query.Weakens] for lifting a legal hold.
@@ -25,7 +25,7 @@ const LiftsHold = "lift a legal hold"
 // weakeningCalls lists one representative operation for each policy action that can weaken a bucket or a lock.
 var weakeningCalls = []string{
 	bypass, "PutObjectLegalHold", "PutObjectLockConfiguration", "PutBucketVersioning", "PutBucketEncryption", "PutPublicAccessBlock",
-	"PutBucketPolicy", "DeleteBucketPolicy", "DeleteBucket",
+	"PutBucketPolicy", "DeleteBucketPolicy", "DeleteBucket", "PutBucketNotificationConfiguration",
 }
 
 // Editor returns a client as the editor of the bucket that a query names. The query supplies the client's connection.
@@ -67,10 +67,18 @@ func (q *access) weakening() string {
 	return q.weakens
 }
 
-// refuseWeakening returns the denial of an access that weakens a bucket, if no rule has decided that access.
-func (q *access) refuseWeakening(r *iam.Request) error {
+// refuseWeakening returns the denial of an access that weakens a bucket, if no rule has decided that access. The denial
+// names a limited statement of the bucket's policy that would have allowed the access. The policy may be nil.
+func (q *access) refuseWeakening(r *iam.Request, policy *iam.Policy) error {
 	q.why.source = ByGateway
-	return s3err.AccessDenied.With("The write right is not enough to %s. That needs the admin right, or a policy from an administrator that allows %s.", q.weakening(), r.Action)
+	denial := s3err.AccessDenied.With("The write right is not enough to %s. That needs the admin right, or a policy from an administrator that allows %s.", q.weakening(), r.Action)
+	ordinary := *r
+	ordinary.Weakens = false
+	if d, by := policy.Explain(&ordinary); d == iam.Allowed {
+		return denial.With("%s Statement %d of the bucket policy does not count, because it comes from a user without that privilege. "+
+			"An administrator can add a separate statement.", denial.Msg, by.Number)
+	}
+	return denial
 }
 
 // refuseEvasion fails if an allowed access would let a client without privilege evade a Deny of the bucket's policy.

@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/remote/job"
 )
 
 // readsAtOnce is how many buckets are examined concurrently.
@@ -89,20 +90,29 @@ func requireRoom(target client.Bucket, usages func() (map[string]client.Usage, e
 	return err
 }
 
-// OwnedBy returns the buckets whose logs are delivered with the rights of a user, in order. After an error, it still returns
-// the buckets that it has found.
-func OwnedBy(ctx context.Context, s *client.Session, user string) ([]string, error) {
+// Log is the access log of a bucket.
+type Log struct {
+	Bucket string
+	Setting
+	Owner job.Owner
+}
+
+// Find returns the logs whose owner matches, ordered by bucket. After an error, it still returns the logs that it has found.
+func Find(ctx context.Context, s *client.Session, matches func(job.Owner) bool) ([]Log, error) {
 	c := cluster{session: s}
 	buckets, err := c.logged(ctx, 0)
 	if err != nil {
 		return nil, err
 	}
-	return gather(buckets, func(bucket string) (*string, error) {
+	return gather(buckets, func(bucket string) (*Log, error) {
 		r, err := c.read(ctx, bucket)
-		if r == nil || r.Owner.Name != user {
+		if foci.KindOf(err) == foci.Corrupt { // A damaged setting has no owner, and delivers nothing.
+			return nil, nil
+		}
+		if r == nil || !matches(r.Owner) {
 			return nil, err
 		}
-		return &bucket, nil
+		return &Log{bucket, r.Setting, r.Owner}, nil
 	})
 }
 

@@ -7,7 +7,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/s3/access"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/catalog"
@@ -87,7 +86,7 @@ func (h Handlers) enable(logging *s3xml.Logging) (err error) {
 	}
 	r := &record{
 		Setting: Setting{TargetBucket: logging.TargetBucket, TargetPrefix: logging.TargetPrefix},
-		Owner:   job.Owner{Name: c.Name, Rights: c.Rights.String(), Key: c.Identity.KeyID, Conditions: h.Access.Conditions()},
+		Owner:   h.Access.Owner(),
 	}
 	for format, x := range keyFormats {
 		if logging.KeyFormat != nil && logging.KeyFormat.DateSource == x.DateSource {

@@ -87,6 +87,25 @@ func Restart(ctx context.Context, s *client.Session, bucket string, setting Sett
 	return Set(ctx, s, bucket, setting, user)
 }
 
+// EditOwner changes the owner of a bucket's log, if there is a log. It does not authorize the owner again.
+func EditOwner(ctx context.Context, s *client.Session, bucket string, change func(*job.Owner)) error {
+	c := cluster{session: s}
+	version, err := c.catalog().Version(ctx, bucket, catalog.Logging)
+	if err != nil {
+		return err
+	}
+	r, err := c.read(ctx, bucket)
+	if r == nil {
+		return err
+	}
+	change(&r.Owner)
+	text, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	return c.catalog().StoreIf(ctx, bucket, catalog.Logging, text, version)
+}
+
 // Remove turns a bucket's logging off. It succeeds if logging is already off.
 func Remove(ctx context.Context, s *client.Session, bucket string) error {
 	return catalog.New(s, time.Now).Remove(ctx, bucket, catalog.Logging)
@@ -178,7 +197,7 @@ func (c cluster) authorize(ctx context.Context, bucket string, r *record, n foci
 		return denied("user %s is on the deny list", owner.Name)
 	}
 	users := account.Users{Session: c.session}
-	user, err := users.Present(ctx, owner.Name, owner.Rights, owner.Key, time.Now())
+	user, err := users.Present(ctx, owner.Name, owner.Rights, owner.RequiredKey(), time.Now())
 	if err == nil {
 		err = users.RequireOrigin(ctx, owner.Name, r.OwnerOrigin)
 	}

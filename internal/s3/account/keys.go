@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/remote/sealing"
 	"github.com/foci-store/foci/internal/remote/table"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -82,8 +83,18 @@ type Key struct {
 	LastUsed time.Time // LastUsed can lag by up to [UseInterval]. It is zero if no use was recorded.
 	Import   Import
 
+	id     string
 	secret Secret
 }
+
+// HasSet reports whether the key has set the notification rule or the access log with the given owner. A key that gets a
+// new secret keeps only its name, so the name counts too.
+func (k *Key) HasSet(o job.Owner) bool {
+	return o.Name == k.User && (o.Key == k.id || o.KeyName == k.Name)
+}
+
+// IsExpired reports whether the key has expired at the given time.
+func (k *Key) IsExpired(now time.Time) bool { return !k.Expires.IsZero() && !k.Expires.After(now) }
 
 // IsChosen reports whether an administrator has chosen the access key.
 func (k *Key) IsChosen() bool { return !IsNamedKey(k.AccessKey) }
@@ -180,6 +191,7 @@ func (u Users) addKey(ctx context.Context, creator Identity, spec KeySpec, secre
 }
 
 // RemoveKey removes a named key, and thereby ends its sessions. It fails with NotFound if there is no such key.
+// Package delivery wraps it, and also handles the key's notification rules and access logs.
 func (u Users) RemoveKey(ctx context.Context, owner, name string) error {
 	return u.changeKeys(ctx, owner, func(ring *keyring, _ *User) error {
 		i := slices.IndexFunc(ring.Keys, func(k storedKey) bool { return k.Name == name })
@@ -318,6 +330,18 @@ func (u Users) Keys(ctx context.Context, owner string) ([]Key, error) {
 	return u.lister().listKeys(ctx, owner)
 }
 
+// Key returns one of the keys that [Users.Keys] returns. It fails with NotFound if there is no such key.
+func (u Users) Key(ctx context.Context, owner, name string) (*Key, error) {
+	keys, err := u.Keys(ctx, owner)
+	if err != nil {
+		return nil, err
+	}
+	if i := slices.IndexFunc(keys, func(k Key) bool { return k.Name == name }); i >= 0 {
+		return &keys[i], nil
+	}
+	return nil, errNoKey(owner, name)
+}
+
 // lister returns a resolver for one listing. The resolver's time is fixed, so it reads each role and provider only
 // once.
 func (u Users) lister() resolver {
@@ -335,7 +359,7 @@ func (r resolver) listKeys(ctx context.Context, owner string) (keys []Key, err e
 	}
 	r.ring = ring
 	for _, k := range ring.Keys {
-		key := Key{User: owner, Name: k.Name, AccessKey: k.accessKey(owner), Created: k.Created, Expires: k.Expires, LastUsed: used[k.ID], secret: k.Secret}
+		key := Key{User: owner, Name: k.Name, AccessKey: k.accessKey(owner), Created: k.Created, Expires: k.Expires, LastUsed: used[k.ID], id: k.ID, secret: k.Secret}
 		key.Disabled, key.Import = k.isDisabled(), k.Import
 		if key.Revoked, err = r.users.lacksClaim(ctx, &k); err != nil {
 			return nil, err
@@ -383,7 +407,7 @@ func (u Users) LockedOutKeys(ctx context.Context, nodes []inspect.NodeStatus) (a
 	}
 	all, err := u.AllKeys(ctx)
 	for _, k := range all {
-		if lost.Seals(k.secret) && !k.Revoked && (k.Expires.IsZero() || k.Expires.After(time.Now())) {
+		if lost.Seals(k.secret) && !k.Revoked && !k.IsExpired(time.Now()) {
 			access = append(access, k.AccessKey)
 		}
 	}

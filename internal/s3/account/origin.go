@@ -23,7 +23,7 @@ func (user *User) hasOrigin(origin string) bool {
 }
 
 // Origin returns the value that [Users.RequireOrigin] needs to recognize a user later. It is empty for a derived pair.
-// Origin fails with NotFound if the user does not exist, and with Denied if id names a secret that the user lacks.
+// Origin fails with NotFound if the user does not exist, and with Denied if id names a secret or a key that the user lacks.
 func (u Users) Origin(ctx context.Context, id Identity) (string, error) {
 	if id.Derived != "" {
 		return "", nil
@@ -34,6 +34,15 @@ func (u Users) Origin(ctx context.Context, id Identity) (string, error) {
 	}
 	if id.KeyID == "" && id.Secret != "" && !user.hasValidSecret(id.Secret, time.Now()) {
 		return "", refuse(ErrRevoked, "the user's secret key was replaced")
+	}
+	if id.KeyID != "" {
+		ring, err := u.readKeyring(ctx, id.User)
+		if err != nil {
+			return "", err
+		}
+		if err := (&Client{Identity: id}).narrowToKey(ring, user); err != nil {
+			return "", err
+		}
 	}
 	return user.origin(), nil
 }
@@ -55,7 +64,7 @@ func (u Users) RequireOrigin(ctx context.Context, name, origin string) error {
 
 // PresentOwner is like [Users.Present] for the owner of a job. It also fails with Denied if the name belongs to a later user.
 func (u Users) PresentOwner(ctx context.Context, o *job.Owner) (*Client, error) {
-	c, err := u.Present(ctx, o.Name, o.Rights, o.Key, time.Now())
+	c, err := u.Present(ctx, o.Name, o.Rights, o.RequiredKey(), time.Now())
 	if err != nil || o.Origin == "" {
 		return c, err
 	}

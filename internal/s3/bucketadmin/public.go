@@ -24,6 +24,7 @@ type PublicFolders struct {
 	permissions Permissions
 	blocked     bool // blocked reports that the public access block refuses a public policy.
 	editable    bool // editable reports that saving the policy again preserves the meaning of its statements.
+	hasDeny     bool // hasDeny reports that the policy denies something, even if no decoded statement does.
 	policy      policyDocument
 }
 
@@ -56,6 +57,7 @@ func (p Permissions) PublicFolders(ctx context.Context) (*PublicFolders, error) 
 	p.catalog.Forget(p.bucket, catalog.Policy)
 	stored, err := p.catalog.Policy(ctx, p.bucket)
 	f.editable = f.policy.decode(iam.TrimPolicy(text)) && !stored.Degraded()
+	f.hasDeny = stored.HasDeny()
 	return f, err
 }
 
@@ -136,15 +138,13 @@ func (f *PublicFolders) All() (folders []string) {
 	return slices.Compact(folders)
 }
 
-var errNotEditable = foci.Errorf(foci.PreconditionFailed, "the bucket's policy has elements that cannot be enforced as they are written; correct the policy first")
-
 // CheckAdd fails if the policy or the public access block does not allow a folder to become public.
 func (f *PublicFolders) CheckAdd(prefix string) error {
 	switch _, expressible := f.resourceOf(asFolder(prefix)); {
 	case f.blocked || f.Restricted:
 		return foci.Errorf(foci.PreconditionFailed, "the public access block of bucket %s forbids public access; turn off BlockPublicPolicy and RestrictPublicBuckets first", f.permissions.bucket)
 	case !f.editable:
-		return errNotEditable
+		return catalog.ErrNotEditable
 	case !expressible:
 		return foci.Errorf(foci.Invalid, "the bucket's policy would take the * or ? in the folder's name for a wildcard; set the policy's Version to %s first", variablesVersion)
 	}
@@ -161,7 +161,11 @@ func (f *PublicFolders) Add(ctx context.Context, prefix string) error {
 	if err != nil {
 		return err
 	}
-	return f.save(ctx, append(slices.Clone(f.policy.Statement), statement))
+	text, err := f.encode(append(slices.Clone(f.policy.Statement), statement))
+	if err != nil {
+		return err
+	}
+	return f.permissions.SetPolicy(ctx, text, &f.Version)
 }
 
 // Remove removes the statement for a folder. It corresponds to PutBucketPolicy, or to DeleteBucketPolicy if no
@@ -174,15 +178,21 @@ func (f *PublicFolders) Remove(ctx context.Context, prefix string) error {
 	switch {
 	case len(rest) == len(f.policy.Statement):
 		return foci.Errorf(foci.NotFound, "the policy of bucket %s has no statement for this folder", f.permissions.bucket)
-	case !f.editable:
-		return errNotEditable
-	case len(rest) == 0:
+	case len(rest) == 0 && !f.hasDeny:
 		return f.permissions.RemovePolicy(ctx, &f.Version)
 	}
-	return f.save(ctx, rest)
+	if err := f.permissions.Check(ctx, "PutBucketPolicy"); err != nil {
+		return err
+	}
+	text, err := f.encode(rest)
+	if err != nil {
+		return err
+	}
+	return f.permissions.translate(f.permissions.catalog.CutPolicy(ctx, f.permissions.bucket, text, f.Version))
 }
 
-func (f *PublicFolders) save(ctx context.Context, statements []json.RawMessage) error {
+// encode returns the policy with the given statements.
+func (f *PublicFolders) encode(statements []json.RawMessage) ([]byte, error) {
 	next := f.policy
 	next.Statement = statements
 	var text bytes.Buffer
@@ -192,11 +202,11 @@ func (f *PublicFolders) save(ctx context.Context, statements []json.RawMessage) 
 		e.SetEscapeHTML(false)
 		e.SetIndent("", indent)
 		if err := e.Encode(next); err != nil {
-			return err
+			return nil, err
 		}
 		if text.Len() <= iam.MaxPolicy {
 			break
 		}
 	}
-	return f.permissions.SetPolicy(ctx, text.Bytes(), &f.Version)
+	return text.Bytes(), nil
 }

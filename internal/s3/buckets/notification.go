@@ -2,8 +2,10 @@ package buckets
 
 import (
 	"bytes"
+	"fmt"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/rights"
@@ -62,12 +64,14 @@ func (h Notifications) Put() error {
 			return err
 		}
 	}
-	if req.Client.Restricted() {
-		h.Store.MayRemove = h.requireOwnRule
-	}
 	user, mayOwn := h.owner()
+	users := account.Users{Session: h.Store.Session}
+	var keys []account.Key
 	if mayOwn && user.Name != "" {
-		user.Origin, err = account.Users{Session: h.Store.Session}.Origin(req.Context(), req.Client.Identity) // The call also refuses the cached credentials of a removed user.
+		user.Origin, err = users.Origin(req.Context(), req.Client.Identity) // The call also refuses the cached credentials of a removed user or key.
+		if err == nil && req.Client.Identity.Derived == "" {
+			keys, err = users.Keys(req.Context(), user.Name)
+		}
 		if foci.KindOf(err) == foci.NotFound {
 			return s3err.AccessDenied.Because(err)
 		}
@@ -75,6 +79,8 @@ func (h Notifications) Put() error {
 			return err
 		}
 	}
+	h.Store.MayTakeOver = func(owner job.Owner) bool { return succeeds(user, owner, keys) }
+	h.Store.MayRemove = func(rule *job.Job) error { return h.mayRemove(rule, succeeds(user, rule.Owner, keys)) }
 	err = h.Store.Edit(req.Context(), req.Bucket, user, func(old []notification.Rule) ([]notification.Rule, error) {
 		if !mayOwn && hasNewRule(old, rules) {
 			return nil, errTemporaryOwner
@@ -108,13 +114,28 @@ func (h Notifications) owner() (user job.Owner, mayOwn bool) {
 	case c.Session != nil || c.UserName() == "":
 		return job.Owner{Name: "session/" + c.Name}, false
 	}
-	return job.Owner{Name: c.Name, Rights: c.Rights.String(), Key: c.Identity.KeyID, Conditions: h.Access.Conditions()}, true
+	return h.Access.Owner(), true
 }
 
-// requireOwnRule fails unless a rule belongs to the request's named key.
-func (h Notifications) requireOwnRule(owner job.Owner) error {
-	if owner.Key != h.Settings.Req.Client.Identity.KeyID {
+// succeeds reports whether a rule passes from its owner to the credentials of the request's user, who has the given named
+// keys. A rule stays with the key that has set it until that key is removed or expires. Otherwise any client that puts
+// back all rules would hide the rules of a stolen key.
+func succeeds(user, owner job.Owner, keys []account.Key) bool {
+	if user.Name != owner.Name || owner.Key == "" {
+		return user.Name == owner.Name && user.Key == ""
+	}
+	i := slices.IndexFunc(keys, func(k account.Key) bool { return k.HasSet(owner) && !k.IsExpired(time.Now()) })
+	return i < 0 || keys[i].HasSet(user)
+}
+
+// mayRemove fails unless the client may remove or change a rule. The argument isOwn is the result of [succeeds].
+func (h Notifications) mayRemove(rule *job.Job, isOwn bool) error {
+	c := h.Settings.Req.Client
+	switch {
+	case c.Restricted() && !isOwn && rule.Owner.Key != c.Identity.KeyID: // A session of the key has the key's ID.
 		return access.RestrictedKeyError("change or remove a notification rule that other credentials have set")
+	case rule.Owner.Name == "" && !h.Access.IsAdmin():
+		return h.Access.MayWeaken("PutBucketNotificationConfiguration", fmt.Sprintf("change or remove an administrator's notification rule (%q)", rule.RuleID()))
 	}
 	return nil
 }

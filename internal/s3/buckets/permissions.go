@@ -73,9 +73,12 @@ func (h Settings) PutACL() error {
 		return err
 	}
 	acl, err := h.Req.ReceiveACL(iam.Canned)
-	if err == nil {
-		err = h.Catalog.CheckPublicACL(h.Req.Context(), h.Req.Bucket, acl)
+	if err != nil {
+		return err
 	}
+	h.Catalog.Forget(h.Req.Bucket, catalog.ACL)                  // Another gateway may just have removed a public grant.
+	old, _ := h.Catalog.StoredACL(h.Req.Context(), h.Req.Bucket) // An unreadable ACL counts as private, and can be replaced.
+	err = h.Catalog.CheckPublicACL(h.Req.Context(), h.Req.Bucket, acl, old)
 	if err == nil {
 		err = h.Catalog.StoreACL(h.Req.Context(), h.Req.Bucket, acl)
 	}
@@ -116,8 +119,8 @@ func (h Settings) checkOwnership(parsed any) error {
 	if owns, err := h.Catalog.Ownership(h.Req.Context(), h.Req.Bucket); err != nil || owns == s3xml.Enforced {
 		return err
 	}
-	v, err := h.Catalog.Setting(h.Req.Context(), h.Req.Bucket, catalog.ACL)
-	if acl, _ := v.(iam.ACL); len(acl) > 0 {
+	acl, err := h.Catalog.StoredACL(h.Req.Context(), h.Req.Bucket)
+	if len(acl) > 0 {
 		return s3err.ACLWithOwnership
 	}
 	return err

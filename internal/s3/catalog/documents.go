@@ -76,9 +76,9 @@ var (
 		}
 		return s3xml.ReadOwnership(bytes.NewReader(text))
 	}}
-	ACL = &Document{Prefix: reserved.ACL, Status: http.StatusOK, Parse: func(_ string, text []byte) (any, error) {
-		return s3xml.ReadACL(bytes.NewReader(text))
-	}}
+	ACL = &Document{Prefix: reserved.ACL, Status: http.StatusOK, Parse: func(bucket string, text []byte) (any, error) {
+		return parseACL(bucket, text, aclDialect)
+	}, parseStored: parseACL, dialect: aclDialect}
 )
 
 // PublicAccessBlock restricts public policies and ACLs.

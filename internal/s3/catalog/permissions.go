@@ -1,8 +1,12 @@
 package catalog
 
 import (
+	"bytes"
 	"context"
+	"strings"
 
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/s3/s3err"
@@ -33,24 +37,75 @@ func (c *Catalog) Ownership(ctx context.Context, bucket string) (string, error) 
 	return v.(string), err
 }
 
+// storedACL is the parsed ACL of a bucket.
+type storedACL struct {
+	grants iam.ACL
+	// inherited is the ACL of each object that has none of its own. It is empty unless the bucket's ACL was stored without
+	// [aclDialect].
+	inherited iam.ACL
+}
+
+// aclDialect marks the ACL of a bucket whose READ grants allow only listing, as in AWS. Releases before 0.10.0 stored no
+// dialect, and let those grants cover the objects too. Such an ACL keeps its meaning, because websites depend on it.
+const aclDialect = "2"
+
+func parseACL(_ string, text []byte, meta string) (any, error) {
+	grants, err := s3xml.ReadACL(bytes.NewReader(text))
+	if meta == aclDialect {
+		return storedACL{grants: grants}, err
+	}
+	return storedACL{grants, grants.Inherited()}, err
+}
+
+func (c *Catalog) storedACL(ctx context.Context, bucket string) (storedACL, error) {
+	v, err := c.Setting(ctx, bucket, ACL)
+	acl, _ := v.(storedACL)
+	return acl, err
+}
+
+// StoredACL returns all grants of the bucket's ACL, including those that other settings disable.
+func (c *Catalog) StoredACL(ctx context.Context, bucket string) (iam.ACL, error) {
+	acl, err := c.storedACL(ctx, bucket)
+	return acl.grants, err
+}
+
 // BucketACL returns the grants of the bucket's ACL that are in force.
 func (c *Catalog) BucketACL(ctx context.Context, bucket string) (iam.ACL, error) {
-	v, err := c.Setting(ctx, bucket, ACL)
+	acl, err := c.StoredACL(ctx, bucket)
 	if err != nil {
 		return nil, err
 	}
-	acl, _ := v.(iam.ACL)
 	return c.inForce(ctx, bucket, acl)
 }
 
-// ObjectACL returns the ACL that is in force for an object: its own ACL, or else the ACL that it inherits from the
-// bucket.
-func (c *Catalog) ObjectACL(ctx context.Context, bucket string, a *objmeta.Attributes) (iam.ACL, error) {
-	if a.ACL != "" {
-		return c.inForce(ctx, bucket, iam.DecodeACL(a.ACL))
+// InheritedACL returns the grants that are in force for the objects without an ACL of their own; see [aclDialect].
+func (c *Catalog) InheritedACL(ctx context.Context, bucket string) (iam.ACL, error) {
+	acl, err := c.storedACL(ctx, bucket)
+	if err != nil {
+		return nil, err
 	}
-	acl, err := c.BucketACL(ctx, bucket)
-	return acl.Inherited(), err
+	return c.inForce(ctx, bucket, acl.inherited)
+}
+
+// WithOldACLs returns the buckets for which [Catalog.InheritedACL] may return grants.
+func (c *Catalog) WithOldACLs(ctx context.Context) (buckets []string, err error) {
+	for item, err := range c.session.List(ctx, reserved.Bucket, client.ListOptions{Prefix: reserved.ACL, Meta: true}) {
+		if err != nil {
+			return nil, err
+		}
+		if string(item.Meta) != aclDialect {
+			buckets = append(buckets, strings.TrimPrefix(item.Key, reserved.ACL))
+		}
+	}
+	return buckets, nil
+}
+
+// ObjectACL returns the ACL that is in force for an object.
+func (c *Catalog) ObjectACL(ctx context.Context, bucket string, a *objmeta.Attributes) (iam.ACL, error) {
+	if a.ACL == "" {
+		return c.InheritedACL(ctx, bucket)
+	}
+	return c.inForce(ctx, bucket, iam.DecodeACL(a.ACL))
 }
 
 // inForce returns the grants of an ACL that the bucket's settings do not disable.
@@ -90,9 +145,10 @@ func (c *Catalog) requireACLs(ctx context.Context, bucket string, refusal error)
 	return err
 }
 
-// CheckPublicACL fails if the ACL is public and the bucket blocks public ACLs.
-func (c *Catalog) CheckPublicACL(ctx context.Context, bucket string, acl iam.ACL) error {
-	if !acl.Public() {
+// CheckPublicACL fails if an ACL would add public access in a bucket that blocks public ACLs. The argument old is the ACL
+// that it replaces, and is nil for a new object.
+func (c *Catalog) CheckPublicACL(ctx context.Context, bucket string, acl, old iam.ACL) error {
+	if !acl.AddsPublicTo(old) {
 		return nil
 	}
 	block, err := c.PublicAccessBlock(ctx, bucket)
@@ -102,24 +158,7 @@ func (c *Catalog) CheckPublicACL(ctx context.Context, bucket string, acl iam.ACL
 	return err
 }
 
-// CheckPublicPolicy fails if the policy is public and the bucket blocks public policies.
-func (c *Catalog) CheckPublicPolicy(ctx context.Context, bucket string, policy *iam.Policy) error {
-	if !policy.Public() {
-		return nil
-	}
-	block, err := c.PublicAccessBlock(ctx, bucket)
-	if err == nil && block.BlockPublicPolicy {
-		return s3err.AccessDenied.With("The policy is public, and the bucket's public access block sets BlockPublicPolicy. Name the users in Principal, or change that setting.")
-	}
-	return err
-}
-
 // StoreACL stores a bucket's ACL.
 func (c *Catalog) StoreACL(ctx context.Context, bucket string, acl iam.ACL) error {
-	return c.StoreXML(ctx, bucket, ACL, ACLSetting(acl))
-}
-
-// ACLSetting converts a bucket's ACL to the form that the catalog stores as XML.
-func ACLSetting(acl iam.ACL) *s3xml.ACL {
-	return s3xml.NewACL(s3xml.ClusterOwner, iam.WithoutOwner(acl))
+	return c.StoreXML(ctx, bucket, ACL, s3xml.NewACL(s3xml.ClusterOwner, iam.WithoutOwner(acl)))
 }

@@ -3,6 +3,7 @@ package catalog
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -10,12 +11,14 @@ import (
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/objectlock"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// A bucket's *protections* are its versioning, default retention, encryption, quota and public access block, and the Deny
-// statements of its policy. The write right lets a client add protection. A change that *weakens* a protection is stored only if:
+// A bucket's *protections* are its versioning, default retention, encryption, quota and public access block, the Deny
+// statements of its policy, and the notification rules of administrators. The write right lets a client add protection.
+// A change that *weakens* a protection is stored only if:
 //
 //  1. The client is privileged; see [Editor.MayWeaken].
 //  2. Or the client has set the protection itself, and the bucket is empty. The client could have left the bucket without that
@@ -154,7 +157,11 @@ type Edit struct {
 // Apply stores or removes a setting. It fails with AccessDenied if the editor may not weaken the bucket in that way.
 func (c *Catalog) Apply(ctx context.Context, e Edit) error {
 	if e.By.IsAdmin() || e.Document.weakening == nil {
-		return c.write(ctx, e, iam.Author{}, e.Was)
+		author, err := c.adminAuthor(ctx, e.Bucket, e.Document, e.Text)
+		if err != nil {
+			return err
+		}
+		return c.write(ctx, e, author, e.Was)
 	}
 	for { // Each retry means that another client's write has succeeded.
 		author, checked, err := c.check(ctx, e)
@@ -177,6 +184,8 @@ func (c *Catalog) Check(ctx context.Context, e Edit) error {
 	return err
 }
 
+var errChanged = foci.Errorf(foci.PreconditionFailed, "another client has changed the setting; read it again")
+
 var errGrantsBypass = s3err.AccessDenied.With("A policy cannot allow s3:BypassGovernanceRetention unless its author has the right to weaken the bucket's protection. " +
 	"Remove the action, or ask a user with the admin right to store the policy.")
 
@@ -188,7 +197,7 @@ func (c *Catalog) check(ctx context.Context, e Edit) (author iam.Author, checked
 		return author, checked, err
 	}
 	if e.Was != nil && *e.Was != old.version {
-		return author, checked, foci.Errorf(foci.PreconditionFailed, "another client has changed the setting; read it again")
+		return author, checked, errChanged
 	}
 	var next any
 	if e.Text != nil {
@@ -201,11 +210,13 @@ func (c *Catalog) check(ctx context.Context, e Edit) (author iam.Author, checked
 			return author, checked, err
 		}
 	}
-	if policy, ok := next.(*iam.Policy); ok && !e.By.MayWeakenAll() {
-		if policy.NamesBypass() {
+	if policy, ok := next.(*iam.Policy); ok {
+		former, _ := old.value.(*iam.Policy)
+		ranks, grantsBypass := policy.Rank(former, e.By.MayWeakenAll())
+		if grantsBypass {
 			return author, checked, errGrantsBypass
 		}
-		author.IsLimited = true
+		author.Ranks = ranks
 	}
 	// Repeating or extending someone else's protection does not make the user its owner.
 	if d.weakening(old.value, nil) == "" || old.setBy == e.By.User() {
@@ -241,9 +252,9 @@ func (c *Catalog) write(ctx context.Context, e Edit, author iam.Author, was *foc
 	case e.Text == nil:
 		return c.RemoveIf(ctx, e.Bucket, e.Document, *was)
 	case was == nil:
-		return c.store(ctx, e.Bucket, e.Document, e.Text, author, client.PutOptions{})
+		return c.store(ctx, e.Bucket, e.Document, e.Text, author.Meta(e.Document.dialect), client.PutOptions{})
 	}
-	return c.store(ctx, e.Bucket, e.Document, e.Text, author, client.PutOptions{IfAbsent: was.IsZero(), IfVersion: *was})
+	return c.store(ctx, e.Bucket, e.Document, e.Text, author.Meta(e.Document.dialect), client.PutOptions{IfAbsent: was.IsZero(), IfVersion: *was})
 }
 
 // CheckRemoval fails with AccessDenied if removing a bucket would end a protection that the editor may not weaken. A new bucket of
@@ -286,5 +297,9 @@ func (c *Catalog) CheckRemoval(ctx context.Context, e Editor, bucket string) (o 
 			return o, err
 		}
 	}
-	return o, nil
+	rules, err := job.Store{Session: c.session}.Rules(ctx, bucket)
+	if slices.ContainsFunc(rules, func(j job.Job) bool { return j.Owner.Name == "" }) {
+		err = permit("an administrator's notification rule", "")
+	}
+	return o, err
 }

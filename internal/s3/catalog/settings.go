@@ -9,7 +9,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/remote/job"
-	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/s3/s3xml"
 )
@@ -56,7 +55,7 @@ func (c *Catalog) ReadWithInfo(ctx context.Context, bucket string, d *Document) 
 
 // Store stores a setting of the bucket. It does not check whether the change weakens the bucket; see [Catalog.Apply].
 func (c *Catalog) Store(ctx context.Context, bucket string, d *Document, text []byte) error {
-	return c.store(ctx, bucket, d, text, iam.Author{}, client.PutOptions{})
+	return c.storeAsAdmin(ctx, bucket, d, text, client.PutOptions{})
 }
 
 // Version returns the version of a bucket's setting, which is zero if the bucket does not have the setting.
@@ -70,14 +69,22 @@ func (c *Catalog) Version(ctx context.Context, bucket string, d *Document) (foci
 
 // StoreIf is like [Catalog.Store], but fails with PreconditionFailed unless the setting has the given version.
 func (c *Catalog) StoreIf(ctx context.Context, bucket string, d *Document, text []byte, v foci.Version) error {
-	return c.store(ctx, bucket, d, text, iam.Author{}, client.PutOptions{IfAbsent: v.IsZero(), IfVersion: v})
+	return c.storeAsAdmin(ctx, bucket, d, text, client.PutOptions{IfAbsent: v.IsZero(), IfVersion: v})
 }
 
-func (c *Catalog) store(ctx context.Context, bucket string, d *Document, text []byte, author iam.Author, o client.PutOptions) error {
+func (c *Catalog) storeAsAdmin(ctx context.Context, bucket string, d *Document, text []byte, o client.PutOptions) error {
+	author, err := c.adminAuthor(ctx, bucket, d, text)
+	if err != nil {
+		return err
+	}
+	return c.store(ctx, bucket, d, text, author.Meta(d.dialect), o)
+}
+
+func (c *Catalog) store(ctx context.Context, bucket string, d *Document, text []byte, meta string, o client.PutOptions) error {
 	if err := c.pinBucket(ctx, bucket); err != nil {
 		return err
 	}
-	o.Meta = client.Meta([]byte(author.Meta(d.dialect)))
+	o.Meta = client.Meta([]byte(meta))
 	if d.bound {
 		marker, err := c.markerVersion(ctx, bucket)
 		if err != nil {

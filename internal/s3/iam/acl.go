@@ -76,10 +76,9 @@ func ParseGrantHeaders(h http.Header) (ACL, bool, error) {
 	return all, found, nil
 }
 
-// readActions and writeActions are the actions that READ and WRITE grant in a bucket's ACL. That ACL also covers the
-// objects that have no ACL of their own.
+// readActions and writeActions are the actions that READ and WRITE grant in a bucket's ACL.
 var (
-	readActions  = []string{"s3:ListBucket", "s3:ListBucketVersions", "s3:ListBucketMultipartUploads", "s3:GetObject", "s3:GetObjectVersion", "s3:GetObjectAttributes", "s3:GetObjectVersionAttributes"}
+	readActions  = []string{"s3:ListBucket", "s3:ListBucketVersions", "s3:ListBucketMultipartUploads"}
 	writeActions = []string{"s3:PutObject", "s3:DeleteObject"}
 )
 

@@ -3,7 +3,6 @@ package iam
 import (
 	"bytes"
 	"encoding/json"
-	"reflect"
 	"slices"
 	"strings"
 )
@@ -232,28 +231,9 @@ func (c *Copy) Policy() []byte {
 	return compact(policy.with("Statement", c.statements))
 }
 
-// DropsReadDenyOf is like [Policy.DropsDenyOf], but considers only the Deny statements that cover reading objects, and
-// recognizes that a resource such as BUCKET/logs/* includes the resources below it.
+// DropsReadDenyOf is like [Policy.DropsDenyOf], but considers only the Deny statements that cover reading objects.
 func (p *Policy) DropsReadDenyOf(old *Policy) bool {
 	return old != nil && slices.ContainsFunc(old.statements, func(was statement) bool {
-		if !was.deny || !was.coversAction("s3:getobject") && !was.coversAction("s3:getobjectversion") {
-			return false
-		}
-		return p == nil || !slices.ContainsFunc(p.statements, func(s statement) bool {
-			narrowed := was
-			if !was.notResource {
-				narrowed.resources = slices.DeleteFunc(slices.Clone(was.resources), s.includesResource)
-			}
-			return s.deny && s.includes(&narrowed)
-		})
-	})
-}
-
-// includesResource reports whether one of the statement's resources is certain to match everything that a pattern
-// matches.
-func (s *statement) includesResource(r pattern) bool {
-	return slices.ContainsFunc(s.resources, func(p pattern) bool {
-		isPrefix := len(p) == 2 && p[0].kind == literal && p[1].kind == anyText
-		return reflect.DeepEqual(p, r) || isPrefix && len(r) > 0 && r[0].kind == literal && strings.HasPrefix(r[0].text, p[0].text)
+		return was.deny && (was.coversAction("s3:getobject") || was.coversAction("s3:getobjectversion")) && !p.has(&was)
 	})
 }

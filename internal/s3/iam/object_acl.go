@@ -23,7 +23,7 @@ func (a ACL) AllowsOnObject(r *Request) bool {
 	})
 }
 
-// Inherited returns the ACL that a bucket's ACL gives to an object without its own. Only the
+// Inherited returns the ACL that a bucket's ACL from before release 0.10.0 gives to an object without its own. Only the
 // permission to read is inherited.
 func (a ACL) Inherited() ACL {
 	var out ACL

@@ -41,6 +41,9 @@ func LoadPolicy(bucket string, text []byte, meta string) *Policy {
 	p := parser{bucket: bucket, basic: dialect != Dialect}
 	policy := p.policy(text)
 	policy.degraded, policy.Author = p.err != nil, author
+	for _, s := range policy.allows() {
+		s.limited = author.Ranks.limits(s.Number)
+	}
 	return policy
 }
 

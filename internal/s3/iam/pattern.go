@@ -184,3 +184,25 @@ func skipChar(text string) string {
 	_, size := utf8.DecodeRuneInString(text)
 	return text[size:]
 }
+
+// literalStart returns the literal text with which a pattern starts, and the remaining tokens.
+func (p pattern) literalStart() (text string, rest pattern) {
+	for len(p) > 0 && p[0].kind == literal {
+		text, p = text+p[0].text, p[1:]
+	}
+	return text, p
+}
+
+// includes reports whether a pattern certainly matches everything that another pattern matches.
+func (p pattern) includes(o pattern) bool {
+	prefix, rest := p.literalStart()
+	start, _ := o.literalStart()
+	return slices.Equal(p, o) || slices.Equal(rest, anything) && strings.HasPrefix(start, prefix)
+}
+
+// mayOverlap reports whether some text may match both patterns.
+func (p pattern) mayOverlap(o pattern) bool {
+	a, _ := p.literalStart()
+	b, _ := o.literalStart()
+	return strings.HasPrefix(a, b) || strings.HasPrefix(b, a)
+}

@@ -26,6 +26,7 @@ type statement struct {
 	Statement
 	column     int  // column is the position of the statement in its line.
 	strict     bool // strict reports whether the statement belongs to an identity policy.
+	limited    bool // limited reports that an Allow does not let anyone weaken the bucket; see [Policy.Rank].
 	deny       bool
 	principals []string  // user names, role names after RolePrefix, or everybody
 	actions    []pattern // in lower case
@@ -64,6 +65,8 @@ type Request struct {
 	Claims map[string]string
 	// RestrictPublic disables the Allow statements that make the policy public.
 	RestrictPublic bool
+	// Weakens reports that the request weakens a bucket, which disables the limited statements.
+	Weakens bool
 }
 
 // UnknownAddress is the value of aws:SourceIp for a client whose address a proxy hides. The client could have any
@@ -137,7 +140,7 @@ func (p *Policy) Explain(r *Request) (d Decision, by Statement) {
 		if r.AsUser != nil && s.deniesByName(r.AsUser.Principal) && s.covers(r.AsUser, action) {
 			return Denied, s.Statement
 		}
-		if r.RestrictPublic && s.public() || !s.deny && p.inactive[action] || !s.covers(r, action) {
+		if r.RestrictPublic && s.public() || r.Weakens && s.limited || !s.deny && p.inactive[action] || !s.covers(r, action) {
 			continue
 		}
 		if s.deny {

@@ -1,7 +1,6 @@
 package iam
 
 import (
-	"reflect"
 	"slices"
 	"strings"
 )
@@ -11,64 +10,58 @@ type Author struct {
 	// User names the user who has set all the protection in the setting, such as the Deny statements of a policy. It is
 	// empty if an administrator or several users have contributed to that protection.
 	User string
-	// IsLimited reports that the author of a policy was not allowed to weaken the bucket. The policy then does not let anyone
-	// weaken the bucket.
-	IsLimited bool
+	// Ranks lists the statements of a policy that do not let anyone weaken the bucket.
+	Ranks Ranks
 }
 
-// Meta returns the metadata of a setting's record. The dialect is empty unless the setting is a policy.
+// Meta returns the metadata of a setting's record. The dialect is empty unless the setting is a policy or an ACL.
 func (a Author) Meta(dialect string) string {
-	switch {
-	case a == Author{}:
+	if a == (Author{}) {
 		return dialect
-	case a.IsLimited:
-		return dialect + "\x00limited\x00" + a.User
 	}
-	return dialect + "\x00\x00" + a.User
+	return dialect + "\x00" + string(a.Ranks) + "\x00" + a.User
 }
 
 // SplitMeta is the inverse of [Author.Meta].
 func SplitMeta(meta string) (dialect string, a Author) {
 	dialect, rest, _ := strings.Cut(meta, "\x00")
 	mark, user, _ := strings.Cut(rest, "\x00")
-	return dialect, Author{User: user, IsLimited: mark != ""}
+	return dialect, Author{User: user, Ranks: Ranks(mark)}
 }
 
 // DropsDenyOf reports whether p drops or narrows a Deny statement of an older policy. A statement counts as kept if p
 // has a counterpart that is at least as wide. It compares the elements of single statements, so it also reports a Deny
 // that was split or reworded. A nil policy has no statements.
 func (p *Policy) DropsDenyOf(old *Policy) bool {
-	return old != nil && slices.ContainsFunc(old.statements, func(was statement) bool {
-		return was.deny && (p == nil || !slices.ContainsFunc(p.statements, func(s statement) bool { return s.deny && s.includes(&was) }))
-	})
+	return old != nil && slices.ContainsFunc(old.statements, func(was statement) bool { return was.deny && !p.has(&was) })
+}
+
+// IsWithin reports whether p certainly allows nothing that an older policy does not allow, and keeps all its Deny statements.
+func (p *Policy) IsWithin(old *Policy) bool {
+	return !p.DropsDenyOf(old) && !slices.ContainsFunc(p.allows(), func(s *statement) bool { return !old.has(s) })
+}
+
+// has reports whether the policy has a statement that has the same effect as another statement, and is at least as wide.
+func (p *Policy) has(o *statement) bool {
+	return p != nil && slices.ContainsFunc(p.statements, func(s statement) bool { return s.deny == o.deny && s.includes(o) })
 }
 
 // includes reports whether a statement certainly matches every request that another statement matches.
 func (s *statement) includes(o *statement) bool {
-	same := func(a, b pattern) bool { return reflect.DeepEqual(a, b) }
 	return s.notPrincipal == o.notPrincipal && s.notAction == o.notAction && s.notResource == o.notResource &&
 		isWider(s.principals, o.principals, s.notPrincipal, func(a, b string) bool { return a == b }) &&
-		isWider(s.actions, o.actions, s.notAction, same) && isWider(s.resources, o.resources, s.notResource, same) &&
+		isWider(s.actions, o.actions, s.notAction, pattern.includes) && isWider(s.resources, o.resources, s.notResource, pattern.includes) &&
 		isWider(s.conditions, o.conditions, true, func(a, b condition) bool { return a.text == b.text && a.hasVariables == b.hasVariables })
 }
 
-// isWider reports whether list a has all the items of list b. If the narrows argument is true, each item narrows a
-// statement, so isWider swaps the lists.
-func isWider[T any](a, b []T, narrows bool, equal func(T, T) bool) bool {
+// isWider reports whether each item of list b is included in an item of list a. If the narrows argument is true, each
+// item narrows a statement, so isWider swaps the lists.
+func isWider[T any](a, b []T, narrows bool, includes func(outer, inner T) bool) bool {
 	if narrows {
 		a, b = b, a
 	}
 	return !slices.ContainsFunc(b, func(item T) bool {
-		return !slices.ContainsFunc(a, func(other T) bool { return equal(item, other) })
-	})
-}
-
-// NamesBypass reports whether an Allow singles out the governance bypass, rather than including it in a wildcard such as s3:*.
-func (p *Policy) NamesBypass() bool {
-	return slices.ContainsFunc(p.statements, func(s statement) bool {
-		return !s.deny && !s.notAction && slices.ContainsFunc(s.actions, func(action pattern) bool {
-			return action.match("s3:bypassgovernanceretention") && !action.match("s3:getobjectretention")
-		})
+		return !slices.ContainsFunc(a, func(other T) bool { return includes(other, item) })
 	})
 }
 

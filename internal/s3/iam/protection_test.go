@@ -36,7 +36,7 @@ func TestDropsDenyOf(t *testing.T) {
 
 func FuzzSplitMeta(f *testing.F) {
 	f.Add(Dialect)
-	f.Add(Author{User: "ann", IsLimited: true}.Meta(Dialect))
+	f.Add(Author{User: "ann", Ranks: AllLimited + " 1,3"}.Meta(Dialect))
 	f.Fuzz(func(t *testing.T, meta string) {
 		dialect, a := SplitMeta(meta)
 		if again, b := SplitMeta(a.Meta(dialect)); again != dialect || a != b {

@@ -7,9 +7,9 @@ import (
 
 // PublicAccessBlock holds a bucket's restrictions on public access. The zero value restricts nothing.
 type PublicAccessBlock struct {
-	BlockPublicAcls       bool // BlockPublicAcls refuses requests that set a public ACL.
+	BlockPublicAcls       bool // BlockPublicAcls refuses an ACL that adds public access.
 	IgnorePublicAcls      bool // IgnorePublicAcls disables the grants to AllUsers in all ACLs.
-	BlockPublicPolicy     bool // BlockPublicPolicy refuses requests that set a public policy.
+	BlockPublicPolicy     bool // BlockPublicPolicy refuses a policy that adds public access.
 	RestrictPublicBuckets bool // RestrictPublicBuckets disables the public statements of the policy.
 }
 
@@ -17,6 +17,26 @@ type PublicAccessBlock struct {
 // the access to known users or networks.
 func (p *Policy) Public() bool {
 	return slices.ContainsFunc(p.statements, func(s statement) bool { return s.public() })
+}
+
+// AddsPublicTo reports whether replacing an older policy with p may give everybody some access that the older policy
+// does not give. The older policy may be nil.
+func (p *Policy) AddsPublicTo(old *Policy) bool {
+	return slices.ContainsFunc(p.allows(), func(s *statement) bool {
+		if !s.public() {
+			return false
+		}
+		return !old.has(s) || slices.ContainsFunc(old.statements, func(was statement) bool { return was.mayRestrict(s) && !p.has(&was) })
+	})
+}
+
+// mayRestrict reports whether a statement is a Deny that may refuse anonymous requests that an Allow matches.
+func (s *statement) mayRestrict(allow *statement) bool {
+	if !s.deny || !s.coversPrincipal(new(Request)) {
+		return false
+	}
+	return s.notResource || allow.notResource ||
+		slices.ContainsFunc(s.resources, func(p pattern) bool { return slices.ContainsFunc(allow.resources, p.mayOverlap) })
 }
 
 func (s *statement) public() bool {
@@ -52,6 +72,12 @@ func (g Grant) public() bool { return g.Grantee == AllUsers }
 
 // Public reports whether the ACL grants something to everybody.
 func (a ACL) Public() bool { return slices.ContainsFunc(a, Grant.public) }
+
+// AddsPublicTo reports whether the ACL grants everybody a permission that an older ACL does not grant to everybody.
+func (a ACL) AddsPublicTo(old ACL) bool {
+	return !slices.Contains(old, Grant{AllUsers, FullControl}) &&
+		slices.ContainsFunc(a, func(g Grant) bool { return g.public() && !slices.Contains(old, g) })
+}
 
 // WithoutPublic returns a copy of the ACL without the grants to everybody.
 func (a ACL) WithoutPublic() ACL { return slices.DeleteFunc(slices.Clone(a), Grant.public) }

@@ -58,9 +58,11 @@ func (r *Rule) DefaultID() string {
 type Store struct {
 	// Session must have administrator rights, as a node's own session has.
 	Session *client.Session
-	// MayRemove, if not nil, is called with the owner of each rule that an edit would remove or change. Its error
+	// MayRemove, if not nil, is called with the job of each rule that an edit would remove or change. Its error
 	// fails the edit.
-	MayRemove func(job.Owner) error
+	MayRemove func(*job.Job) error
+	// MayTakeOver, if not nil, reports whether the editing user's credentials replace those of an owner of the same name.
+	MayTakeOver func(job.Owner) bool
 }
 
 // Rules returns the rules of a bucket, sorted by ID.
@@ -100,7 +102,7 @@ func (s Store) Edit(ctx context.Context, bucket string, user job.Owner, change f
 				Destination: r.Destination(), Owner: user, Spec: r.spec(),
 			}
 			if i := slices.IndexFunc(old, r.Equal); i >= 0 {
-				if j.DestinationCreated = oldJobs[i].DestinationCreated; !takesOver(user, oldJobs[i].Owner) {
+				if j.DestinationCreated = oldJobs[i].DestinationCreated; !s.takesOver(user, oldJobs[i].Owner) {
 					j.Owner = oldJobs[i].Owner
 				}
 			} else if err := s.admit(ctx, &j, &r); err != nil {
@@ -125,20 +127,18 @@ func (s Store) checkRemovals(oldJobs []job.Job, old, rules []Rule) error {
 		if kept {
 			continue
 		}
-		if err := s.MayRemove(oldJobs[i].Owner); err != nil {
+		if err := s.MayRemove(&oldJobs[i]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// takesOver reports whether a user who puts an unchanged rule becomes the rule's recorded owner. A named key does not
-// take over rules that were put with its user's own secret, because those rules would then pause when the key expires
-// or is removed. A new user does not take over the rules of a removed user of the same name, because clients put back
-// all rules whenever they add a rule.
-func takesOver(user, owner job.Owner) bool {
+// takesOver reports whether a user who puts an unchanged rule becomes the rule's recorded owner. A new user does not take
+// over the rules of a removed user of the same name, because clients put back all rules whenever they add a rule.
+func (s Store) takesOver(user, owner job.Owner) bool {
 	isSameUser := user.Name == owner.Name && !owner.IsRemoved() && (owner.Origin == "" || owner.Origin == user.Origin)
-	return isSameUser && (user.Key == "" || owner.Key != "")
+	return isSameUser && (s.MayTakeOver == nil || s.MayTakeOver(owner))
 }
 
 // admit checks the bucket and the destination of a new rule.

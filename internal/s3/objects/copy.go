@@ -130,7 +130,7 @@ func (h Copies) inherit(a *objmeta.Attributes, from *objwrite.Source) error {
 		a.Tags = given
 	}
 	if a.ACL = acl; acl == "" && from.Attributes.ACL != "" {
-		a.ACL = iam.Private // Grants are never copied, and the copy must not become public by inheriting the bucket's ACL.
+		a.ACL = iam.Private // Grants are never copied, and the copy must not become public through an old ACL of the bucket.
 	}
 	if err := h.Access.AuthorizeTags(a.Tags); err != nil || tags || a.Tags == "" {
 		return err

@@ -96,22 +96,29 @@ func (h Metadata) PutACL() error {
 	if err == nil && len(acl) > 0 {
 		err = h.Catalog.RequireObjectACLs(h.Req.Context(), h.Req.Bucket)
 	}
-	if err == nil {
-		err = h.Catalog.CheckPublicACL(h.Req.Context(), h.Req.Bucket, acl)
-	}
 	if err != nil {
 		return err
 	}
-	return h.changeObject(func(a *objmeta.Attributes) { a.ACL = acl.Encode() }, http.StatusOK)
+	refusal := h.Catalog.CheckPublicACL(h.Req.Context(), h.Req.Bucket, acl, nil) // The change below must not use the session.
+	return h.changeObject(func(a *objmeta.Attributes) error {
+		if refusal != nil && acl.AddsPublicTo(iam.DecodeACL(a.ACL)) {
+			return refusal
+		}
+		a.ACL = acl.Encode()
+		return nil
+	}, http.StatusOK)
 }
 
 // tag replaces an object's tags and keeps its content and other attributes.
 func (h Metadata) tag(tags string, status int) error {
-	return h.changeObject(func(a *objmeta.Attributes) { a.Tags = tags }, status)
+	return h.changeObject(func(a *objmeta.Attributes) error {
+		a.Tags = tags
+		return nil
+	}, status)
 }
 
 // changeObject applies a change to the attributes of the requested version, and sends the status.
-func (h Metadata) changeObject(change func(*objmeta.Attributes), status int) error {
+func (h Metadata) changeObject(change func(*objmeta.Attributes) error, status int) error {
 	id, err := h.Req.VersionID()
 	if err != nil {
 		return err
@@ -132,34 +139,49 @@ func (h Metadata) changeObject(change func(*objmeta.Attributes), status int) err
 
 // changeAttributes changes the attributes of a version, and returns its ID. An empty text selects the current
 // version.
-func (h Metadata) changeAttributes(text string, change func(*objmeta.Attributes)) (client.VersionID, error) {
+func (h Metadata) changeAttributes(text string, change func(*objmeta.Attributes) error) (client.VersionID, error) {
 	for range objwrite.MaxAttempts {
+		id := client.NullVersion
+		var err error
 		if h.Catalog.Versioned(h.Req.Bucket) {
-			return h.changeVersion(text, change)
+			id, err = h.changeVersion(text, change)
+		} else {
+			err = h.changeUnversioned(text, change)
 		}
-		if err := h.changeUnversioned(text, change); !errors.Is(err, errChanged) {
-			return client.NullVersion, err
+		if !errors.Is(err, errChanged) {
+			return id, err
 		}
 	}
 	return "", objwrite.ErrContended
 }
 
 // changeVersion changes attributes in a versioned bucket. The version keeps its ID and its write time.
-func (h Metadata) changeVersion(text string, change func(*objmeta.Attributes)) (client.VersionID, error) {
+func (h Metadata) changeVersion(text string, change func(*objmeta.Attributes) error) (client.VersionID, error) {
 	var id client.VersionID
-	if text != "" { // A delete marker has its own error.
+	var confirmed *objmeta.Attributes
+	if text != "" || h.Access.DependsOnObject(h.Req.Name()) { // A delete marker has its own error.
 		info, err := h.Catalog.LookUp(h.Req.Context(), h.Req.Name(), text)
 		if err != nil {
 			return "", err
 		}
-		id = info.VersionID
+		confirmed = objmeta.Of(&info)
+		if err := h.Access.Confirm(h.Req.Name(), confirmed); err != nil {
+			return "", err
+		}
+		if text != "" {
+			id = info.VersionID
+		}
 	}
+	// The callback cannot decide the access again. A decision may read a setting, and a read in the callback deadlocks the
+	// gateway's client.
 	v, err := h.Session.SetMeta(h.Req.Context(), h.Req.Name(), id, func(old []byte) ([]byte, error) {
 		a := objmeta.Decode(old)
-		if err := h.Access.Confirm(h.Req.Name(), a); err != nil {
+		if h.Access.DependsOnObject(h.Req.Name()) && (a.ACL != confirmed.ACL || a.Tags != confirmed.Tags) {
+			return nil, errChanged
+		}
+		if err := change(a); err != nil {
 			return nil, err
 		}
-		change(a)
 		return a.EncodeChanged()
 	})
 	return v.ID, err
@@ -170,7 +192,7 @@ var errChanged = errors.New("the object or the versioning of its bucket changed 
 // changeUnversioned changes attributes in an unversioned bucket. The only write time of such an object is its version,
 // which this write changes, so the original time is saved in the metadata. The write is conditional, because it must
 // neither apply that time to newer content nor drop a concurrent append.
-func (h Metadata) changeUnversioned(id string, change func(*objmeta.Attributes)) error {
+func (h Metadata) changeUnversioned(id string, change func(*objmeta.Attributes) error) error {
 	o, a, err := h.Finder.Open(h.Req.Name(), id)
 	if err != nil {
 		return err
@@ -180,7 +202,9 @@ func (h Metadata) changeUnversioned(id string, change func(*objmeta.Attributes))
 		return errChanged
 	}
 	info := o.Info()
-	change(a)
+	if err := change(a); err != nil {
+		return err
+	}
 	meta, err := a.EncodeRewrite(h.Req.Context(), h.Session, &info)
 	if err != nil {
 		return err

@@ -249,7 +249,7 @@ var gatewayLayers = [][]string{
 	{"request", "catalog"},
 	{"access", "sse", "throttle", "traffic"},
 	{"lookup", "accesslog"},
-	{"objlock"},
+	{"objlock", "delivery"},
 	{"objwrite"},
 	{"objects", "multipart", "buckets", "sts"},
 	{"website"},
