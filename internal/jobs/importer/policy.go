@@ -92,6 +92,8 @@ func (b *bucket) storePolicy(ctx context.Context, text []byte) error {
 	case b.DryRun, bytes.Equal(have, next):
 	case next == nil:
 		err = b.catalog.RemoveIf(ctx, b.to, catalog.Policy, info.Version)
+	case b.source.isFoci.Load(): // S3 does not show which statements a writer has added at the source.
+		err = b.catalog.StoreUnreviewedPolicy(ctx, b.to, next, info.Version)
 	default:
 		err = b.catalog.StoreIf(ctx, b.to, catalog.Policy, next, info.Version)
 	}

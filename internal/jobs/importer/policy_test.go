@@ -235,3 +235,16 @@ func FuzzConvertPolicy(f *testing.F) {
 		}
 	})
 }
+
+func TestStatementsFromFociAreLimited(t *testing.T) {
+	imitate(t, awsHost, func(m *imitation) {
+		m.server = "Foci"
+		m.set("policy", policyOf(rule("Allow", everybody, `"s3:*"`, "")))
+		m.run(0)
+		policy, err := m.catalog().Policy(t.Context(), "old")
+		must(t, err)
+		if !policy.HasLimited() {
+			t.Error("the imported statement has an administrator's rank")
+		}
+	})
+}

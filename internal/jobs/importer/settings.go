@@ -119,7 +119,7 @@ func (b *bucket) readLifecycle(ctx context.Context, keepStatus bool) (rules []by
 }
 
 // listBucketACL reports the grants of the bucket's ACL, and finds out whether objects can have ACLs. ACLs are not
-// copied, because they name the source's accounts, and because in Foci a bucket's ACL also applies to its objects.
+// copied, because they name the source's accounts.
 func (b *bucket) listBucketACL(ctx context.Context) {
 	text, _ := b.readDocument(ctx, "the ACLs", "acl", "AccessControlPolicy")
 	var acl sourceACL

@@ -27,6 +27,8 @@ type source struct {
 	lead  atomic.Int64 // lead is the largest observed offset by which the source's clock is ahead of this machine's clock.
 	// isMinIO reports that a response has named MinIO as the server.
 	isMinIO atomic.Bool
+	// isFoci reports that a response has named Foci as the server.
+	isFoci atomic.Bool
 	// namesAWS reports that a response has named Amazon S3 as the server.
 	namesAWS atomic.Bool
 }
@@ -106,6 +108,9 @@ func (s *source) send(ctx context.Context, method, bucket, key string, query url
 	}
 	if strings.HasPrefix(res.Header.Get("Server"), "MinIO") {
 		s.isMinIO.Store(true)
+	}
+	if res.Header.Get("Server") == "Foci" {
+		s.isFoci.Store(true)
 	}
 	if res.Header.Get("Server") == "AmazonS3" {
 		s.namesAWS.Store(true)

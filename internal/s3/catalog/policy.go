@@ -17,6 +17,17 @@ func (c *Catalog) StorePolicy(ctx context.Context, bucket string, text []byte, f
 	return c.store(ctx, bucket, Policy, text, rankedByAdmin(bucket, text, former).Meta(Policy.dialect), client.PutOptions{})
 }
 
+// StoreUnreviewedPolicy is like [Catalog.StoreIf] for a policy whose authors are unknown. Its new statements are limited.
+func (c *Catalog) StoreUnreviewedPolicy(ctx context.Context, bucket string, text []byte, was foci.Version) error {
+	stored, err := c.readProtection(ctx, bucket, Policy)
+	if err != nil {
+		return err
+	}
+	former, _ := stored.value.(*iam.Policy)
+	ranks, _ := iam.LoadPolicy(bucket, text, iam.Dialect).Rank(former, false)
+	return c.store(ctx, bucket, Policy, text, iam.Author{Ranks: ranks}.Meta(Policy.dialect), client.PutOptions{IfAbsent: was.IsZero(), IfVersion: was})
+}
+
 func rankedByAdmin(bucket string, text []byte, former *iam.Policy) (a iam.Author) {
 	a.Ranks, _ = iam.LoadPolicy(bucket, text, iam.Dialect).Rank(former, true)
 	return a
