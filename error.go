@@ -91,8 +91,8 @@ var ErrNoReserve = fmt.Errorf("other files have used up the disk's reserve%.0w",
 var ErrFileSystem = errors.New("the bucket holds a file system")
 
 // ErrLocked is the cause of an error if object lock forbids an operation, for example the deletion of
-// a version under retention. Test for it with [errors.Is]. The error's kind is Denied, or OutcomeUnknown
-// if some replica did not respond.
+// a version under retention. Test for it with [errors.Is]. A deletion or a change of a lock then has the
+// kind Denied, and never takes effect. Other writes have the kind OutcomeUnknown if some replica did not respond.
 var ErrLocked = errors.New("the version is protected by object lock")
 
 // Error is the error type of Foci. It carries a [Kind], the failed operation and a remedy.

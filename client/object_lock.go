@@ -2,8 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
-	"slices"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -203,57 +201,15 @@ func (s *Session) changeLock(ctx context.Context, id VersionID, q wire.ObjectLoc
 	return errContention
 }
 
-// callLock sends a request to the object's replicas, one after the other, until one of them gives a final
-// result.
+// callLock sends a request about a lock to the object's replicas; see [quorum.LockCall].
 func (s *Session) callLock(ctx context.Context, q wire.ObjectLock) (*wire.ObjectLockReply, error) {
-	var failed error
-	for range maxTries {
-		failed = nil
-		cfg, err := s.config(ctx, q.Name, q.About(), foci.Quorum)
-		if err != nil {
-			return nil, err
-		}
-		groups := slices.DeleteFunc(slices.Clone(cfg.Plan.Groups), func(g foci.Group) bool { return !s.client.peer.Reachable(g, q.About()) })
-		if len(groups) == 0 {
-			groups = cfg.Plan.Groups
-		}
-		for i, g := range groups {
-			attempt, now := q, s.client.peer.Now()
-			attempt.Target = wire.Target{Epoch: cfg.Plan.Epoch, Group: g, Trace: traceOf(ctx)}
-			share := (cfg.Deadline - now) / time.Duration(len(groups)-i)
-			msg, err := s.call(ctx, &attempt, now+share)
-			if reply, ok := msg.(*wire.ObjectLockReply); ok && err == nil {
-				return reply, nil
-			}
-			switch foci.KindOf(err) {
-			case foci.Denied, foci.Invalid, foci.NotFound, foci.PreconditionFailed, foci.Conflict, foci.Gone:
-				return nil, err
-			}
-			// Even NoQuorum is not final, because this replica may be stopping or cut off.
-			failed = clearerFailure(failed, err)
-			if foci.KindOf(err) == foci.StaleLayout {
-				break // The layout is stale, and the groups that have not been tried yet may have been removed.
-			}
-		}
-		if !errors.Is(failed, foci.StaleLayout) || s.client.peer.AwaitLayout(ctx, cfg.Plan.Epoch+1, cfg.Deadline) != nil {
-			break
-		}
+	id := q.About()
+	cfg, err := s.config(ctx, q.Name, id, foci.Quorum)
+	if err != nil {
+		return nil, err
 	}
-	return nil, lockFailure(ctx, q.Action, failed)
-}
-
-// clearerFailure returns the later of two errors, unless that error only says that a node is unreachable. In that case
-// it returns the earlier error, which may come from a replica and explain why the request failed.
-func clearerFailure(earlier, later error) error {
-	if kind := foci.KindOf(later); earlier != nil && (kind == foci.Unreachable || kind == foci.NoRoute) {
-		return earlier
-	}
-	return later
-}
-
-func lockFailure(ctx context.Context, action wire.LockAction, failed error) error {
-	if action == wire.ReadLock {
-		return orCanceled(ctx, &foci.Error{Kind: foci.NoQuorum, Msg: "no replica could read the lock", Err: failed})
-	}
-	return &foci.Error{Kind: foci.OutcomeUnknown, Msg: "no replica confirmed the change", Fix: "repeat the request", Err: failed}
+	call := quorum.NewLockCall(cfg, q)
+	s.run(ctx, call, s.op(id, wire.ObjectScope(q.Name), q.Name.Bucket, foci.Reg, cfg.Deadline))
+	reply, err := call.Result()
+	return reply, orCanceled(ctx, err)
 }

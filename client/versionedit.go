@@ -57,7 +57,7 @@ func editVersions[T any](ctx context.Context, s *Session, n foci.Name, build fun
 // DeleteVersion requires the rights to read and to write. It fails with NotFound if there is no
 // such version, and otherwise as [Session.Put] does. After OutcomeUnknown, call it again: success
 // and NotFound then both mean that the version is deleted. If object lock protects the version, the
-// error matches [foci.ErrLocked].
+// error matches [foci.ErrLocked], and the call has no effect even after the protection has ended.
 func (s *Session) DeleteVersion(ctx context.Context, n foci.Name, id VersionID) (ObjectVersion, error) {
 	if _, err := ParseVersionID(string(id)); err != nil {
 		return ObjectVersion{}, err

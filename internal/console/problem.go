@@ -38,7 +38,7 @@ func describe(err error) problem {
 	switch kind := foci.KindOf(err); {
 	case errors.Is(err, errCSRF):
 		p.Status, p.Title = http.StatusForbidden, "The request was refused"
-	case errors.Is(err, foci.ErrLocked), errors.Is(err, foci.ErrFileSystem):
+	case kind != foci.OutcomeUnknown && (errors.Is(err, foci.ErrLocked) || errors.Is(err, foci.ErrFileSystem)):
 		p.Status, p.Icon, p.Title = http.StatusForbidden, "lock", "This data is protected"
 	case errors.Is(err, fsexport.ErrChanged):
 		p.Status, p.Icon, p.Title = http.StatusConflict, "warn", "The file has just changed"

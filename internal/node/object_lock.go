@@ -144,6 +144,8 @@ func (rs *replicaService) admitLocked(b *store.Backend, m *wire.Store, unknown [
 	switch kind := foci.KindOf(err); {
 	case err == nil, kind == foci.Denied, kind == foci.Outbid, kind == foci.Busy, kind == foci.Conflict, errors.Is(err, keyring.ErrMissing), errors.Is(err, objectlock.ErrDeleted):
 		return err
+	case kind == foci.OutcomeUnknown: // The version may be released, so the client must not report a refusal.
+		return err
 	}
 	// The lock record may have changed, but the client's record is certainly not stored. Busy tells the client
 	// that its write had no effect.
@@ -246,6 +248,10 @@ func (rs *replicaService) applyLock(m *wire.ObjectLock, may rights.Rights) (none
 		return none, wire.NoObjectLockError(bucket)
 	case m.Action == wire.ReadLock:
 		return rs.runLock(bucket, m.About(), foci.Reg, func(cfg quorum.Config) *objectlock.Machine { return objectlock.NewRead(cfg, m.Name, m.Version) })
+	case m.Action == wire.CheckDeletion:
+		return rs.runLock(bucket, m.About(), foci.Reg, func(cfg quorum.Config) *objectlock.Machine {
+			return objectlock.NewCheckDeletion(cfg, m.Name, m.Version, m.Bypass && may.Allows(rights.Admin, ""))
+		})
 	case !may.Allows(rights.Write, bucket):
 		return none, &foci.Error{Kind: foci.Denied, Msg: "changing a lock requires the right to write to bucket " + bucket, Fix: "use a credential with the right " + bucket + "=rw"}
 	case setting.Pending:

@@ -100,6 +100,8 @@ var rows = []row{
 	{mutant.LockedUnkept, "internal/core/objectlock", "TestSeeds"},
 	{mutant.RemovedInForce, "internal/core/objectlock", "TestSeeds"},
 	{mutant.FirstLockUnconfirmed, "internal/core/objectlock", "TestFirstLockOfARemovedVersion"},
+	{mutant.DeletionUnchecked, "internal/core/objectlock", "TestRefusalSeeds"},
+	{mutant.StrayChangeRefused, "internal/core/objectlock", "TestRefusalSeeds"},
 	{mutant.AnyoneVouches, "internal/core/objectlock", "TestVouchedSeeds"},
 	{mutant.VouchedUnlocked, "internal/core/objectlock", "TestVouchedSeeds"},
 	{mutant.VouchedUnreleased, "internal/core/objectlock", "TestVouchedSeeds"},

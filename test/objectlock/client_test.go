@@ -2,7 +2,6 @@ package objectlock
 
 import (
 	"bytes"
-	"errors"
 	"strings"
 	"sync"
 	"testing"
@@ -231,9 +230,7 @@ func TestVersionsFromBeforeTheLock(t *testing.T) {
 		}
 		c.must(c.s.SetRetention(ctx, old.name, old.id, client.Compliance, time.Now().Add(time.Hour)))
 		c.must(c.delete(c.s, spare))
-		if err := c.delete(c.bypass, old); !errors.Is(err, foci.ErrLocked) {
-			t.Errorf("delete while a group is down: %v", err)
-		}
+		c.wantLocked("delete while a group is down", c.delete(c.bypass, old))
 		c.wantIntact(unversioned, null, old)
 	})
 }

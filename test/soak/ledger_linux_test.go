@@ -123,17 +123,11 @@ func (l *ledger) remove(ctx context.Context, n int) error {
 	switch err := l.shelf.remove(ctx, n); {
 	case err == nil:
 		delete(l.items, n)
-	case !isRefusedByLock(err):
+	case !errors.Is(err, foci.ErrLocked):
 		l.items[n] = removing
 		return err
 	}
 	return nil
-}
-
-// isRefusedByLock reports whether object lock has refused a deletion, and the deletion had no effect. At the end of a
-// retention, one replica can accept a deletion that another replica refuses. That error has the kind OutcomeUnknown.
-func isRefusedByLock(err error) bool {
-	return errors.Is(err, foci.ErrLocked) && foci.KindOf(err) != foci.OutcomeUnknown
 }
 
 // removeProtected tries to remove a permanent item, whose retention outlasts the test.

@@ -36,6 +36,7 @@ type Operation struct {
 	Wrap func(stage quorum.Machine, record foci.Name) quorum.Machine
 
 	restarts int
+	unsure   bool // unsure is the result of [Operation.Unsure].
 	err      error
 }
 
@@ -53,6 +54,9 @@ func (s Stored) Missing() bool { return s.Base.IsZero() }
 
 // Err returns the error that ended the operation, or nil.
 func (o *Operation) Err() error { return o.err }
+
+// Unsure reports whether one of the operation's changes had an unknown outcome.
+func (o *Operation) Unsure() bool { return o.unsure }
 
 // Fail ends the operation with an error.
 func (o *Operation) Fail(err error) quorum.Out {
@@ -127,7 +131,10 @@ func (o *Operation) propose(now time.Duration, n foci.Name, c paxos.Change, next
 		switch _, err := p.Result(); {
 		case err == nil:
 			return next(now)
-		case foci.KindOf(err) == foci.PreconditionFailed, foci.KindOf(err) == foci.OutcomeUnknown:
+		case foci.KindOf(err) == foci.PreconditionFailed:
+			return o.restart(now, again)
+		case foci.KindOf(err) == foci.OutcomeUnknown:
+			o.unsure = o.unsure || c.Record.Op != 0
 			return o.restart(now, again)
 		default:
 			return o.Fail(err)

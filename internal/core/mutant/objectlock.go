@@ -66,6 +66,10 @@ const (
 	ImpliedUncompared Name = "implied-uncompared"
 	// VouchedUnhinted leaves no hint for a replica that has missed the lock record of a vouched write.
 	VouchedUnhinted Name = "vouched-unhinted"
+	// DeletionUnchecked sends a deletion to the replicas without a check, and reports their refusal even if one is silent.
+	DeletionUnchecked Name = "deletion-unchecked"
+	// StrayChangeRefused reports the refusal of a lock change although another copy of the request may take effect.
+	StrayChangeRefused Name = "stray-change-refused"
 	// ReservedSent sends a reserved record at once, although its chunks may not be stored yet.
 	ReservedSent Name = "reserved-sent"
 	// ReservedForever vouches for a reserved record in a later layout.

@@ -45,7 +45,8 @@ var errOtherContent = lockedError("the bucket has object lock, and already holds
 //  4. For a new version, create its lock record. For a version that is stored again, compare the fingerprint.
 //
 // The machine fails with Denied and the cause [foci.ErrLocked], with Outbid if the sender should read the
-// object again, with Busy, or with the errors of a read and a compare-and-set.
+// object again, with Busy, or with the errors of a read and a compare-and-set. OutcomeUnknown means that the machine may
+// have released a version.
 func NewAdmit(cfg quorum.Config, a Admission) *Machine {
 	r := &a.Store.Record
 	m := newMachine(cfg, r.Name)

@@ -43,7 +43,8 @@ type Change struct {
 // NewChange returns a machine that applies a change. The result is the changed lock record.
 //
 // The machine fails with Denied if the lock forbids the change, with NotFound if the version is missing or
-// released, and with PreconditionFailed if the request's revision is outdated.
+// released, and with PreconditionFailed if the request's revision is outdated. It fails with OutcomeUnknown instead if one
+// of its own attempts may take effect.
 func NewChange(cfg quorum.Config, q Change) *Machine {
 	m := newMachine(cfg, q.Name)
 	m.keys = q.Keys
@@ -52,7 +53,7 @@ func NewChange(cfg quorum.Config, q Change) *Machine {
 			old, lock := s.Lock, changed(s.Lock, q.ObjectLock)
 			store := func(now time.Duration) quorum.Out {
 				return m.pin(now, q.Version, s, func(now time.Duration) quorum.Out {
-					s.Lock, s.Revision = lock, s.Revision+1
+					s.Lock, s.Revision, m.alters = lock, s.Revision+1, true
 					return m.write(now, s, func(now time.Duration) quorum.Out { return m.confirm(now, s) }, m.start)
 				})
 			}

@@ -53,6 +53,17 @@ func sortedClocks(replies []*wire.QueryReply) []int64 {
 	return all
 }
 
+// unlessProtected is like [Machine.unlessRetained], but also fails for a legal hold. A released record protects nothing.
+func (m *Machine) unlessProtected(now time.Duration, r *Record, bypass bool, action string, next step) quorum.Out {
+	switch {
+	case r.Released:
+		return next(now)
+	case r.Lock.Hold == record.HoldOn:
+		return m.Fail(errHeld)
+	}
+	return m.unlessRetained(now, &r.Lock, bypass, action, next)
+}
+
 // unlessRetained calls the next continuation if a lock has no retention, or if that retention is bypassed or has ended.
 // Otherwise the operation fails. The action argument names the refused action.
 func (m *Machine) unlessRetained(now time.Duration, l *record.Lock, bypass bool, action string, next step) quorum.Out {

@@ -15,7 +15,7 @@
 // may skip step 2 only for a record for which [IsVouched] is true. It then skips the step if [IsFullyVouched] is true
 // or [Admission.NeedsCheck] is false.
 //
-// A replica serves a [wire.ObjectLock] request with [NewRead] or [NewChange].
+// A replica serves a [wire.ObjectLock] request with [NewRead], [NewCheckDeletion] or [NewChange].
 //
 // Invariants:
 //
@@ -31,6 +31,8 @@
 //  7. A lock record is removed only if it is released or its lock has ended. A removal therefore cannot shorten a retention.
 //  8. If a client lacks the admin right, the retention that it asks for is within the [Maximum], by the clocks of a
 //     quorum.
+//  9. A deletion or a change of a lock that its caller sees refused never takes effect. The caller's side of this rule
+//     is in [quorum.Stages.Vouch] and [quorum.LockCall].
 //
 // The machines need the rights of a storage node. They use the plan of the bucket that holds the version, and they set
 // the scope of their requests themselves. The package has no goroutines, locks or clock.

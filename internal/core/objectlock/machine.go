@@ -29,6 +29,8 @@ type Machine struct {
 	// guesses reports that the first read of the lock record may be skipped or sent to a single replica. It is set only
 	// for [NewVouch].
 	guesses bool
+	// alters reports that the machine has tried to release the version or to change its lock.
+	alters bool
 }
 
 func newMachine(cfg quorum.Config, n foci.Name) *Machine {
@@ -46,11 +48,32 @@ func NewRead(cfg quorum.Config, n foci.Name, version foci.Version) *Machine {
 	return m
 }
 
+// NewCheckDeletion returns a machine that fails with Denied if the lock of a version forbids deleting the version. It
+// changes nothing, so a delayed request for it is harmless. The result is the lock record.
+func NewCheckDeletion(cfg quorum.Config, n foci.Name, version foci.Version, bypass bool) *Machine {
+	m := newMachine(cfg, n)
+	m.start = func(now time.Duration) quorum.Out {
+		return m.read(now, version, func(now time.Duration, s *snapshot) quorum.Out {
+			return m.unlessProtected(now, &s.Record, bypass, "delete the version", func(time.Duration) quorum.Out { return m.finish(s.Record) })
+		})
+	}
+	return m
+}
+
 // Start implements [quorum.Machine].
 func (m *Machine) Start(now time.Duration) quorum.Out { return m.start(now) }
 
 // Result returns the lock record after Out.Done. The record is zero for [NewAdmit].
 func (m *Machine) Result() (Record, error) { return m.result, m.Err() }
+
+// Err returns the error after Out.Done. A failure is no refusal if an earlier attempt to alter the lock record may take effect.
+func (m *Machine) Err() error {
+	err := m.Operation.Err()
+	if err != nil && m.alters && m.Unsure() {
+		return quorum.Unrefused(err)
+	}
+	return err
+}
 
 func (m *Machine) finish(r Record) quorum.Out {
 	m.result = r

@@ -8,7 +8,6 @@ import (
 	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/protocol/codec"
-	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 // NewRemove returns a machine that removes the lock record named n, provided that the record still has the version in
@@ -29,12 +28,10 @@ func NewRemove(cfg quorum.Config, n foci.Name, base foci.Version) *Machine {
 				return done(now)
 			case codec.Unmarshal(payload, &r) != nil:
 				return m.Fail(foci.Errorf(foci.Corrupt, "the lock record %v is malformed or has an unknown format", n))
-			case r.Released, mutant.On(mutant.RemovedInForce):
+			case mutant.On(mutant.RemovedInForce):
 				return remove(now)
-			case r.Lock.Hold == record.HoldOn:
-				return m.Fail(errHeld)
 			}
-			return m.unlessRetained(now, &r.Lock, false, "remove the lock record", remove)
+			return m.unlessProtected(now, &r, false, "remove the lock record", remove)
 		})
 	}
 	return m

@@ -81,16 +81,11 @@ func (m *Machine) validate(now time.Duration, a *Admission, all []Statement, nex
 // a lock record for an ID that is not a version yet, so that no later version can take that ID.
 func (m *Machine) release(now time.Duration, version foci.Version, bypass bool, next step) quorum.Out {
 	return m.readOrPeek(now, version, func(now time.Duration, s *snapshot) quorum.Out {
-		switch {
-		case s.Released:
-			return next(now)
-		case s.Lock.Hold == record.HoldOn:
-			return m.Fail(errHeld)
-		}
-		return m.unlessRetained(now, &s.Lock, bypass, "delete the version", func(now time.Duration) quorum.Out {
-			if s.Released = true; mutant.On(mutant.ReleaseUnrecorded) {
+		return m.unlessProtected(now, &s.Record, bypass, "delete the version", func(now time.Duration) quorum.Out {
+			if s.Released || mutant.On(mutant.ReleaseUnrecorded) {
 				return next(now)
 			}
+			s.Released, m.alters = true, true
 			return m.write(now, s, next, func(now time.Duration) quorum.Out { return m.release(now, version, bypass, next) })
 		})
 	})

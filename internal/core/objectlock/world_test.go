@@ -32,6 +32,7 @@ type world struct {
 	stepping  bool
 	watermark record.Watermark // watermark is only reported. No replica refuses a record because of it.
 	loss      float64          // loss is the probability that a request or a response is lost.
+	stalls    float64          // stalls is the probability that a request times out, and arrives up to two seconds later.
 	stored    func()           // stored, if not nil, runs after a replica has stored a record.
 
 	// gateways is the probability that a put or a deletion runs inside a storage node, and kills is the probability that
@@ -182,6 +183,11 @@ func (w *world) send(g foci.Group, m codec.Message, node bool, done func(quorum.
 			done(lost)
 			return
 		}
+		if w.stalls > 0 && w.rand.Float64() < w.stalls {
+			w.after(time.Duration(w.rand.Int64N(int64(2*time.Second))), func() { w.serve(r, m, node, func(quorum.Answer) {}) })
+			done(lost)
+			return
+		}
 		w.serve(r, m, node, func(a quorum.Answer) {
 			if w.rand.Float64() < w.loss {
 				a = lost
@@ -195,6 +201,10 @@ func (w *world) send(g foci.Group, m codec.Message, node bool, done func(quorum.
 func (w *world) serve(r *replica, m codec.Message, node bool, reply func(quorum.Answer)) {
 	if w.arriving != nil {
 		w.arriving(r, m)
+	}
+	if q, ok := m.(*wire.ObjectLock); ok {
+		w.serveLock(q, reply)
+		return
 	}
 	s, ok := m.(*wire.Store)
 	if !ok {
@@ -233,10 +243,25 @@ func (w *world) serve(r *replica, m codec.Message, node bool, reply func(quorum.
 		switch _, err := admit.Result(); {
 		case err == nil:
 			w.after(w.delay(), store)
-		case foci.KindOf(err) == foci.Denied, foci.KindOf(err) == foci.Outbid:
+		case foci.KindOf(err) == foci.Denied, foci.KindOf(err) == foci.Outbid, foci.KindOf(err) == foci.OutcomeUnknown:
 			reply(quorum.Answer{Err: err})
 		default:
 			reply(quorum.Answer{Err: foci.Errorf(foci.Busy, "%v", err)})
+		}
+	})
+}
+
+// serveLock handles an administrator's request to change a lock or to check a deletion.
+func (w *world) serveLock(q *wire.ObjectLock, reply func(quorum.Answer)) {
+	m := NewCheckDeletion(w.config(), q.Name, q.Version, q.Bypass)
+	if q.Action.Changes() {
+		m = NewChange(w.config(), Change{ObjectLock: q, Admin: true})
+	}
+	w.run(m, true, func() {
+		if r, err := m.Result(); err != nil {
+			reply(quorum.Answer{Err: err})
+		} else {
+			reply(quorum.Answer{Msg: &wire.ObjectLockReply{Epoch: 1, Lock: r.Lock, Revision: r.Revision}})
 		}
 	})
 }

@@ -77,6 +77,9 @@ func (m *Machine) open(o *Operation, l *request, a *quorum.Ask) txn.ReplicaReque
 		Size: int(l.size), Reread: l.rereads(), Deadline: deadline, Stall: o.Stall, Resends: o.Resends, Ref: l,
 		MaxOutage: o.MaxOutage,
 	}
+	if q, ok := l.msg.(*wire.ObjectLock); ok { // The caller must learn whether a lost attempt may still change the lock.
+		r.Mutation = q.Action.Changes()
+	}
 	if l.spread { // A Have request would describe only one replica.
 		r.Delegated, r.CanAsk, r.Resends, r.Stall = true, false, -1, m.spreadStall(o)
 	}

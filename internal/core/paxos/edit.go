@@ -37,6 +37,14 @@ type Edit struct {
 	Anchor string
 }
 
+// deletes returns the ID of the version whose deletion begins with the edit, or zero.
+func (e *Edit) deletes() foci.Version {
+	if e.Erases {
+		return e.ID
+	}
+	return e.Erase
+}
+
 // EditKind is the kind of an [Edit]. Every kind except Write and Convert needs a condition that
 // identifies the current version.
 type EditKind uint8

@@ -107,10 +107,12 @@ func (p *Proposer) store(now time.Duration, tombstone bool, l *record.Lineage, r
 	if changes || p.change.Edit.Kind == Convert { // any other record repeats content whose hash is already stored
 		p.cfg.AddSalt(&rec)
 	}
-	if !changes || !p.mayVouch(&rec) {
+	deletes := p.change.Edit.deletes()
+	if !changes || !p.mayVouch(&rec) && deletes.IsZero() {
 		return p.send(now, rec, changes, 0)
 	}
-	return p.Vouch(now, &p.cfg, &rec, func(now time.Duration, in foci.Epoch) quorum.Out { return p.send(now, rec, changes, in) }, p.fail)
+	send := func(now time.Duration, in foci.Epoch) quorum.Out { return p.send(now, rec, changes, in) }
+	return p.Vouch(now, &p.cfg, &rec, deletes, send, p.fail)
 }
 
 // send writes the record of [Proposer.store].

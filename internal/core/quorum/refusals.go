@@ -69,7 +69,16 @@ func (w *Write) resendAdmitted() {
 // isRefusedByAll reports whether no replica has stored the record or ever will. After a change of layout, the groups of
 // the earlier phase may have stored it.
 func (w *Write) isRefusedByAll() bool {
-	return !w.admitted && w.sent == 1 && w.store.refused == len(w.cfg.Plan.Groups)
+	return !w.admitted && w.sent == 1 && w.store.refused == len(w.cfg.Plan.Groups) && !w.isLockDisputed()
+}
+
+// isLockDisputed reports whether object lock has made one replica refuse the record, while another replica has failed for
+// a different reason. The other replica may have run its check after the protection had ended, and may thus have released
+// the version.
+func (w *Write) isLockDisputed() bool {
+	isLocked := func(r foci.Replica) bool { return errors.Is(r.Err, foci.ErrLocked) }
+	mayHavePassed := func(r foci.Replica) bool { return !isLocked(r) && foci.KindOf(r.Err) != foci.NoRoute }
+	return slices.ContainsFunc(w.failed, isLocked) && slices.ContainsFunc(w.failed, mayHavePassed)
 }
 
 // refusalKind returns the kind of error for a write that no group has stored. A refusal by the bucket's settings takes

@@ -38,6 +38,8 @@ const searchLimit = 64
 //
 // In a bucket with object lock, the tombstone alone erases an object's last version; see [operation.clearIfLast].
 //
+// An error with the cause [foci.ErrLocked] means that the deletion never takes effect; see [quorum.Stages.Vouch].
+//
 // The machine fails with NotFound if there is no such version. It settles the object even then, so
 // repeating a deletion whose outcome was unknown completes that deletion.
 func NewDelete(cfg quorum.Config, n foci.Name, s Selector) *Machine[Version] {
@@ -48,6 +50,7 @@ func NewDelete(cfg quorum.Config, n foci.Name, s Selector) *Machine[Version] {
 // versioned record, the machine does not repeat the read.
 func NewDeleteAfter(cfg quorum.Config, n foci.Name, s Selector, read Current) *Machine[Version] {
 	m := newMachine[Version](cfg, n)
+	m.deletes = true
 	notFound := func(time.Duration, Current) quorum.Out {
 		m.changed = false
 		return m.fail(errNoVersion)
@@ -160,7 +163,7 @@ func (o *operation) statesFloors() bool {
 func (o *operation) erase(now time.Duration, c *Current, id foci.Version, next step) quorum.Out {
 	store := func(now time.Duration, andOlder bool) quorum.Out {
 		fact := record.Erasure{ID: id, AndOlder: andOlder}.Record(o.id, o.name)
-		return o.Vouch(now, &o.cfg, &fact, func(now time.Duration, vouchedIn foci.Epoch) quorum.Out {
+		return o.Vouch(now, &o.cfg, &fact, id, func(now time.Duration, vouchedIn foci.Epoch) quorum.Out {
 			o.erasing, o.changed = !o.changed, true
 			return o.storeVouched(now, fact, vouchedIn, next)
 		}, o.fail)

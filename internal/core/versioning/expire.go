@@ -19,6 +19,7 @@ var errInUse = foci.Errorf(foci.PreconditionFailed, "the version is the current 
 // after the version has become current.
 func NewExpire(cfg quorum.Config, n foci.Name, s Selector) *Machine[Version] {
 	m := newMachine[Version](cfg, n)
+	m.deletes = true
 	var sent *Version // The variable sent holds the version, once a compare-and-set may have erased it.
 	m.start = func(now time.Duration) quorum.Out {
 		return m.current(now, func(now time.Duration, c Current) quorum.Out {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/paxos"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -47,6 +48,7 @@ type operation struct {
 	name foci.Name
 	id   foci.ID
 
+	deletes   bool // the operation's purpose is to delete a version
 	changed   bool // a change was sent, so a failure leaves the outcome unknown
 	erasing   bool // the only change so far is an erasure that is being stored
 	offered   bool // an import has sent its record as the current version, or an insertion has sent its record
@@ -76,6 +78,10 @@ func (o *operation) NeedsCopy() bool { return o.needsCopy }
 func (o *operation) fail(err error) quorum.Out {
 	if o.changed && foci.KindOf(err) != foci.OutcomeUnknown {
 		err = &foci.Error{Kind: foci.OutcomeUnknown, Msg: "the change may have taken effect, or may still take effect", Fix: "repeat the request", Err: err}
+	}
+	// The version was locked after the deletion's check. A replica may still accept the deletion once that lock has ended.
+	if o.deletes && foci.KindOf(err) == foci.OutcomeUnknown && errors.Is(err, foci.ErrLocked) && !mutant.On(mutant.DeletionUnchecked) {
+		err = quorum.Unrefused(err)
 	}
 	o.err = err
 	return o.End()
@@ -156,7 +162,7 @@ func (o *operation) propose(now time.Duration, c paxos.Change, next, again step)
 	p := paxos.New(o.cfg, c)
 	return o.Begin(now, p, func(now time.Duration) quorum.Out {
 		_, err := p.Result()
-		o.changed, o.applied = o.changed || !p.Untouched(), p.Header()
+		o.changed, o.applied = o.changed || !p.Untouched() || foci.KindOf(err) == foci.OutcomeUnknown, p.Header()
 		o.offered = o.offered || (c.If.NoVersion || c.Edit.Kind == paxos.Insert) && !p.Untouched()
 		switch kind := foci.KindOf(err); {
 		case err == nil:

@@ -73,6 +73,8 @@ func (r *replica) answer(m codec.Message) quorum.Answer {
 	state := r.log.ReplicaState()
 	state.Watermark = r.watermark
 	switch m := m.(type) {
+	case *wire.ObjectLock: // No version is locked.
+		return quorum.Answer{Msg: &wire.ObjectLockReply{}}
 	case *wire.Query:
 		return quorum.Answer{Msg: &wire.QueryReply{Epoch: 1, ReplicaState: state}}
 	case *wire.Prepare:

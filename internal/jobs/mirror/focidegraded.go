@@ -16,7 +16,7 @@ var errLockWaits = errors.New("the content is copied, but not its lock")
 
 // deferLock marks the error of a lock change that no replica has confirmed. It returns other errors unchanged.
 func deferLock(err error) error {
-	if !isKind(foci.OutcomeUnknown, err) || errors.Is(err, foci.ErrLocked) {
+	if !isKind(foci.OutcomeUnknown, err) {
 		return err
 	}
 	return runner.Deferred(&foci.Error{

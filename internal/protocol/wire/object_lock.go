@@ -15,7 +15,7 @@ type ObjectLock struct {
 	Version foci.Version // the version ID
 	Action  LockAction
 	Lock    record.Lock // Lock has the new retention or the new legal hold.
-	Bypass  bool        // Bypass allows shortening a governance retention.
+	Bypass  bool        // Bypass allows shortening a governance retention, or deleting a version in spite of one.
 	// Revision is the [ObjectLockReply.Revision] that the change is based on. The replica fails with
 	// PreconditionFailed if the lock has changed since, so that a delayed request cannot undo a later one.
 	Revision uint64
@@ -29,7 +29,12 @@ const (
 	ReadLock     LockAction = 0
 	SetRetention LockAction = 1
 	SetLegalHold LockAction = 2
+	// CheckDeletion is like ReadLock, but fails if the lock forbids deleting the version.
+	CheckDeletion LockAction = 3
 )
+
+// Changes reports whether the operation changes the lock.
+func (a LockAction) Changes() bool { return a == SetRetention || a == SetLegalHold }
 
 // Append appends the binary encoding to b.
 func (m *ObjectLock) Append(b []byte) []byte {
@@ -45,7 +50,7 @@ func (m *ObjectLock) Decode(r *codec.Reader) {
 	m.Version, m.Action = r.Version(), LockAction(r.U8())
 	m.Lock.Decode(r)
 	m.Bypass, m.Revision = r.Bool(), r.U64()
-	if m.Action > SetLegalHold || m.Action == SetLegalHold && m.Lock.Hold == 0 {
+	if m.Action > CheckDeletion || m.Action == SetLegalHold && m.Lock.Hold == 0 {
 		r.Fail()
 	}
 }

@@ -3,7 +3,6 @@
 package objlock
 
 import (
-	"errors"
 	"net/http"
 	"strings"
 	"time"
@@ -114,7 +113,7 @@ func (l *Locks) DeleteVersion(n foci.Name, text string, id client.VersionID) (cl
 		return client.ObjectVersion{}, err
 	}
 	v, err := s.DeleteVersion(l.Req.Context(), n, id)
-	if bypass && l.Catalog.HasLock(l.Req.Bucket) && !v.DeleteMarker && (err == nil || foci.KindOf(err) == foci.OutcomeUnknown && !errors.Is(err, foci.ErrLocked)) {
+	if bypass && l.Catalog.HasLock(l.Req.Bucket) && !v.DeleteMarker && (err == nil || foci.KindOf(err) == foci.OutcomeUnknown) {
 		e := l.Req.AuditEntry(n.Key, nil)
 		e.Detail = lockChange{Version: id, Bypass: true}
 		l.Req.AuditLog.Change(e, err)

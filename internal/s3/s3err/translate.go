@@ -14,12 +14,13 @@ import (
 func Of(err error) *Fault {
 	var known *Fault
 	var large *http.MaxBytesError
+	isCertain := foci.KindOf(err) != foci.OutcomeUnknown // Status 403 promises that the request has no effect.
 	switch {
 	case errors.As(err, &known):
 		return known
-	case errors.Is(err, foci.ErrFileSystem):
+	case errors.Is(err, foci.ErrFileSystem) && isCertain:
 		return AccessDenied.With("%s", err.Error())
-	case errors.Is(err, foci.ErrLocked):
+	case errors.Is(err, foci.ErrLocked) && isCertain:
 		return Locked.Because(err)
 	case isOverQuota(err):
 		return QuotaExceeded.OverQuota(err)

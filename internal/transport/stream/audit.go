@@ -47,6 +47,8 @@ func describe(e *audit.Entry, m codec.Message) {
 	switch m := m.(type) {
 	case *wire.Store:
 		e.Bucket, e.Key, e.Request = m.Record.Name.Bucket, m.Record.Name.Key, m.Record.Version.String()
+	case *wire.ObjectLock:
+		e.Key, e.Request = m.Name.Key, m.Version.String()
 	case *wire.Copy:
 		describe(e, &m.Store)
 	case *wire.Ask:
