@@ -28,7 +28,8 @@
 //   - explorer, runner: select seeds, run each life in a child process, and shorten a failed life.
 //   - plan, life, ending, remedy: draw a life, run its steps, and end it.
 //   - faults, copies, operator, churn, access, jobs, backups: the actions.
-//   - traffic, s3, locks, files: the clients.
+//   - traffic, s3, files: the clients.
+//   - locks: the requests and the action that concern object lock.
 //   - model, status, presentation: what the clients and the operator may see, and when requests must succeed.
 //   - site, machine, mounts, disk: the simulated hardware.
 //

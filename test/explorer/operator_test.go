@@ -126,8 +126,9 @@ func (l *life) recodeBucket(r *rand.Rand) {
 }
 
 // enableVersioning pauses the clients, because the model must know whether a write adds a version.
-func (l *life) enableVersioning(r *rand.Rand) {
-	b := pick(r, where(l.buckets, func(b *bucket) bool { return !b.isVersioned.Load() && !b.isMirrored.Load() }))
+// switchVersioning enables the versioning of a bucket, or suspends it.
+func (l *life) switchVersioning(r *rand.Rand) {
+	b := pick(r, where(l.buckets, func(b *bucket) bool { return !b.IsLocked && !b.isMirrored.Load() }))
 	if b == nil {
 		return
 	}
@@ -137,12 +138,17 @@ func (l *life) enableVersioning(r *rand.Rand) {
 	}
 }
 
-// thaw enables the versioning of a frozen bucket.
+// thaw completes the switch of a frozen bucket's versioning.
 func (l *life) thaw(b *bucket) error {
-	err := l.site.run("bucket", "set", b.Name, "--versioning", "enabled")
+	state := "enabled"
+	if b.isVersioned.Load() {
+		state = "suspended"
+	}
+	err := l.site.run("bucket", "set", b.Name, "--versioning", state)
 	if err == nil {
 		time.Sleep(2 * time.Second)
-		b.isVersioned.Store(true)
+		b.isVersioned.Store(state == "enabled")
+		b.wasVersioned.Store(true)
 		b.isFrozen.Store(false)
 	}
 	return err
@@ -190,6 +196,7 @@ func (l *life) createBucket(p bucketPlan) {
 	l.require("setup", l.site.run(args...))
 	b := &bucket{bucketPlan: p, isEncrypted: slices.Contains(p.Flags, "--encrypt")}
 	b.isVersioned.Store(p.IsLocked)
+	b.wasVersioned.Store(p.IsLocked)
 	if p.IsVersioned && !p.IsLocked {
 		l.require("setup", l.thaw(b))
 	}

@@ -21,7 +21,8 @@ var basics = []action{
 	{"traffic", 2, (*life).busy},
 	{"contend", 1, (*life).contend},
 	{"probe", 1, (*life).probe},
-	{"versioning", 1, (*life).enableVersioning},
+	{"versioning", 1, (*life).switchVersioning},
+	{"outlast-lock", 0, (*life).outlastLock},
 	{"mend", 4, (*life).mend},
 }
 
@@ -125,7 +126,19 @@ func drawPlan(seed uint64) plan {
 	chosen := some(r, operations)
 	p.drawSteps(r, r.IntN(4), chosen)
 	p.drawSteps(r, 3+r.IntN(8), slices.Concat(basics, chosen, some(r, faults)))
+	for _, b := range p.Buckets { // Few buckets keep versions, so each of them gets a step of its own.
+		switch {
+		case b.IsLocked:
+			p.insertStep(r, "outlast-lock")
+		case b.IsVersioned:
+			p.insertStep(r, "versioning")
+		}
+	}
 	return p
+}
+
+func (p *plan) insertStep(r *rand.Rand, action string) {
+	p.Steps = slices.Insert(p.Steps, r.IntN(len(p.Steps)+1), step{Action: action, Seed: r.Uint64()})
 }
 
 func (p *plan) drawSteps(r *rand.Rand, n int, actions []action) {

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -180,6 +181,9 @@ func (c *s3Client) write(ctx context.Context, b *bucket, key string, size int, h
 	if expected != nil {
 		refusals = append(refusals, "PreconditionFailed", "ConditionalRequestConflict", minio.NoSuchKey)
 	}
+	if o.Mode != "" && time.Now().After(o.RetainUntilDate) { // The retention has ended before the gateway has checked its date.
+		refusals = append(refusals, minio.InvalidArgument)
+	}
 	if errors.Is(sendErr, errUnsent) { // The preparation may have written to any bucket.
 		for _, other := range c.buckets {
 			refusals = append(refusals, other.refusals()...)
@@ -191,7 +195,7 @@ func (c *s3Client) write(ctx context.Context, b *bucket, key string, size int, h
 	}
 	end(outcome)
 	if outcome == check.Acknowledged {
-		c.noteVersion(b, op, version{key: key, name: value, id: id, mode: o.Mode, lockedUntil: o.RetainUntilDate, isHeld: o.LegalHold != ""})
+		c.noteVersion(b, op, newVersion(key, value, id, o))
 	}
 	return err
 }
@@ -232,8 +236,7 @@ func (c *s3Client) swap(ctx context.Context, b *bucket, key string, size int) er
 }
 
 func (c *s3Client) remove(ctx context.Context, b *bucket, key string) error {
-	isNull := !b.isVersioned.Load()
-	op := &check.VersionOp{Key: b.path(key), Action: check.AddVersion, Null: isNull, Vanishes: isNull}
+	op := &check.VersionOp{Key: b.path(key), Action: check.AddVersion, Null: !b.isVersioned.Load(), Vanishes: !b.wasVersioned.Load()}
 	end := c.model.begin(op)
 	outcome, err := c.outcome(c.core.RemoveObject(ctx, b.Name, key, minio.RemoveObjectOptions{}))
 	end(outcome)

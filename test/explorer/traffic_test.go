@@ -27,7 +27,8 @@ const (
 // bucket is a bucket of the cluster under test.
 type bucket struct {
 	bucketPlan
-	isVersioned atomic.Bool
+	// isVersioned reports that versioning is enabled, and wasVersioned that it is enabled or suspended.
+	isVersioned, wasVersioned atomic.Bool
 	// isFrozen reports that a change of the versioning has an unknown outcome, so the model could not judge a write.
 	isFrozen    atomic.Bool
 	isMirrored  atomic.Bool
@@ -43,9 +44,10 @@ type version struct {
 	key, name, id string
 	mode          minio.RetentionMode
 	lockedUntil   time.Time
-	isHeld        bool
-	// mayBeGone reports that a permitted deletion was sent. Deleting a missing version succeeds, whatever lock it had.
-	mayBeGone *atomic.Bool
+	hold          *atomic.Int32 // hold is the state of the legal hold, such as [held].
+	// mayBeBypassed reports that a deletion has bypassed the retention, or may have. Deleting a missing version succeeds,
+	// whatever lock it had.
+	mayBeBypassed *atomic.Bool
 }
 
 func (b *bucket) path(key string) string { return b.Name + "/" + key }
@@ -64,7 +66,6 @@ func (b *bucket) refusals() (codes []string) {
 func (b *bucket) addVersion(v version) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	v.mayBeGone = new(atomic.Bool)
 	b.versions = append(b.versions, v)
 }
 
@@ -157,9 +158,12 @@ func (c *s3Client) request(r *rand.Rand) error {
 		if time.Until(v.lockedUntil) > requestLimit {
 			c.shortenRetention(ctx, b, v)
 		}
-		if b.IsLocked && r.IntN(2) == 0 && !b.isMirrored.Load() { // A mirror never bypasses the lock of its copy.
+		if b.IsLocked && r.IntN(2) == 0 && !b.isMirrored.Load() { // A mirror never weakens the lock of its copy.
 			admin := c.gateway.s3(adminUser)
 			defer admin.close()
+			if r.IntN(2) == 0 {
+				return admin.toggleHold(ctx, b, v)
+			}
 			return admin.deleteVersion(ctx, b, v, true)
 		}
 		return c.deleteVersion(ctx, b, v, false)
