@@ -273,6 +273,7 @@ func importsLargeInstallations(r *rig) {
 		names, statements = append(names, name), append(statements, fmt.Sprintf(statement, i))
 		r.edit("policies.json", "{", fmt.Sprintf(`{%q:{"Statement":[%s]},`, name, statements[i]))
 		r.edit("groups.json", "{", fmt.Sprintf(`{%q:{"status":"enabled","members":["bob"]},`, name))
+		r.edit("svcaccts.json", "{", fmt.Sprintf(`{"KEY%d":{"parent":"bob","secretKey":"key's secret","status":"off"},`, i))
 	}
 	r.edit("policies.json", "{", `{"long":{"Statement":[`+strings.Join(statements, ",")+"]},")
 	r.edit("user_mappings.json", "removed", strings.Join(names, ","))

@@ -23,8 +23,8 @@ import (
 
 // Limits of named keys.
 const (
-	MaxKeys    = 64 // MaxKeys limits the keys of one owner.
-	MaxKeyName = 32 // MaxKeyName keeps an access key within the 128 bytes that AWS allows.
+	MaxKeys    = 1000 // MaxKeys limits the keys of one owner.
+	MaxKeyName = 32   // MaxKeyName keeps an access key within the 128 bytes that AWS allows.
 )
 
 // keyPrefix starts the access key of a named key.

@@ -78,7 +78,7 @@ func testKeyLimits(t *testing.T, r *rig) {
 		ring.Keys = append(ring.Keys, storedKey{Name: fmt.Sprint("z", 100+len(ring.Keys))})
 	}
 	check(t, r.writeKeyring(ctx, user, ring))
-	wantError(t, add(KeySpec{Name: "a"}), foci.TooLarge, "64 named keys")
+	wantError(t, add(KeySpec{Name: "a"}), foci.TooLarge, "1000 named keys")
 }
 
 func testKeyUse(t *testing.T, r *rig) {
