@@ -1,10 +1,13 @@
 package s3
 
 import (
+	"context"
 	"strings"
 	"testing"
 
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/bucketadmin"
+	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/testing/bubble"
 )
 
@@ -105,5 +108,24 @@ func TestPublicAccessCanShrinkDespiteTheBlock(t *testing.T) {
 			d.want(d.do("PUT", target, "", "X-Amz-Acl: public-read"), 200, "")
 			d.want(d.do("PUT", target, "", "X-Amz-Acl: public-read-write"), 403, "BlockPublicAcls")
 		}
+	})
+}
+
+func TestFolderOfARefusedPolicyCanBeUnpublished(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t)
+		const bucket = "degraded"
+		d.bucket(bucket)
+		d.store("/"+bucket+"/k", "x")
+		// The stored dialect lacks NotAction, so this statement must stay without effect.
+		d.plant("policy/"+bucket, policyOf(bucket, allowPublicRead, strings.Replace(allowPublicRead, `"Action":"s3:Get`, `"NotAction":"s3:Put`, 1)))
+		d.want(d.unsigned("/"+bucket+"/k"), 200, "x")
+		p := bucketadmin.NewPermissions(d.s.catalog, bucket, catalog.Administrator{}, func(context.Context, string) error { return nil })
+		folders, err := p.PublicFolders(t.Context())
+		d.check(err)
+		d.check(folders.Remove(t.Context(), ""))
+		d.want(d.unsigned("/"+bucket+"/k"), 403, "AccessDenied")
+		d.want(d.do("GET", "/"+bucket+"?policy", ""), 200, "NotAction")
 	})
 }
