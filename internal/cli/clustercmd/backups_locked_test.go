@@ -163,6 +163,9 @@ func TestNewestBackupStaysLocked(t *testing.T) {
 		}
 		from := []string{"s3://vault/site", "--endpoint", v.store.S3URL(0), "--secret", v.keys, "--ca", v.store.S3CA(), "--as-of", asOf[1], "--recovery-key", v.site.ConfirmRecoveryKey()}
 		clitest.MustRun(t, append([]string{"backups", "verify"}, from...)...)
+		clitest.WantOutput(t, false, `in the future`, "backups", "ls", vaultRepository, "--as-of", "2099-01-01")
+		clitest.WantOutput(t, false, `choose a time after the first backup`, "backups", "ls", vaultRepository, "--as-of", "2020-01-01")
+		clitest.WantOutput(t, false, `only to an S3 store`, "backups", "ls", t.TempDir(), "--as-of", asOf[1])
 		clitest.StartServers(t, 1)
 		clitest.MustRun(t, append([]string{"restore"}, from...)...)
 		clitest.WantOutput(t, true, `^the first object$`, "get", "docs/first")

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci/internal/backup/place"
+	"github.com/foci-store/foci/internal/backup/repo"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/timearg"
 )
@@ -15,9 +16,22 @@ import (
 func (f *locationFlags) addAsOf(c *cobra.Command) {
 	const usage = "read a repository in an S3 bucket with versioning as it was at this `TIME` of the store's clock, ignoring all later changes"
 	c.Flags().Func("as-of", usage, func(text string) (err error) {
-		f.asOf, err = timearg.Parse(text, time.Now()) // The store's clock may be ahead of this machine's clock.
+		f.asOf, err = parseStoreTime(text, time.Now())
 		return err
 	})
+}
+
+// maxStoreSkew is the largest difference between clocks that S3 stores accept.
+const maxStoreSkew = 15 * time.Minute
+
+// parseStoreTime is like [timearg.ParsePast], but allows for a store whose clock is ahead of this machine's clock.
+func parseStoreTime(text string, now time.Time) (time.Time, error) {
+	if t, err := timearg.Parse(text, now); err == nil && t.After(now) {
+		if t, err := timearg.ParsePast(text, now.Add(maxStoreSkew)); err == nil {
+			return t, nil
+		}
+	}
+	return timearg.ParsePast(text, now)
 }
 
 // warnOfTampering prints a warning if the versions in a store suggest an attack, and reports whether it has done so.
@@ -28,14 +42,19 @@ func (f *locationFlags) warnOfTampering(ctx context.Context, at place.Location, 
 	}
 	f.app.Message("the store's versions suggest that somebody has tampered with the repository: %s at %s. "+
 		"To list, verify, extract or restore the repository as it was when backup %s had finished, give --as-of %s",
-		command.Printable(t.Sign), command.FormatTime(t.Time), t.Backup, exactTime(t.Finished))
+		command.Printable(t.Sign), command.FormatTime(t.Time), t.Backup, suggestedTime(t))
 	return true
 }
 
-// exactTime formats a time with a fraction of a second, because an attack may begin in the second in which a backup ends.
-func exactTime(t time.Time) string {
-	if t.Nanosecond() == 0 {
-		return t.UTC().Format("2006-01-02T15:04:05.000Z")
+// suggestedTime returns a value for --as-of that includes the last good backup, and excludes the tampering. A time without a
+// fraction includes its whole second, so the value has a fraction if the tampering began in that second.
+func suggestedTime(t *repo.Tampering) string {
+	if t.Finished.Unix() < t.Time.Unix() {
+		return t.Finished.UTC().Format(time.RFC3339)
 	}
-	return t.UTC().Format(time.RFC3339Nano)
+	at := t.Finished.UTC()
+	if at.Nanosecond() == 0 {
+		at = at.Add(time.Nanosecond)
+	}
+	return at.Format(time.RFC3339Nano)
 }
