@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -148,6 +149,9 @@ func TestRefusalIsCertainWithOneNodeDown(t *testing.T) {
 			c.wantLocked("delete an old version", c.delete(s, old))
 			c.wantLocked("delete the last version", c.delete(s, last))
 			c.wantLocked("expire", s.ExpireVersion(t.Context(), old.name, old.id))
+		}
+		if err := c.delete(outside, last); strings.Contains(fmt.Sprint(err), "node") {
+			t.Errorf("the refusal names a node: %v", err)
 		}
 		c.wantLocked("shorten", outside.SetRetention(t.Context(), old.name, old.id, "", time.Time{}))
 	})

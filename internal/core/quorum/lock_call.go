@@ -81,6 +81,11 @@ func isLockVerdict(k foci.Kind) bool {
 
 // refuse ends the call with a replica's verdict.
 func (c *LockCall) refuse(err error) {
+	if e, ok := err.(*foci.Error); ok { // The node and its attempts are irrelevant, and the console shows this text to all users.
+		verdict := *e
+		verdict.Where, verdict.Err = "", foci.Cause(e.Err)
+		err = &verdict
+	}
 	// NotFound is certain in any case, because a deleted version has no lock that a late request could change.
 	if c.msg.Action.Changes() && c.unsettled > 0 && foci.KindOf(err) != foci.NotFound && !mutant.On(mutant.StrayChangeRefused) {
 		err = Unrefused(err)
