@@ -16,9 +16,6 @@ import (
 // inheritedFile holds an [inherited] value in the node's directory.
 const inheritedFile = "listeners.json"
 
-// lastWildcardFormat is the layout format of release 0.8.0, the last release that served plain HTTP on all addresses by default.
-const lastWildcardFormat = 6
-
 // inherited describes how a node has listened at its last start. The node keeps listening that way, so that neither a
 // restart nor an upgrade locks out a client or exposes more.
 type inherited struct {
@@ -33,7 +30,7 @@ type inherited struct {
 	unsaved string // unsaved is the path of the file until the value has been stored.
 }
 
-// inherit determines s.inherited. It must run before the node starts, because only an unmigrated layout shows that the
+// inherit determines s.inherited. It must run before the node starts, because only the layout's format shows that the
 // directory comes from a release before 0.9.0.
 func (s *Server) inherit() error {
 	c, in := &s.settings, &s.inherited
@@ -51,7 +48,7 @@ func (s *Server) inherit() error {
 	}
 	isNewlyExposed := s.prepared != nil && (s.prepared.IsNewDir() || s.prepared.WasOnLoopback() && hostsOf(c) != nil)
 	if l != nil && !isNewlyExposed {
-		if absent != nil && l.Unmigrated != nil && l.Unmigrated.Number <= lastWildcardFormat {
+		if absent != nil && l.IsBefore090() {
 			in.AllInterfaces = slices.ContainsFunc([]string{s3.Listen, c.Console.Listen, c.Metrics}, settings.IsExposed)
 			in.WasPlain = true
 		}

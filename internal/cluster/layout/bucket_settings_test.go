@@ -75,7 +75,7 @@ func TestInvalidBucketSettings(t *testing.T) {
 		}
 	}
 	text, _ := must(t)(l.EditBuckets().SetBucket(&BucketChange{Name: "photos", Versioning: record.VersioningEnabled})).Marshal()
-	for old, bad := range map[string]string{`"enabled"`: `"on"`, `_feature_level": 7`: `_feature_level": 3`} {
+	for old, bad := range map[string]string{`"enabled"`: `"on"`, `_feature_level": 8`: `_feature_level": 3`} {
 		if _, err := Parse([]byte(strings.Replace(string(text), old, bad, 1))); foci.KindOf(err) != foci.Invalid {
 			t.Errorf("with %s: %v, want %v", bad, err, foci.Invalid)
 		}

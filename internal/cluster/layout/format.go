@@ -9,7 +9,13 @@ import (
 
 // Format is the stored format of the layouts that this release serves. A release refuses a layout with a higher format, which
 // keeps an old binary away from migrated data. Package migrate/layouts converts the lower formats.
-const Format = 7
+//
+// Format 7 is that of release 0.9.0. Format 8 adds post-quantum recovery keys. It also keeps 0.9.0 from serving the
+// bucket ACLs and the restored clusters to which that release would grant more access.
+const Format = 8
+
+// firstWithoutFlags is the first format that sets only [StoredFormat.Number].
+const firstWithoutFlags = 7
 
 // StoredFormat is the part of an encoded layout that gives its format. The field names are part of the stored data.
 type StoredFormat struct {
@@ -19,6 +25,9 @@ type StoredFormat struct {
 	// Initial is the format with which the cluster was created. It is 0 unless that format is between 3 and 6.
 	Initial uint8 `json:"initial_feature_level,omitempty"`
 }
+
+// IsBefore090 reports whether a release before 0.9.0 has written the layout.
+func (l *Layout) IsBefore090() bool { return l.storedFormat().Number < firstWithoutFlags }
 
 // ErrUnmigrated is the error for a request that has to wait until the keepers have committed a layout of the current [Format].
 var ErrUnmigrated error = &foci.Error{
@@ -56,7 +65,7 @@ func (v *validator) checkFormat() error {
 		return nil
 	case f.Number > Format:
 		return errNewerFormat(f.Number)
-	case f.Number == Format, f.Initial > f.Number, f.Is2 && !f.Is1, f.Number != 0 && !f.Is2:
+	case f.Number == Format, f.Initial > f.Number, f.Is2 && !f.Is1, f.Number != 0 && f.Is2 != v.IsBefore090():
 		return foci.Errorf(foci.Invalid, "the fields that record the layout's format contradict each other")
 	}
 	return nil

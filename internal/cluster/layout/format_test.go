@@ -29,8 +29,8 @@ func TestFileSystemFormat(t *testing.T) {
 
 func TestNewLayoutHasTheCurrentFormat(t *testing.T) {
 	text := encoded(t, made(t, plan(3, 3)))
-	// Releases 0.5.0 to 0.8.0 refuse a number above their own, and earlier releases refuse the field.
-	if !strings.Contains(text, `"needs_release_with_feature_level": 7`) || must(t)(Parse([]byte(text))).Unmigrated != nil {
+	// Releases from 0.5.0 on refuse a number above their own, and earlier releases refuse the field.
+	if !strings.Contains(text, `"needs_release_with_feature_level": 8`) || must(t)(Parse([]byte(text))).Unmigrated != nil {
 		t.Errorf("the layout has another format: %s", text)
 	}
 }

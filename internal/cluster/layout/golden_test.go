@@ -25,8 +25,8 @@ var (
 	reducedGolden  = []string{"level0", "level1", "level2", "protocol3"}
 )
 
-// currentGolden lists the golden layouts with the fields that only the current format has.
-var currentGolden = []string{"level7-conversion", "level7-defaults", "level7-gateways", "level7-protection", "level7-recovery", "level7-refill"}
+// laterGolden lists the golden layouts with the fields that format 7 has added.
+var laterGolden = []string{"level7-conversion", "level7-defaults", "level7-gateways", "level7-protection", "level7-recovery", "level7-refill"}
 
 func TestGoldenEncoding(t *testing.T) {
 	for _, name := range slices.Concat(completeGolden, reducedGolden) {
@@ -56,7 +56,7 @@ func TestGoldenEncoding(t *testing.T) {
 
 func TestGoldenLayoutUsesEveryField(t *testing.T) {
 	used := make(map[string]bool)
-	for _, name := range slices.Concat(completeGolden, currentGolden) {
+	for _, name := range slices.Concat(completeGolden, laterGolden) {
 		var l Layout
 		if err := json.Unmarshal(golden(t, name), &l); err != nil {
 			t.Fatal(err)

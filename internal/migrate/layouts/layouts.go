@@ -24,7 +24,8 @@ func Next(old *layout.Layout) (*layout.Layout, error) {
 	}
 	return old.Migrated(func(next *layout.Layout) {
 		// Healing stays off until the operator of an older cluster turns it on, because healing moves data.
-		if old.Policy == nil && old.Unmigrated.Initial < healsFrom {
+		// From format 7 on, a layout lacks the field Initial, and a missing policy means that healing is on.
+		if old.IsBefore090() && old.Policy == nil && old.Unmigrated.Initial < healsFrom {
 			off := old.HealingPolicy()
 			off.Enabled = false
 			next.Policy = &off

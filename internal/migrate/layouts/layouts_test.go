@@ -77,3 +77,12 @@ func TestHealingKeepsItsState(t *testing.T) {
 		}
 	}
 }
+
+func TestHealingStaysOnInALayoutOf090(t *testing.T) {
+	old := parseFile(t, goldenDir+"level7-defaults.json")
+	old.Policy = nil
+	next, err := Next(old)
+	if err != nil || !next.HealingPolicy().Enabled {
+		t.Errorf("the migration has turned healing off, or has failed: %v", err)
+	}
+}
