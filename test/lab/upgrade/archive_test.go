@@ -27,9 +27,10 @@ import (
 //	expected.json         the data that the release has stored, as a recordedData or a recordedRecovery
 //	features.json         a featureData, from 0.6.0 on
 //	repository/           a repository with two backups, from 0.6.0 on
+//	encrypted/            an encrypted repository with two backups, from 0.9.0 on
 //	backup/               the release's backup, if the release has backups
 //	CLUSTER/remotes.json  the addresses at which the nodes ran
-//	CLUSTER/keys/         the cluster key and the master key
+//	CLUSTER/keys/         the cluster key, the master key and any recovery key
 //	CLUSTER/nodes/NAME/   the directory of each node, without foci.toml
 //	CLUSTER/disks/N/      each disk of a server with a list of disks
 
@@ -37,6 +38,7 @@ const (
 	expectedFile  = "expected.json"
 	featuresFile  = "features.json"
 	repositoryDir = "repository"
+	encryptedDir  = "encrypted"
 	backupDir     = "backup"
 	mainCluster   = "main"
 	siteCluster   = "site" // siteCluster is the destination of mirrors.

@@ -95,11 +95,7 @@ func store(c *cluster, binary string) *data {
 	change("put", "swapped", 32, "--if-version", change("put", "swapped", 31, "--if-absent"))
 	d.fences = [2]string{c.lock(binary), c.lock(binary)}
 	change("put", "fenced", 33, "--fence", d.fences[1])
-	twoReplicas := "--groups=1,2"
-	if c.isServer() {
-		twoReplicas = "--replicas=2"
-	}
-	c.run(binary, nil, "bucket", "create", "papers", twoReplicas, "--versions", "5")
+	c.run(binary, nil, "bucket", "create", "papers", c.twoReplicas(), "--versions", "5")
 	change("put", "papers/draft", 34)
 	change("put", "papers/draft", 35)
 	d.gateway = storeByS3(c, binary)

@@ -26,6 +26,8 @@
 //	level3        the codes, snapshots, mirrors and roles of 0.5.0; later releases have them in the other kinds
 //	unfinalized-  the data of 0.4.0 or the server of 0.7.0, upgraded to 0.8.0 but never finalized
 //
+// The archives of 0.9.0 also have the bucket "listed", whose public ACL grants the reading of objects.
+//
 // Each release creates its own archives. Run this command as root in a checkout of the release's commit, and add the
 // two new files to the main branch:
 //

@@ -30,6 +30,8 @@ var volatileFields = map[string]string{
 	backupsReport:                      "",
 	"access-key ls olga --json":        "last_used",
 	"token ls --json":                  "last_used",
+	"user-group ls --json":             "",
+	"revocation ls --json":             "",
 	"master-key ls --json":             "",
 	"bucket ls --json":                 "objects bytes versions version_bytes upload_bytes chunk_bytes stored_bytes",
 	"fs ls --json":                     "format objects bytes mounts",
@@ -46,6 +48,7 @@ var restoredReports = map[string]string{
 	jobsReport:                  volatileFields[jobsReport] + " state",
 	"access-key ls olga --json": "last_used",
 	"token ls --json":           "last_used",
+	"user-group ls --json":      "",
 }
 
 // compare fails unless a cluster has the recorded settings, jobs, versions and files, and gives each identity its rights.
@@ -56,6 +59,9 @@ func (f *featureData) compare(c *cluster, binary string) {
 		} else if !c.restored && line != backupsReport { // That command needs the site's new address.
 			f.compareReport(c, binary, line, volatileFields[line])
 		}
+	}
+	if f.Authority != "" && !c.restored { // A plain backup has no keys.
+		must(c.t, same(c.run(binary, nil, "s3-ca"), []byte(f.Authority)))
 	}
 	f.compareContent(c, binary)
 	f.checkAccess(c)

@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -24,6 +25,8 @@ type featureData struct {
 	Requests []recordedRequest
 	Token    string // Token is a read-only API token, or is empty before 0.7.0.
 	StoreKey []byte // StoreKey is the key pair of the site's S3 user.
+	// Authority is the certificate of the authority for S3, or is empty before 0.9.0.
+	Authority string
 }
 
 // recordedRequest is an S3 request, and the status that the request must get.
@@ -69,6 +72,7 @@ func storeFeatures(c, site *cluster, binary string) *featureData {
 	f.storeObjects(c, binary)
 	f.storeFileSystems(c, binary)
 	f.storeAccess(c, binary)
+	f.storeAuthority(c, binary)
 	c.commands(binary,
 		"master-key create --next --master-key-file "+filepath.Join(c.keys, "master.key"),
 		"master-key rotate",
@@ -128,12 +132,41 @@ func (f *featureData) storeObjects(c *cluster, binary string) {
 	must(c.t, err)
 	c.commands(binary, "bucket create packed --compress")
 	fill("packed")
+	// The first bucket follows the default redundancy. The layout keeps an entry for the second bucket after its removal.
+	c.commands(binary, "bucket create ordinary", "bucket create removed --versions 7 "+c.twoReplicas())
+	fill("ordinary")
+	put("removed/object", 89)
+	c.commands(binary, "rm removed/object", "bucket rm removed")
 	if c.isServer() {
 		c.commands(binary, "bucket create wide --erasure 4+1 --yes", "bucket create recoded --erasure 2+2")
 		fill("wide")
 		fill("recoded")
 		c.commands(binary, "bucket set recoded --erasure 3+2 --yes --wait")
+		return
 	}
+	// No other bucket uses the group 11.
+	node := lines[struct{ Name string }](c.t, c.run(binary, nil, "node", "ls", "--json"))[0].Name
+	c.commands(binary, "backend add "+node+" --group 11 --wait", "bucket create reserved --groups 11")
+	fill("reserved")
+}
+
+// twoReplicas returns the flag that gives a new bucket two replicas.
+func (c *cluster) twoReplicas() string {
+	if c.isServer() {
+		return "--replicas=2"
+	}
+	return "--groups=1,2"
+}
+
+// storeAuthority serves HTTPS once, so that the node creates the authority for S3.
+func (f *featureData) storeAuthority(c *cluster, binary string) {
+	n := c.Nodes[0]
+	disks := n.Args
+	n.Args = slices.Concat(disks, []string{"--plain-http=false"})
+	c.restart(n, binary)
+	f.Authority = string(c.run(binary, nil, "s3-ca"))
+	n.Args = disks
+	c.restart(n, binary)
 }
 
 // storeFileSystems stores a file system with snapshots and an export, and a compressed file system.
@@ -190,6 +223,20 @@ func (f *featureData) storeAccess(c *cluster, binary string) {
 	f.Token = strings.TrimSpace(string(c.run(binary, nil, strings.Fields("token add monitor --read-only --expires 18000d")...)))
 	expect(key("disabled"), "GET", "/album/small", http.StatusForbidden)
 	c.commands(binary, "access-key disable olga disabled")
+
+	add := func(args string) user {
+		return lines[user](c.t, c.run(binary, nil, strings.Fields("user add "+args+" --json")...))[0]
+	}
+	member, suspended := add("gus"), add("hal")
+	expect(member, "GET", "/album/small", http.StatusOK)
+	expect(member, "GET", "/album/private", http.StatusForbidden)
+	expect(suspended, "GET", "/album/small", http.StatusForbidden)
+	expect(add("ivy --rights album=r"), "GET", "/album/small", http.StatusForbidden)
+	c.commands(binary,
+		"user-group add viewers --policy album", "user-group join viewers gus",
+		"user-group add former --policy album", "user-group join former hal", "user-group disable former",
+		"revocation add ivy laptop", "revocation add --serial 1f2e3d4c",
+	)
 }
 
 // observe adds the release's own description of the data.

@@ -222,22 +222,15 @@ func refusesMigratedData(a *archive, last, current string) {
 	skipIfSameProtocol(a.t, last, current)
 	c := a.cluster(mainCluster, current)
 	n := c.Nodes[0]
-	refuses := func(dirs []string, reason string) {
-		c.keepsFiles(dirs, func() {
-			if err := n.Start(last, patience); err == nil || !strings.Contains(c.Said(), reason) {
-				a.t.Fatalf("the start of the last release returned %v, want a refusal with %q", err, reason)
-			}
-		})
-	}
-	if !c.isServer() { // Without the other keepers, the node migrates only its backend.
-		backends := backendDirs(a.t, n)
-		c.killWhen(current, c.Nodes[:1], "the backend is raised", func() bool { return matches(raisedDirectory, backends, "backend.json") > 0 })
-		refuses(backends, "the directory has a format that this version of Foci does not support")
-	}
 	c.start(current)
 	c.awaitLayout(c.Nodes...)
 	c.Kill()
-	refuses(append([]string{n.Dir}, n.Args...), fmt.Sprintf("the cluster has feature level %d", layout.Format))
+	c.keepsFiles(append([]string{n.Dir}, n.Args...), func() {
+		reason := fmt.Sprintf("the layout has format %d", layout.Format)
+		if err := n.Start(last, patience); err == nil || !strings.Contains(c.Said(), reason) {
+			a.t.Fatalf("the start of the last release returned %v, want a refusal with %q", err, reason)
+		}
+	})
 	c.start(current)
 	a.finishes(c, current)
 }

@@ -43,6 +43,7 @@ func TestRecord(t *testing.T) {
 			}
 			opensData(extract(t, file), current)
 			restoresBackups(extract(t, file), current)
+			restoresEncrypted(extract(t, file), current)
 		})
 	}
 }
@@ -50,6 +51,7 @@ func TestRecord(t *testing.T) {
 // recordEverything uses every feature, and records the directories of the killed nodes and the backups of the same data.
 func recordEverything(c *cluster, binary string, w *archiveWriter) {
 	site, repository := startNodes(c.t, binary, 1), filepath.Join(c.t.TempDir(), "repository")
+	w.addDir(encryptedDir, storeEncrypted(c, binary))
 	f := storeFeatures(c, site, binary)
 	c.run(binary, nil, "backups", "create", "--plain", repository)
 	d := store(c, binary)

@@ -68,6 +68,9 @@ func opensData(a *archive, current string) {
 		site.awaitMigration(current)
 		f.resume(c, site, current)
 	}
+	if a.holds(encryptedDir) {
+		continuesEncrypted(a, c, current)
+	}
 }
 
 // restoresBackups restores each backup of an archive into an empty cluster, compares the data, and continues to use the data.

@@ -42,7 +42,7 @@ var lacking = map[string]features{
 // repetitions lists the archives that differ little from another archive. With FOCI_RELEASES=1, the test compares their data
 // and their backups, but does not go on to use the data.
 var repetitions = []string{
-	"data_0.3.1", "data_0.4.0", "data_0.6.0", "data_0.7.0", "server_0.7.0", "server_0.8.0", "unfinalized-server_0.8.0",
+	"data_0.3.1", "data_0.4.0", "data_0.6.0", "data_0.7.0", "data_0.8.0", "server_0.7.0", "server_0.8.0", "unfinalized-server_0.8.0",
 }
 
 // exhaustive reports whether the tests also run their costly repetitions.
@@ -117,6 +117,7 @@ func TestReleases(t *testing.T) {
 			onArchives("extract", extractsBackups, nodes, name)
 		}
 	}
+	onArchives("restore encrypted", restoresEncrypted, slices.Concat(nodes, backups), "data_0.9.0", "server_0.9.0")
 	onArchives("history", keepsHistory, nil, "data_0.1.0")
 
 	// The data of 0.3.0 has old versions, the data of 0.4.0 has old file systems, and a server has copies of the layout.
@@ -124,5 +125,5 @@ func TestReleases(t *testing.T) {
 	onArchives("node down", migratesWithoutNode, backups, migrated[:2]...)
 	onArchives("full disks", migratesOnFullDisks, backups, migrated...)
 	onArchives("kills", migratesDespiteKills, backups, migrated...)
-	onArchives("refused", func(a *archive, current string) { refusesMigratedData(a, last, current) }, backups, "data_0.8.0", "server_0.8.0")
+	onArchives("refused", func(a *archive, current string) { refusesMigratedData(a, last, current) }, backups, "data_0.9.0", "server_0.9.0")
 }
