@@ -74,7 +74,7 @@ func (ls *layoutService) changeRecovery(in *mesh.Incoming, action, why string, c
 	})
 	entry := in.AuditEntry(action)
 	if err == nil {
-		entry.Detail, r.Epoch = map[string]string{"public_key": next.Recovery.Recipient}, next.Epoch
+		entry.Detail, r.Epoch = map[string]string{"public_key": recoverykey.Abbreviate(next.Recovery.Recipient)}, next.Epoch
 	}
 	ls.cfg.Audit.Change(entry, err)
 	return r, err

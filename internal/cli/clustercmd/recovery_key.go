@@ -98,17 +98,19 @@ func printRecoveryKey(a *command.App, cl *client.Client, file, message string) e
 }
 
 func recoveryKeyShow(a *command.App) *cobra.Command {
-	c := &cobra.Command{Use: "show", Short: "Show the public half of the key, and whether the key is confirmed", Long: `Show the public half of the recovery key, which the key's file names in a comment.
+	c := &cobra.Command{Use: "show", Short: "Show the public half of the key, and whether the key is confirmed", Long: `Show the beginning of the recovery key's public half, which the key's file names in a comment. --json
+prints the complete public half.
 
   # Find out which of your files has the present key
   foci recovery-key show`}
 	return a.QueryCommand(c, func(_ context.Context, cl *client.Client) error {
 		message := "the cluster has no recovery key; run foci recovery-key create on a node"
+		key := "the recovery key with the public key " + recoverykey.Abbreviate(recovery.Recipient(cl))
 		switch recovery.StateOf(cl) {
 		case recovery.Unconfirmed:
-			message = "the recovery key with the public key " + recovery.Recipient(cl) + " is not confirmed; run foci recovery-key confirm"
+			message = key + " is not confirmed; run foci recovery-key confirm"
 		case recovery.Confirmed:
-			message = "the recovery key with the public key " + recovery.Recipient(cl) + " is confirmed"
+			message = key + " is confirmed"
 		}
 		return printRecoveryKey(a, cl, "", command.Printable(message))
 	})
@@ -181,7 +183,7 @@ replace the recovery key once more, and back up to a new location.
   foci recovery-key create
   # Replace a lost key
   foci recovery-key create --replace
-  # Use a key that you already have, for example to continue another cluster's repository
+  # Use a key from age-keygen -pq, or another cluster's key to continue its repository
   foci recovery-key create --replace --from /media/usb/recovery.key`
 
 // recoveryKeyFlags are the flags of foci recovery-key create.

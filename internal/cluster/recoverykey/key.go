@@ -19,22 +19,33 @@ const (
 	// EndingLength is how many of the key's last characters the owner must enter to prove possession of the key.
 	EndingLength = 8
 
-	keyPrefix   = "AGE-SECRET-KEY-1"
+	keyPrefix   = "AGE-SECRET-KEY-"
 	maxFileSize = 64 << 10
+
+	// hybridPrefix begins the public half of a post-quantum key.
+	hybridPrefix = "age1pq1"
+	// shortLength is the length of the public half of an X25519 key.
+	shortLength = 62
 )
 
 // Key is the content of a recovery key file. Its first identity is the recovery key. Any further identities are earlier
 // recovery keys, which are used only to decrypt backups.
-type Key struct{ identities []*age.X25519Identity }
+type Key struct{ identities []identity }
 
-// Generate returns a new random key.
+// identity is a post-quantum hybrid identity of age, or an X25519 identity.
+type identity interface {
+	age.Identity
+	fmt.Stringer
+}
+
+// Generate returns a new random key. The key is a post-quantum hybrid, because every client can read its public half
+// in the layout, and a backup may be kept for decades.
 func Generate() (*Key, error) {
-	//lint:ignore SA1019 A repository does not reveal the public key, which a quantum attack needs; see ADR 0200.
-	identity, err := age.GenerateX25519Identity()
+	hybrid, err := age.GenerateHybridIdentity()
 	if err != nil {
 		return nil, foci.Errorf(foci.Internal, "generating a recovery key: %w", err)
 	}
-	return &Key{[]*age.X25519Identity{identity}}, nil
+	return &Key{[]identity{hybrid}}, nil
 }
 
 // Load reads a recovery key file. It accepts any permissions, because the file often comes from a USB stick.
@@ -69,14 +80,14 @@ func Parse(text []byte) (*Key, error) {
 				Fix: "give your copy of " + File + ", not cluster.key or master.key",
 			}
 		}
-		identity, err := age.ParseX25519Identity(line)
+		parsed, err := age.ParseIdentities(strings.NewReader(line))
 		if err != nil {
 			return nil, &foci.Error{
 				Kind: foci.Invalid, Msg: fmt.Sprintf("the recovery key in line %d is incomplete or has a wrong character", i+1),
 				Fix: "compare the line with the original",
 			}
 		}
-		k.identities = append(k.identities, identity)
+		k.identities = append(k.identities, parsed[0].(identity))
 	}
 	if len(k.identities) == 0 {
 		return nil, &foci.Error{Kind: foci.Invalid, Msg: "the file holds no recovery key", Fix: "give your copy of " + File}
@@ -89,11 +100,28 @@ func normalize(text string) string { return strings.ToUpper(strings.Join(strings
 // Text returns the content of the key's file, which age's own tool also reads. The text is secret.
 func (k *Key) Text() []byte {
 	const header = "# Foci recovery key. Encrypted backups cannot be restored without it, so keep a copy away from the server.\n"
-	return fmt.Appendf(nil, "%s# public key: %s\n%s\n", header, k.Recipient(), k.identities[0])
+	return fmt.Appendf(nil, "%s# public key: %s\n%s\n", header, Abbreviate(k.Recipient()), k.identities[0])
 }
 
 // Recipient returns the public half of the key.
-func (k *Key) Recipient() string { return k.identities[0].Recipient().String() }
+func (k *Key) Recipient() string {
+	if hybrid, ok := k.identities[0].(*age.HybridIdentity); ok {
+		return hybrid.Recipient().String()
+	}
+	return k.identities[0].(*age.X25519Identity).Recipient().String()
+}
+
+// IsPostQuantum reports whether a public half belongs to a post-quantum key.
+func IsPostQuantum(recipient string) bool { return strings.HasPrefix(recipient, hybridPrefix) }
+
+// Abbreviate returns the beginning of a public half, for people to compare. The complete public half of a
+// post-quantum key has about 2,000 characters.
+func Abbreviate(recipient string) string {
+	if len(recipient) <= shortLength {
+		return recipient
+	}
+	return recipient[:shortLength] + "..."
+}
 
 // Ending returns the last [EndingLength] characters of the key.
 func (k *Key) Ending() string { return EndingOf(k.identities[0].String()) }

@@ -132,3 +132,26 @@ func TestPublicHalfCannotForgeABundle(t *testing.T) {
 		t.Error("a forged header is accepted")
 	}
 }
+
+func TestNewKeysArePostQuantum(t *testing.T) {
+	if _, err := age.ParsePostQuantumRecipients(strings.NewReader(must(Generate()).Recipient())); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestKeysOfAgeKeygenSealAndUnseal(t *testing.T) {
+	hybrid := must(age.GenerateHybridIdentity())
+	//lint:ignore SA1019 Release 0.9.0 has created such keys.
+	classic := must(age.GenerateX25519Identity())
+	for identity, recipient := range map[string]string{hybrid.String(): hybrid.Recipient().String(), classic.String(): classic.Recipient().String()} {
+		k, err := Parse([]byte("# created: 2030-01-02T03:04:05Z\n# public key: " + recipient + "\n" + identity + "\n"))
+		if err != nil || k.Recipient() != recipient {
+			t.Fatalf("the key %.20s is not accepted: %v", recipient, err)
+		}
+		secrets := must(Open(k.Initial(clusterKeys), clusterKeys))
+		sealed := must(secrets.Seal(k.KeyOf(secrets.NewHeader("repo")), clusterKeys, keyring.Generate("default"), nil, time.Now()))
+		if _, err := k.Unseal(sealed.Age); err != nil {
+			t.Errorf("the key %.20s: %v", recipient, err)
+		}
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"crypto/hmac"
 	"encoding/json"
 	"io"
+	"strings"
 	"time"
 
 	"filippo.io/age"
@@ -84,8 +85,8 @@ type Sealed struct {
 
 // Seal encrypts a node's keys to the recovery key.
 func (s *Secrets) Seal(repositoryKey []byte, keys []auth.Key, masters *keyring.Masters, s3 *layout.Authority, now time.Time) (*Sealed, error) {
-	//lint:ignore SA1019 The recovery key is an X25519 key; see [Generate].
-	recipient, err := age.ParseX25519Recipient(s.Recipient)
+	//lint:ignore SA1019 A cluster keeps the X25519 key of release 0.9.0 until its owner replaces that key.
+	recipients, err := age.ParseRecipients(strings.NewReader(s.Recipient))
 	if err != nil {
 		return nil, err
 	}
@@ -94,7 +95,7 @@ func (s *Secrets) Seal(repositoryKey []byte, keys []auth.Key, masters *keyring.M
 	undated, _ := json.Marshal(b) // A bundle has only strings, bytes and a valid time.
 	b.Sealed = now.UTC()
 	text, _ := json.MarshalIndent(b, "", "  ")
-	encrypted, err := age.EncryptReader(bytes.NewReader(text), recipient)
+	encrypted, err := age.EncryptReader(bytes.NewReader(text), recipients...)
 	if err != nil {
 		return nil, err
 	}

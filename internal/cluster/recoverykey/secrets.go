@@ -130,7 +130,7 @@ func Confirm(r *layout.Recovery, keys []auth.Key, ending string) (*layout.Recove
 	if subtle.ConstantTimeCompare([]byte(ending), []byte(s.Ending)) != 1 {
 		return nil, &foci.Error{
 			Kind: foci.Invalid, Msg: "these are not the last characters of the cluster's recovery key",
-			Fix: "enter the end of the line that begins with " + keyPrefix + ", from the file that names the public key " + r.Recipient,
+			Fix: "enter the end of the line that begins with " + keyPrefix + ", from the file that names the public key " + Abbreviate(r.Recipient),
 		}
 	}
 	return &layout.Recovery{Recipient: r.Recipient, Confirmed: true, Copies: r.Copies}, nil
