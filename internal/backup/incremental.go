@@ -17,6 +17,7 @@ import (
 	"github.com/foci-store/foci/internal/backup/repo"
 	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
@@ -162,6 +163,12 @@ func manifestOf(l *layout.Snapshot) (m repo.Manifest) {
 		m.Nodes = append(m.Nodes, l.Nodes[i].ID)
 	}
 	return m
+}
+
+// IsFrom reports whether a backup comes from the client's cluster.
+func IsFrom(c *client.Client, m *repo.Manifest) bool {
+	own := manifestOf(peer.Of(c).Layout())
+	return own.SameCluster(m)
 }
 
 // CheckSelection fails unless the buckets are a valid value for [Plan.Buckets].

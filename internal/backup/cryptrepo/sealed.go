@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -40,12 +41,12 @@ func (s *keyed) nameOf(sealed *recoverykey.Sealed, content []byte) string {
 
 // listSets returns the names of the files with sets of keys.
 func listSets(ctx context.Context, raw repo.Store) (names []string, err error) {
-	err = raw.List(ctx, keysDir, func(name string, _ int64) error {
+	sizes, err := repo.SizesIn(ctx, raw, keysDir)
+	for _, name := range slices.Sorted(maps.Keys(sizes)) {
 		if strings.HasSuffix(name, ageSuffix) {
-			names = append(names, name)
+			names = append(names, keysDir+"/"+name)
 		}
-		return nil
-	})
+	}
 	return names, err
 }
 

@@ -17,9 +17,6 @@ import (
 // ErrVanished is in the chain of the error for a repository that has disappeared from its location.
 var ErrVanished = errors.New("the repository has vanished")
 
-// systemEntries are the prefixes of the names that operating systems put on an empty disk.
-var systemEntries = []string{"lost+found", "System Volume Information", "$RECYCLE.BIN", ".Trash", ".DS_Store", ".fseventsd", ".Spotlight-", ".snapshot", ".zfs"}
-
 // directory is the raw store in a local directory. If the disk is unmounted between a check and a write, the write
 // cannot land in the empty mount point, because the directory is pinned.
 type directory struct {
@@ -62,7 +59,7 @@ func (d *directory) create() error {
 	}
 	names = slices.DeleteFunc(names, func(name string) bool {
 		isLeftover := strings.HasPrefix(name, "foci-") && strings.HasSuffix(name, ".tmp") || strings.HasPrefix(name, cryptrepo.HeaderPrefix)
-		return isLeftover || slices.ContainsFunc(systemEntries, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+		return isLeftover || repo.IsForeign(name)
 	})
 	switch {
 	case d.has(archive.ManifestName):

@@ -26,11 +26,17 @@ func Remove(ctx context.Context, s Store, id string) error {
 		complete, err = exists(ctx, s, id, completeSuffix)
 		unfinished = !complete && err == nil
 	}
-	if unfinished {
-		err = s.Put(ctx, rootPath(id, removedSuffix), []byte("This backup was removed before it was complete.\n"))
-	}
 	if err != nil {
 		return err
+	}
+	return remove(ctx, s, id, unfinished)
+}
+
+func remove(ctx context.Context, s Store, id string, isUnfinished bool) error {
+	if isUnfinished {
+		if err := s.Put(ctx, rootPath(id, removedSuffix), []byte("This backup was removed before it was complete.\n")); err != nil {
+			return err
+		}
 	}
 	return deleteRoots(ctx, s, id)
 }
@@ -45,22 +51,26 @@ func markRemoved(ctx context.Context, s Store, id string) error {
 
 // Discard removes backups at an operator's request, even if they have a [Lease], and frees their space. It leaves a
 // marker for each backup. Without the marker, the cluster would report the backup as lost.
+//
+// A full store refuses all markers until space has been freed, so Discard then writes them last. A process that is still
+// writing an unfinished backup can commit in between, but the late marker cancels that backup too.
 func Discard(ctx context.Context, s Store, backups []Backup) (Freed, error) {
-	var unmarked []string // A full store refuses the markers until space has been freed.
+	var unmarked []Backup
 	for _, b := range backups {
-		if err := Remove(ctx, s, b.ID); err != nil {
+		if len(unmarked) == 0 && Remove(ctx, s, b.ID) == nil && markRemoved(ctx, s, b.ID) == nil {
+			continue
+		}
+		if err := deleteRoots(ctx, s, b.ID); err != nil {
 			return Freed{}, err
 		}
-		if len(unmarked) > 0 || markRemoved(ctx, s, b.ID) != nil {
-			unmarked = append(unmarked, b.ID)
-		}
+		unmarked = append(unmarked, b)
 	}
 	if err := endLeases(ctx, s, backups); err != nil {
 		return Freed{}, err
 	}
 	freed, err := Collect(ctx, s)
-	for _, id := range unmarked {
-		if failed := markRemoved(ctx, s, id); failed != nil {
+	for _, b := range unmarked {
+		if failed := cmp.Or(remove(ctx, s, b.ID, !b.Complete), markRemoved(ctx, s, b.ID)); failed != nil {
 			return freed, cmp.Or[error](err, &foci.Error{
 				Kind: foci.KindOf(failed), Where: s.String(), Msg: "the backups are removed, but their removal cannot be recorded", Err: failed,
 				Fix: "when foci doctor reports them as vanished, follow its advice to accept the loss",

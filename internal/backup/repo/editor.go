@@ -61,7 +61,7 @@ func (e *Editor) Retire(ctx context.Context) (missing int, err error) {
 	if len(e.packs) == 0 {
 		return 0, nil
 	}
-	sizes, err := sizesIn(ctx, e.store, dataDir+"/"+e.part.Dir)
+	sizes, err := SizesIn(ctx, e.store, dataDir+"/"+e.part.Dir)
 	var small []pack
 	for i, used := range e.usedBytes() {
 		switch p := e.packs[i]; {

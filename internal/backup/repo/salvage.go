@@ -2,7 +2,7 @@ package repo
 
 import (
 	"context"
-	"path"
+	"maps"
 	"slices"
 	"strings"
 
@@ -109,14 +109,13 @@ func (c *Catalog) possiblePacks(ctx context.Context) (packs []pack, err error) {
 		return c.packs, nil
 	}
 	newest := dataName.FindStringSubmatch(c.part.Layers[len(c.part.Layers)-1].Name)[1] // The manifest has validated the name.
-	err = c.store.List(ctx, dataDir+"/"+c.part.Dir, func(name string, size int64) error {
-		name = path.Base(name)
-		match := dataName.FindStringSubmatch(name)
+	sizes, err := SizesIn(ctx, c.store, dataDir+"/"+c.part.Dir)
+	for _, name := range slices.Sorted(maps.Keys(sizes)) {
+		match, size := dataName.FindStringSubmatch(name), sizes[name]
 		if match != nil && match[1] <= newest && strings.HasSuffix(name, ".pack") && size > 0 && size <= packSize+archive.MaxFrame {
 			packs = append(packs, pack{name: name, size: uint32(size)})
 		}
-		return nil
-	})
+	}
 	return packs, err
 }
 

@@ -64,7 +64,7 @@ func VerifyShare(ctx context.Context, s Store, all []Backup, share Share, parall
 	if err != nil {
 		return Verified{}, err
 	}
-	roots, err := sizesIn(ctx, s, "backups")
+	roots, err := SizesIn(ctx, s, "backups")
 	if err != nil {
 		return Verified{}, err
 	}
@@ -160,7 +160,7 @@ func (v *shareVerifier) addParts(dirs map[string]*sharedDir, parts []Part) {
 }
 
 func (v *shareVerifier) verifyDir(ctx context.Context, d *sharedDir) error {
-	sizes, err := sizesIn(ctx, v.store, dataDir+"/"+d.part.Dir)
+	sizes, err := SizesIn(ctx, v.store, dataDir+"/"+d.part.Dir)
 	if err != nil {
 		return err
 	}

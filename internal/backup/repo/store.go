@@ -100,6 +100,7 @@ func (d *directory) List(ctx context.Context, dir string, each func(name string,
 	if err != nil || ctx.Err() != nil {
 		return d.explain(ctx, errors.Join(err, ctx.Err()))
 	}
+	names = slices.DeleteFunc(names, IsForeign) // Only the NAS itself may be able to read such a folder.
 	slices.Sort(names)
 	var below []string
 	for _, name := range names {
@@ -150,16 +151,30 @@ func (d *directory) explain(ctx context.Context, err error) error {
 	case ctx.Err() != nil:
 		return foci.Errorf(foci.Canceled, "canceled: %w", context.Cause(ctx))
 	case vfs.IsFull(err):
-		return &foci.Error{Kind: foci.ReadOnly, Where: d.dir, Msg: "the disk is full", Err: err, Fix: "free disk space, for example with foci backups rm, and run the command again"}
+		return &foci.Error{Kind: foci.ReadOnly, Where: d.dir, Msg: "the disk is full", Err: err, Fix: "free disk space, or remove backups with foci backups rm LOCATION ID; foci backups ls shows the IDs"}
 	}
 	return &foci.Error{Kind: foci.Internal, Where: d.dir, Msg: "a disk operation failed", Err: err, Fix: "check the directory and its permissions, and run the command again"}
 }
 
-// sizesIn returns the sizes of the files in a directory by their base names.
-func sizesIn(ctx context.Context, s Store, dir string) (map[string]int64, error) {
+// foreignPrefixes begin the names that operating systems and file servers add to a directory. No file of a repository
+// has such a name.
+var foreignPrefixes = []string{
+	".", "@", "#", "$", "lost+found", "System Volume Information", "Network Trash Folder", "Temporary Items", "Thumbs.db", "desktop.ini",
+}
+
+// IsForeign reports whether an operating system or a file server has created the file or folder with this base name.
+func IsForeign(name string) bool {
+	return slices.ContainsFunc(foreignPrefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+}
+
+// SizesIn returns the sizes of the files in a directory by their base names. It omits the subfolders, in which a file
+// server may keep its metadata under the same names.
+func SizesIn(ctx context.Context, s Store, dir string) (map[string]int64, error) {
 	sizes := map[string]int64{}
 	err := s.List(ctx, dir, func(name string, size int64) error {
-		sizes[path.Base(name)] = size
+		if path.Dir(name) == dir && !IsForeign(path.Base(name)) {
+			sizes[path.Base(name)] = size
+		}
 		return nil
 	})
 	return sizes, err

@@ -28,6 +28,7 @@ subcommands need an administrator credential. A schedule has one of these states
   damaged     backups are damaged or missing, and nobody has acknowledged the loss
   failing     the job is stuck, or cannot verify or remove backups
   unlocked    the bucket has object lock, but the newest backup's locks cannot be extended
+  unsafe      the repository is in memory, or on a disk with the cluster's data
   paused      the schedule makes no backups until it is resumed
 
   # Back up the cluster once a day, and keep 7 daily and 4 weekly backups
@@ -206,6 +207,11 @@ func scheduleAdd(a *command.App) *cobra.Command {
 					return err
 				}
 				a.Message("a restore needs %s: keep copies outside the cluster", restoreNeeds(&j, spec.Plain))
+				if started, err := schedulesOf(cl).Status(ctx, j.Name); err == nil { // foci status reports the problem in any case.
+					if why := backupplan.ParseMemo(started.State.Memo).Unsafe; why != "" {
+						a.Message("%s", command.EscapeText(why))
+					}
+				}
 				s := job.StatusOf(j, job.State{}, time.Now())
 				return printSchedule(a, &s, describeSchedule)
 			})
@@ -294,7 +300,7 @@ If you interrupt the command, the run continues.
 		if err != nil {
 			return s, err
 		}
-		if r := backupplan.ReportOf(&s, time.Now()); r.State == backupplan.Damaged || r.State == backupplan.Failing {
+		if r := backupplan.ReportOf(&s, time.Now()); r.State == backupplan.Damaged || r.State == backupplan.Failing || r.State == backupplan.Unsafe {
 			a.Message("%s", command.EscapeText(r.Reason))
 		}
 		return s, backupplan.RequireComplete(&s)

@@ -97,6 +97,8 @@ var provenElsewhere = map[doctor.Code]string{
 	doctor.BackupUnlocked:     "internal/cli/clustercmd TestUnlockedBackupAsAdvised",
 	doctor.BackupNeverRemoved: "internal/cli/clustercmd TestBackupsWithoutTheRightToDelete",
 	doctor.BackupPlain:        "internal/cli/clustercmd TestPlainBackupsAsAdvised",
+	doctor.RecoveryKeyClassic: "internal/cli/clustercmd TestClassicRecoveryKeyAsAdvised",
+	doctor.BackupUnsafe:       "test/deploy TestBackupsThatProtectNothing",
 	doctor.Unavailable:        "internal/cli/clustercmd TestUnexplainedOutageAsAdvised",
 	doctor.FileLimitLow:       "test/deploy TestLowFileLimitAsAdvised",
 	doctor.VersionsDiffer:     "test/deploy TestUnfinishedUpgradeAsAdvised",

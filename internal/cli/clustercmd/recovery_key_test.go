@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"filippo.io/age"
+
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/cryptrepo"
@@ -18,6 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/cluster/recoverykey"
+	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/server/credential"
 	"github.com/foci-store/foci/internal/server/settings"
 	"github.com/foci-store/foci/internal/testing/authtest"
@@ -106,7 +109,7 @@ func TestEncryptedBackupNeedsAConfirmedKey(t *testing.T) {
 		clitest.WantOutput(t, false, "last 8 characters", "recovery-key", "confirm")
 		clitest.WantOutput(t, false, "last 8 characters", "recovery-key", "confirm", key.Ending()[1:])
 		clitest.WantOutput(t, false, "not the last characters", "recovery-key", "confirm", "BBBBBBBB")
-		clitest.WantOutput(t, true, key.Recipient()+" is not confirmed", "recovery-key", "show")
+		clitest.WantOutput(t, true, recoverykey.Abbreviate(key.Recipient())+" is not confirmed", "recovery-key", "show")
 		clitest.WantOutput(t, true, "is confirmed", "recovery-key", "confirm", " "+strings.ToLower(key.Ending()))
 		clitest.MustRun(t, "backups", "create", s.backups)
 
@@ -115,7 +118,7 @@ func TestEncryptedBackupNeedsAConfirmedKey(t *testing.T) {
 		clitest.WriteFile(t, other, auth.Key{1}.Text())
 		clitest.WantOutput(t, false, "add --replace", "recovery-key", "create")
 		clitest.WantOutput(t, false, "only a holder of this cluster's key", "recovery-key", "create", "--replace", "--key", other)
-		clitest.WantOutput(t, true, key.Recipient()+" is confirmed", "recovery-key", "show")
+		clitest.WantOutput(t, true, recoverykey.Abbreviate(key.Recipient())+" is confirmed", "recovery-key", "show")
 
 		clitest.WantOutput(t, true, "complete", "backups", "ls", s.backups)
 		for rights, refusal := range map[string]string{"*=rw": "admin", "admin": "read all buckets"} {
@@ -363,6 +366,31 @@ func TestRestoredClusterContinuesAllRepositories(t *testing.T) {
 			if keys := s.unseal(lost.recoveryKey); keys[len(keys)-1].Cluster[0] != s.signingKey() {
 				t.Errorf("the new backup in %s lacks the new cluster key", s.backups)
 			}
+		}
+	})
+}
+
+func TestClassicRecoveryKeyAsAdvised(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		s := startSealing(t)
+		//lint:ignore SA1019 Release 0.9.0 has created such keys.
+		classic, err := age.GenerateX25519Identity()
+		s.check(err)
+		old := filepath.Join(t.TempDir(), "old.key")
+		clitest.WriteFile(t, old, []byte(classic.String()))
+		clitest.MustRun(t, "recovery-key", "create", "--replace", "--from", old)
+		clitest.MustRun(t, "backups", "create", s.backups)
+		clitest.MustRun(t, "backups", "verify", s.backups, "--recovery-key", old)
+		clitest.WantOutput(t, true, "X25519(?s:.*)recovery-key(?s:.*)--replace", "doctor")
+
+		clitest.MustRun(t, "recovery-key", "create", "--replace")
+		clitest.MustRun(t, "recovery-key", "confirm", "--recovery-key", s.recoveryKey)
+		clitest.MustRun(t, "backups", "create", s.backups)
+		clitest.MustRun(t, "backups", "verify", s.backups, "--recovery-key", s.recoveryKey)
+		if out, _ := clitest.MustRun(t, "doctor", "--json"); strings.Contains(out, string(doctor.RecoveryKeyClassic)) {
+			t.Errorf("the note remains: %s", out)
 		}
 	})
 }

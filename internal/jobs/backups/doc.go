@@ -13,6 +13,7 @@
 //
 // Only a failure to add the backup fails the round. Any later failure is only saved in the job's memo. A failed round
 // is repeated, and each repetition adds a backup, which would fill the retention with backups that are seconds apart.
+// If the store is full, step 1 removes the unfinished backups of earlier runs, and tries once more.
 // Step 4 also runs after a failure, so that a shorter retention can free a full destination. It removes no finished
 // backup until steps 2 and 3 have succeeded for the newest backup.
 //

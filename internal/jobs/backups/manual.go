@@ -142,6 +142,10 @@ func (m *manualRun) run(ctx context.Context) (backup.Report, error) {
 	if isNew || !isExpected {
 		m.record(ctx) // The cluster must know the repository even if this process is killed.
 	}
+	m.state.Unsafe = m.target.unsafeReason(ctx, m.state.Unsafe)
+	if m.state.Unsafe != "" {
+		m.warnings = append(m.warnings, m.state.Unsafe+"; copy the repository elsewhere, or back up to a separate disk")
+	}
 	m.Plan.SealsKeys = p.Repository.Kind == cryptrepo.Encrypted
 	return m.runRound(ctx, p, before != nil && before.Forgotten)
 }

@@ -47,7 +47,12 @@ type round struct {
 func (r *round) isManual() bool { return r.plan.Schedule == "" }
 
 func (r *round) run(ctx context.Context) error {
-	if err := r.backUp(ctx); err != nil {
+	began := time.Now()
+	err := r.backUp(ctx)
+	if err != nil && r.store.wasFull.Load() && r.discardUnfinished(ctx, began) {
+		err = r.backUp(ctx)
+	}
+	if err != nil {
 		if ctx.Err() == nil && foci.KindOf(err) != foci.Canceled && !r.isManual() {
 			r.pruneAfterFailure(ctx)
 		}
@@ -127,6 +132,34 @@ func (r *round) lock(ctx context.Context) error {
 	}
 	return cmp.Or(context.Cause(ctx), r.saveMemo(ctx))
 }
+
+// discardUnfinished frees a full target by removing the cluster's unfinished backups, and reports whether another
+// attempt is worthwhile. A run continues the newest unfinished backup. After a failed full backup, every run would
+// therefore try to complete that backup, although the changes since the last complete backup would fit.
+//
+// The function does nothing if the only unfinished backup is that of this round, which began at the given time. A
+// schedule also keeps its first backup, because each of its retries would otherwise fill the whole target again.
+func (r *round) discardUnfinished(ctx context.Context, began time.Time) bool {
+	all, err := repo.List(ctx, r.store)
+	if err != nil || !r.isManual() && r.memo.Backup == "" {
+		return false
+	}
+	if r.takeInventory(ctx, all) != nil || r.hasVanishedBackups() {
+		return false
+	}
+	unfinished := slices.DeleteFunc(all, func(b repo.Backup) bool {
+		return b.Complete || b.Manifest == nil || !backup.IsFrom(r.client, b.Manifest)
+	})
+	if !slices.ContainsFunc(unfinished, func(b repo.Backup) bool { return b.Manifest.Began.Before(began) }) {
+		return false
+	}
+	freed, _ := repo.Discard(ctx, r.store, unfinished) // The next attempt reports a store that is still unusable.
+	r.log.Warn("removed the unfinished backups from a full repository", "backups", len(unfinished), "freed", freed.Bytes)
+	return freed.Bytes > 0
+}
+
+// hasVanishedBackups reports whether no file may be freed. The operator may put a lost manifest back, so its files must stay.
+func (r *round) hasVanishedBackups() bool { return len(r.memo.Inventory.With(backupplan.Vanished)) > 0 }
 
 // verify verifies the next share, and replaces the newest backup if that backup is damaged.
 func (r *round) verify(ctx context.Context) error {
@@ -253,8 +286,8 @@ func (r *round) prune(ctx context.Context, verified bool) error {
 		}
 		return cmp.Or(r.saveMemo(ctx), failed)
 	}
-	if len(r.memo.Inventory.With(backupplan.Vanished)) > 0 {
-		return failed // The operator may put a lost manifest back, so its files must stay.
+	if r.hasVanishedBackups() {
+		return failed
 	}
 	_, err = repo.Collect(ctx, r.store)
 	return cmp.Or(failed, err)

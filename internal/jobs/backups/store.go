@@ -12,6 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/backup/repo"
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/base/wait"
+	"github.com/foci-store/foci/internal/remote/s3store"
+	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 const (
@@ -29,6 +31,8 @@ type watchedStore struct {
 	step  atomic.Pointer[step]
 	// mayNotDelete reports that the store has refused a deletion.
 	mayNotDelete atomic.Bool
+	// wasFull reports that the store has refused a file for lack of space.
+	wasFull atomic.Bool
 }
 
 // step is the present work of a round.
@@ -49,10 +53,14 @@ func (s *watchedStore) count(err error) error {
 }
 
 func (s *watchedStore) Put(ctx context.Context, name string, data []byte) error {
-	if repo.IsDraft(name) { // Do not count drafts, which a backup stores even while it makes no progress.
-		return s.Store.Put(ctx, name, data)
+	err := s.Store.Put(ctx, name, data)
+	if vfs.IsFull(err) || s3store.IsFull(err) {
+		s.wasFull.Store(true)
 	}
-	return s.count(s.Store.Put(ctx, name, data))
+	if repo.IsDraft(name) { // Do not count drafts, which a backup stores even while it makes no progress.
+		return err
+	}
+	return s.count(err)
 }
 
 func (s *watchedStore) Get(ctx context.Context, name string, offset, length int64) ([]byte, error) {

@@ -114,7 +114,7 @@ func (w worker) open(ctx context.Context, spec *backupplan.Spec) (*place.Place, 
 			if isNew {
 				*m = backupplan.Memo{}
 			}
-			m.Kind, m.Vanished = t.item.Kind, false
+			m.Kind, m.Vanished, m.Unsafe = t.item.Kind, false, t.unsafeReason(ctx, m.Unsafe)
 		})
 	}
 	if err != nil {

@@ -241,7 +241,8 @@ func (r *reader) checkJobs(ctx context.Context) (_ []doctor.Finding, err error) 
 	if err == nil {
 		r.repositories, err = backupplan.ReadKnown(ctx, r.session)
 	}
-	return append(doctor.Jobs(r.jobs), doctor.ManualBackups(r.repositories, time.Now())...), err
+	recovery := peer.Of(r.session.Client()).Layout().Recovery
+	return slices.Concat(doctor.Jobs(r.jobs), doctor.ManualBackups(r.repositories, time.Now()), doctor.RecoveryKey(recovery)), err
 }
 
 // LacksAlerts reports that the jobs have been read, and that none of them sends alerts.

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/recoverykey"
 	"github.com/foci-store/foci/internal/protocol/remedy"
 	"github.com/foci-store/foci/internal/remote/backupplan"
 	"github.com/foci-store/foci/internal/remote/job"
@@ -12,6 +14,7 @@ import (
 var backupCodes = map[backupplan.State]Code{
 	backupplan.Gone: BackupVanished, backupplan.Late: BackupLate, backupplan.Incomplete: BackupIncomplete,
 	backupplan.Damaged: BackupDamaged, backupplan.Failing: BackupFailing, backupplan.Unlocked: BackupUnlocked,
+	backupplan.Unsafe: BackupUnsafe,
 }
 
 func backupFinding(subject Subject, r *backupplan.Report, state backupplan.State, steps remedy.Steps) Finding {
@@ -19,7 +22,11 @@ func backupFinding(subject Subject, r *backupplan.Report, state backupplan.State
 	if state == backupplan.Failing {
 		why = "the last run has failed: " + why
 	}
-	return New(backupCodes[state], subject, why, steps...).qualified(string(state))
+	f := New(backupCodes[state], subject, why, steps...)
+	if state == backupplan.Unsafe { // The owner may copy the repository elsewhere.
+		f.Risks = []Risk{riskUnsafeBackup.of(r.Name)}
+	}
+	return f.qualified(string(state))
 }
 
 // backupFindings returns one finding for each problem of a schedule.
@@ -28,7 +35,7 @@ func backupFindings(s *job.Status, now time.Time) (found []Finding) {
 	for _, state := range backupplan.ProblemStates {
 		if r.Problems[state] != "" {
 			f := backupFinding(subject, &r, state, scheduleRemedy(s, &r, state))
-			f.MayNameObjects = state != backupplan.Late && state != backupplan.Gone
+			f.MayNameObjects = state != backupplan.Late && state != backupplan.Gone && state != backupplan.Unsafe
 			found = append(found, f)
 		}
 	}
@@ -52,6 +59,9 @@ func scheduleRemedy(s *job.Status, r *backupplan.Report, state backupplan.State)
 			do("if you can put the files back, do so and check them with %v", runNow),
 			lose("otherwise accept the loss with %v; until then, a vanished backup keeps the schedule from freeing space", run("foci backups schedule acknowledge %s", name)),
 		}
+	case state == backupplan.Unsafe:
+		return remedy.Only("run %v and %v, with a location on a separate disk or in an S3 store",
+			run("foci backups schedule rm %s", name), run("foci backups schedule add %s LOCATION", name))
 	case state == backupplan.Incomplete:
 		return append(incompleteRemedy(do("try again with %v", runNow)), do("or select only the other buckets"))
 	case state == backupplan.Unlocked:
@@ -117,6 +127,17 @@ func plainNote(r *backupplan.Report, subject Subject, then remedy.Step) []Findin
 	return []Finding{note(BackupPlain, subject, why, step).qualified("not encrypted")}
 }
 
+// RecoveryKey returns a note if the cluster's recovery key is not post-quantum. The argument may be nil.
+func RecoveryKey(r *layout.Recovery) []Finding {
+	if r == nil || recoverykey.IsPostQuantum(r.Recipient) {
+		return nil
+	}
+	const why = "the key uses X25519, so a future quantum computer could open the backups with the public half, which every client can read"
+	step := do("on a node, run %v, save the new key, and run %v; the old key still opens the existing repositories, so then back up to a new location",
+		run("foci recovery-key create --replace"), run("foci recovery-key confirm"))
+	return []Finding{note(RecoveryKeyClassic, Subject{Type: "recovery key"}, why, step)}
+}
+
 // ManualBackups returns the findings for the repositories to which foci backups create writes.
 func ManualBackups(known backupplan.Known, now time.Time) (found []Finding) {
 	for _, r := range known.Reports(now) {
@@ -131,13 +152,14 @@ func ManualBackups(known backupplan.Known, now time.Time) (found []Finding) {
 					see("foci backups ls %s", location), run("foci backups rm %s ID", location)),
 				lose("or accept the loss with %v", forget(&r)),
 			},
+			backupplan.Unsafe:   {do("back up to a separate disk or an S3 store with %v, and run %v", run("foci backups create LOCATION"), forget(&r))},
 			backupplan.Unlocked: {do("%s; then repeat the backup", allowLocks)},
 			backupplan.Failing:  {do("fix the cause, and repeat the backup"), retire},
 		}
 		for _, state := range backupplan.ProblemStates {
 			if r.Problems[state] != "" {
 				f := backupFinding(subject, &r, state, remedies[state])
-				f.MayNameObjects = state != backupplan.Gone
+				f.MayNameObjects = state != backupplan.Gone && state != backupplan.Unsafe
 				found = append(found, f)
 			}
 		}

@@ -83,7 +83,9 @@ const (
 	BackupVanished       Code = "backup-vanished"
 	BackupUnlocked       Code = "backup-unlocked"
 	BackupNeverRemoved   Code = "backup-never-removed"
+	BackupUnsafe         Code = "backup-unsafe"
 	BackupPlain          Code = "backup-plain"
+	RecoveryKeyClassic   Code = "recovery-key-classic"
 	AccessLogBroken      Code = "access-log-broken"
 	ACLCoversObjects     Code = "acl-covers-objects"
 	PrefixQuotaFull      Code = "prefix-quota-full"
@@ -237,7 +239,9 @@ var Catalog = []Entry{
 	{BackupVanished, Backup, false, "A repository is not at its location."},
 	{BackupUnlocked, Backup, false, "The object locks on the newest backup's files cannot be extended."},
 	{BackupNeverRemoved, Backup, false, "The key pair of a repository may not delete, so no backup expires."},
+	{BackupUnsafe, Backup, false, "A repository is in memory, in a container's own files, or on a disk with the cluster's data."},
 	{BackupPlain, Backup, false, "A repository is not encrypted."},
+	{RecoveryKeyClassic, Backup, false, "The recovery key is not post-quantum."},
 	{AccessLogBroken, AccessLog, false, "A bucket's access log has ended, or has lost lines."},
 	{ACLCoversObjects, BucketAccess, false, "A bucket's ACL from an earlier release also grants the reading of its objects."},
 	{PrefixQuotaFull, Quota, false, "The buckets of a prefix use 90% of a quota."},

@@ -39,6 +39,7 @@ const (
 	riskUnreachable    riskFormat = "%s from table %d"
 	riskLoneTable      riskFormat = "table %d"
 	riskClassTable     riskFormat = "%v to %s"
+	riskUnsafeBackup   riskFormat = "the backups of %s are unsafe"
 	riskName           riskFormat = "%s"
 
 	// These formats build the first argument of riskGrade.

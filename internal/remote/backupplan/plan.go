@@ -102,6 +102,8 @@ type Memo struct {
 	Kind string `json:"kind,omitempty"`
 	// Vanished reports that the latest run has not found the repository.
 	Vanished bool `json:"vanished,omitempty"`
+	// Unsafe says why the repository's storage cannot protect the cluster's data, or is empty.
+	Unsafe string `json:"unsafe,omitempty"`
 
 	// Backup is the ID of the newest backup that has finished, and Began is the time at which that backup began.
 	Backup string    `json:"backup,omitempty"`

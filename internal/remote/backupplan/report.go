@@ -22,13 +22,14 @@ const (
 	Damaged    State = "damaged"    // Kept backups are damaged or have vanished, and no operator has acted.
 	Failing    State = "failing"    // The job is stuck, or its last run has failed or could not verify or clean up the repository.
 	Unlocked   State = "unlocked"   // The files of the newest backup are not locked for the bucket's default retention.
+	Unsafe     State = "unsafe"     // The repository would be lost in a reboot, or together with a data disk.
 	Paused     State = "paused"
 	Pending    State = "pending" // The first backup has not finished, and is not late.
 	OK         State = "ok"
 )
 
 // ProblemStates lists the states that need attention, in the order of their precedence.
-var ProblemStates = []State{Gone, Late, Incomplete, Damaged, Failing, Unlocked}
+var ProblemStates = []State{Gone, Late, Incomplete, Damaged, Failing, Unlocked, Unsafe}
 
 // IsProblem reports whether a schedule in this state needs attention.
 func (s State) IsProblem() bool { return s != OK && s != Pending && s != Paused }
@@ -153,6 +154,9 @@ func (m *Memo) problems(failure string, now time.Time) map[State]string {
 	}
 	if m.Unlocked != "" {
 		all[Unlocked] = m.Unlocked
+	}
+	if m.Unsafe != "" {
+		all[Unsafe] = m.Unsafe
 	}
 	if m.Vanished {
 		all[Gone] = "the repository is no longer at its location, so no backup can be made: check that its disk is mounted, or that its store has the files"

@@ -96,6 +96,11 @@ func IsUnsupported(err error) bool {
 	return Classify(err) == Unsupported || slices.Contains([]string{"MethodNotAllowed", "UnsupportedOperation", "XNotImplemented"}, Code(err))
 }
 
+// IsFull reports whether the store has refused a write for lack of space or quota.
+func IsFull(err error) bool {
+	return storeWide[Code(err)] == fixSpace || statusCode(err) == http.StatusInsufficientStorage
+}
+
 // isUnsendable reports whether minio-go or package http refused to send a request because of its key or its
 // metadata. These errors have no type.
 func isUnsendable(err error) bool {
