@@ -43,6 +43,8 @@ const (
 	minLMDBLockFile = 128
 	// sqliteLockPage is the offset of the bytes that SQLite locks in a database file.
 	sqliteLockPage = 1 << 30
+	// A transaction of SQLite locks one of these bytes of the shared memory file.
+	sqliteFirstReadMark, sqliteLastReadMark = 123, 127
 )
 
 func sharedMemoryNamed(name string) *sharedMemory {
@@ -69,6 +71,13 @@ func (l Lock) DataFiles() (names []string) {
 		}
 	}
 	return names
+}
+
+// ReadsLog reports whether l begins a transaction of SQLite that reads the write-ahead log with the given name.
+func (l Lock) ReadsLog(name string) bool {
+	database, isMemory := strings.CutSuffix(l.Name, "-shm")
+	isReadMark := l.Type == ReadLock && !l.Flock && sqliteFirstReadMark <= l.Start && l.End <= sqliteLastReadMark
+	return isMemory && isReadMark && name == database+"-wal"
 }
 
 // userOnOtherHost applies rule 1. It returns another live session's lock on the in-use byte that l asks for.

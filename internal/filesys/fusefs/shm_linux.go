@@ -45,6 +45,9 @@ func (t *handleTable) all() []*handle {
 
 // refreshDataFiles is called after a lock on a shared memory file. SQLite opens its data files before it gets that
 // lock, and must see the commits that another host has made in between.
+//
+// A writer deletes SQLite's log when it finds no other connection, and it cannot see the locks of a mount without a
+// session. The reader would then miss all later commits, so its transactions fail with ESTALE.
 func (r *request) refreshDataFiles(memory *handle, l mount.Lock) error {
 	fs, dir := r.fs, r.fs.nodes.linkOf(r.ino).dir
 	var data []link
@@ -53,7 +56,8 @@ func (r *request) refreshDataFiles(memory *handle, l mount.Lock) error {
 	}
 	fs.nodes.guard(memory.file, data)
 	for _, h := range fs.handles.all() {
-		if !slices.Contains(data, fs.nodes.linkOf(h.Ino())) {
+		file := fs.nodes.linkOf(h.Ino())
+		if !slices.Contains(data, file) {
 			continue
 		}
 		var a mount.Attr
@@ -67,6 +71,9 @@ func (r *request) refreshDataFiles(memory *handle, l mount.Lock) error {
 			r.refresh(h.Handle, &a)
 		} else if !errors.Is(err, mount.ESTALE) {
 			return err
+		}
+		if isDeleted := err != nil || a.Nlink == 0; isDeleted && l.ReadsLog(file.name) {
+			return mount.ESTALE
 		}
 	}
 	return nil

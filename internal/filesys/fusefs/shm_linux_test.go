@@ -4,10 +4,12 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // The test makes the lock calls with which SQLite and LMDB open their shared memory. test/fs runs SQLite itself.
@@ -43,4 +45,34 @@ func TestSharedMemoryStaysOnOneHost(t *testing.T) {
 			}
 		})
 	}
+}
+
+// SQLite deletes its log when the last connection closes, and it cannot see a connection whose locks are not stored.
+func TestReaderOfDeletedWALFails(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	writer, reader := c.mount(), c.mountWith(volume.Options{ReadOnly: true})
+	create := func() {
+		write(t, writer.path("db-wal"), "commits")
+		write(t, writer.path("db-shm"), "memory")
+	}
+	beginRead := func(memory *os.File) error { return lockRange(memory, unix.F_SETLK, unix.F_RDLCK, 123, 1) }
+	create()
+	log, memory := open(t, reader.path("db-wal"), os.O_RDONLY), open(t, reader.path("db-shm"), os.O_RDONLY)
+	must(t, beginRead(memory))
+	must(t, lockRange(memory, unix.F_SETLK, unix.F_UNLCK, 123, 1))
+
+	must(t, os.Remove(writer.path("db-shm")))
+	must(t, os.Remove(writer.path("db-wal")))
+	wantErrno(t, "a transaction after the deletion", beginRead(memory), unix.ESTALE)
+	must(t, lockRange(memory, unix.F_SETLK, unix.F_RDLCK, 0, 1)) // Other programs' locks are not affected.
+
+	// After a refused lock, SQLite opens the shared memory again, but not the log.
+	create()
+	open(t, reader.path("db-wal"), os.O_RDONLY)
+	reopened := open(t, reader.path("db-shm"), os.O_RDONLY)
+	wantErrno(t, "the deleted log with new memory", beginRead(reopened), unix.ESTALE)
+
+	must(t, log.Close())
+	testwait.Until(t, time.Minute, "the release of the deleted log", func() error { return beginRead(reopened) })
 }
