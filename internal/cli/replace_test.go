@@ -76,6 +76,35 @@ func TestReplacedObjectKeepsItsEncryption(t *testing.T) {
 	})
 }
 
+func TestSyncEncryptsPlainCopyOfEncryptedSource(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		clitest.StartServers(t, 1)
+		t.Chdir(t.TempDir())
+		makeFiles(t, "small")
+		clitest.WriteFile(t, "large", make([]byte, foci.MaxPayload+1))
+		runLine(t, "bucket create docs")
+		runLine(t, "bucket set docs --versioning enabled")
+		for _, file := range []string{"small", "large"} {
+			from, to := "docs/from-"+file, "docs/to-"+file
+			wantEncrypted := func(line, key string) {
+				t.Helper()
+				runLine(t, line)
+				if out, _ := runLine(t, "stat "+key); !strings.Contains(out, "master key payroll") {
+					t.Errorf("after foci %s:\n%s", line, out)
+				}
+				wantCounts(t, line, transfer.Summary{Same: 1})
+			}
+			runLine(t, "put "+to+"/a "+file)
+			version, _ := runLine(t, "put --encrypt=payroll "+from+"/a "+file)
+			wantEncrypted("sync foci://"+from+" foci://"+to, to+"/a")
+
+			runLine(t, "put --no-encrypt "+from+"/a "+file)
+			wantCounts(t, "sync foci://"+from+" foci://"+to, transfer.Summary{Same: 1})
+			wantEncrypted("sync foci://"+from+" foci://"+from+" --at "+strings.TrimSpace(version), from+"/a")
+		}
+	})
+}
+
 func TestCopiesKeepTagsAndPrivacy(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := startSession(t, 1)

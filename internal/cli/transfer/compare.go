@@ -73,7 +73,7 @@ func (o *Options) sameObject(ctx context.Context, j *job) (bool, error) {
 	switch {
 	case target == nil || source.Size != target.Size:
 		return false, nil
-	case source.Hash != [16]byte{} && source.Hash == target.Hash, o.inPlace() && source.Written == target.Written:
+	case o.identical(source, target):
 		return true, nil
 	case !isCopiedMeta(source.Meta, target.Meta):
 		return false, nil
@@ -87,6 +87,11 @@ func (o *Options) sameObject(ctx context.Context, j *job) (bool, error) {
 	defer content.Close()
 	*source = content.Listed()
 	return hasContent(ctx, o.Objects.Current(), j.to, target, content)
+}
+
+// identical reports whether the listing proves that two objects have the same content, metadata and encryption.
+func (o *Options) identical(source, target *Listed) bool {
+	return source.Hash != [16]byte{} && source.Hash == target.Hash || o.inPlace() && source.Written == target.Written
 }
 
 // knownCopies reports whether one of two objects of equal size is marked as a copy of the other.
@@ -159,11 +164,31 @@ func (o *Options) encryptedAsWanted(ctx context.Context, target foci.Name) (bool
 	if o.Encryption.IsZero() && !o.NoEncrypt {
 		return true, nil
 	}
-	has, err := o.Objects.Encryption(ctx, target)
+	has, err := o.Objects.Current().Encryption(ctx, target)
 	if foci.KindOf(err) == foci.NotFound {
 		return false, nil
 	}
 	return has == o.Encryption, err
+}
+
+// encryptedLikeCopy reports whether j.target, which has the content of j.item, is encrypted if a new copy would be. Any
+// master key is enough, because a copy may take its key from the target or from the target's bucket.
+func (o *Options) encryptedLikeCopy(ctx context.Context, j *job) (bool, error) {
+	switch {
+	case !o.Encryption.IsZero():
+		return o.encryptedAsWanted(ctx, j.to)
+	case o.identical(j.item, j.target):
+		return true, nil
+	}
+	source, err := o.Objects.Encryption(ctx, j.name)
+	if err != nil || source.IsZero() {
+		return err == nil, err
+	}
+	target, err := o.Objects.Current().Encryption(ctx, j.to)
+	if foci.KindOf(err) == foci.NotFound {
+		return false, nil
+	}
+	return !target.IsZero(), err
 }
 
 // updateObject gives an object the attributes of a file with the same content. It returns the outcome of

@@ -33,7 +33,7 @@ type Objects interface {
 	Remove(ctx context.Context, name foci.Name) error
 	// Describe edits the metadata of the version that item describes. It never changes a later version.
 	Describe(ctx context.Context, name foci.Name, item *Listed, edit func(*objmeta.Attributes)) error
-	// Encryption returns how the current version of an object is encrypted at rest.
+	// Encryption returns how the version that Open would read is encrypted at rest.
 	Encryption(ctx context.Context, name foci.Name) (client.Encryption, error)
 	// Check is [Guard.Check].
 	Check(ctx context.Context, name foci.Name, actions ...Action) error
@@ -318,9 +318,22 @@ func (o session) Describe(ctx context.Context, n foci.Name, item *Listed, edit f
 }
 
 func (o session) Encryption(ctx context.Context, n foci.Name) (client.Encryption, error) {
-	info, err := o.s.Stat(ctx, n)
+	info, err := o.stat(ctx, n)
 	if err != nil {
 		return client.Encryption{}, err
 	}
 	return o.s.StoredEncryption(ctx, &info)
+}
+
+// stat describes the version that Open would read.
+func (o session) stat(ctx context.Context, n foci.Name) (client.Info, error) {
+	if o.source == (client.OpenOptions{}) {
+		return o.s.Stat(ctx, n)
+	}
+	obj, err := o.s.Open(ctx, n, o.source)
+	if err != nil {
+		return client.Info{}, err
+	}
+	defer obj.Close()
+	return obj.Info(), nil
 }

@@ -46,7 +46,7 @@ func (c *Copy) planSyncWithin(ctx context.Context, o *Options) error {
 	c.do = func(ctx context.Context, j job) (int64, error) {
 		same, err := o.sameObject(ctx, &j)
 		if err == nil && same {
-			same, err = o.encryptedAsWanted(ctx, j.to)
+			same, err = o.encryptedLikeCopy(ctx, &j)
 		}
 		if err == nil && !same {
 			err = o.checkJob(ctx, &j)
