@@ -42,11 +42,13 @@ func (p *Policy) Rank(former *Policy, isPrivileged bool) (ranks Ranks, grantsByp
 	// Each former statement lends its rank only once. Otherwise a writer could copy an administrator's statement, and
 	// keep the privilege after the administrator has removed the original.
 	written = slices.DeleteFunc(written, func(s *statement) bool {
-		i := slices.IndexFunc(dropped, func(was *statement) bool { return s.Sid == was.Sid && s.includes(was) && was.includes(s) })
+		i := slices.IndexFunc(dropped, func(was *statement) bool {
+			return s.Sid == was.Sid && s.includes(was) && was.includes(s) && s.namesBypass() == was.namesBypass()
+		})
 		if i < 0 {
 			return false
 		}
-		if dropped[i].limited && !s.namesBypass() {
+		if dropped[i].limited {
 			limited = append(limited, s.Number)
 		}
 		dropped = slices.Delete(dropped, i, i+1)

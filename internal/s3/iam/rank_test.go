@@ -37,3 +37,17 @@ func TestRank(t *testing.T) {
 		}
 	}
 }
+
+func TestWriterCannotAddTheBypassToItsStatement(t *testing.T) {
+	load := func(actions string, ranks Ranks) *Policy {
+		text := `{"Statement":[{"Effect":"Allow","Principal":"app","Action":[` + actions + `],"Resource":"arn:aws:s3:::b*"}]}`
+		return LoadPolicy("b", []byte(text), Author{Ranks: ranks}.Meta(Dialect))
+	}
+	next, former := load(`"s3:*","s3:BypassGovernanceRetention"`, ""), load(`"s3:*"`, AllLimited)
+	if ranks, grantsBypass := next.Rank(former, false); ranks != AllLimited || !grantsBypass {
+		t.Errorf("a writer's edit has the ranks %q, and grantsBypass is %t", ranks, grantsBypass)
+	}
+	if ranks, _ := next.Rank(former, true); ranks != "" {
+		t.Errorf("an administrator's edit has the ranks %q", ranks)
+	}
+}
