@@ -91,6 +91,8 @@ type Job struct {
 // Owner describes the S3 request that defined a job, so that the nodes can authorize the job again while it runs.
 type Owner struct {
 	Name string `json:"name"`
+	// Admin names the administrator whose S3 secret has set the job. Name is then empty, because the job depends on no user.
+	Admin string `json:"admin,omitempty"`
 	// Origin distinguishes the user from a later user of the same name. It is empty for a derived key pair, and in jobs
 	// that releases before 0.7.0 stored.
 	Origin string `json:"origin,omitempty"`

@@ -103,14 +103,14 @@ func (h Notifications) Put() error {
 var errTemporaryOwner = s3err.AccessDenied.With("A notification rule would outlast this session or role, so these credentials can only keep or remove rules. " +
 	"Add or change rules with a user's permanent key, or with foci notify add.")
 
-// owner returns the owner of the request's new rules, which is zero for an administrator. A rule keeps running with its
+// owner returns the owner of the request's new rules, which has no Name for an administrator. A rule keeps running with its
 // owner's rights, so temporary credentials may not own a rule. For temporary credentials, this method returns a name
 // that no existing rule has.
 func (h Notifications) owner() (user job.Owner, mayOwn bool) {
 	c := h.Settings.Req.Client // Anonymous requests never get here.
 	switch {
 	case c.Rights.Allows(rights.Admin, "") && (c.Session == nil || len(c.Session.Policy) == 0):
-		return job.Owner{}, true
+		return job.Owner{Admin: c.UserName()}, true
 	case c.Session != nil || c.UserName() == "":
 		return job.Owner{Name: "session/" + c.Name}, false
 	}

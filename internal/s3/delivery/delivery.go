@@ -35,9 +35,9 @@ func (d Delivery) String() string {
 	return fmt.Sprintf("the notification rule %q of bucket %s, which goes to destination %s", d.Rule, d.Bucket, d.Target)
 }
 
-// OfUser returns the deliveries that run with a user's rights. After an error, it still returns those that it has found.
+// OfUser returns the deliveries that a user has set. After an error, it still returns those that it has found.
 func OfUser(ctx context.Context, s *client.Session, user string) ([]Delivery, error) {
-	return find(ctx, s, func(o job.Owner) bool { return o.Name == user && !o.IsRemoved() })
+	return find(ctx, s, func(o job.Owner) bool { return (o.Name == user || o.Admin == user) && !o.IsRemoved() })
 }
 
 // OfKey is like [OfUser] for the deliveries that a named key has set. It fails with NotFound if there is no such key.

@@ -137,7 +137,7 @@ func (s Store) checkRemovals(oldJobs []job.Job, old, rules []Rule) error {
 // takesOver reports whether a user who puts an unchanged rule becomes the rule's recorded owner. A new user does not take
 // over the rules of a removed user of the same name, because clients put back all rules whenever they add a rule.
 func (s Store) takesOver(user, owner job.Owner) bool {
-	isSameUser := user.Name == owner.Name && !owner.IsRemoved() && (owner.Origin == "" || owner.Origin == user.Origin)
+	isSameUser := user.Name == owner.Name && user.Admin == owner.Admin && !owner.IsRemoved() && (owner.Origin == "" || owner.Origin == user.Origin)
 	return isSameUser && (s.MayTakeOver == nil || s.MayTakeOver(owner))
 }
 
