@@ -168,12 +168,17 @@ func (e *examination) checkBackup(i int) {
 	}
 	at, isDeleted := e.deleted[rootPath(id, completeSuffix)]
 	wasReplaced := slices.ContainsFunc(later, func(other string) bool { return !e.finished(other).After(at) })
+	// The retention may have removed an earlier backup since, but only after the backups had continued.
+	hasOutlasted := func(other string) bool {
+		removed, isRemoved := e.deleted[rootPath(other, completeSuffix)]
+		return hasManifest(other) || isRemoved && len(later) > 0 && removed.After(e.finished(later[0]))
+	}
 	switch {
 	case !isDeleted:
 	case e.has(id, copySuffix): // A removal deletes the copy first.
 		e.note("the manifest of backup "+id+" was deleted", at)
 	case wasReplaced:
-	case e.has(id, goneSuffix) && slices.ContainsFunc(earlier, hasManifest) && slices.ContainsFunc(later, hasManifest):
+	case e.has(id, goneSuffix) && slices.ContainsFunc(earlier, hasOutlasted) && slices.ContainsFunc(later, hasManifest):
 		// An operator has removed this one backup, and the backups have continued.
 	default:
 		e.note("the newest backup "+id+" was removed", at)

@@ -53,6 +53,7 @@ func TestHistorySuggestsTheLastBackupBeforeTampering(t *testing.T) {
 		"repeated upload":       {func(s *story) { s.put(storyPack(3)); s.backUp(3) }, ""},
 		"file put back":         {func(s *story) { s.delete(MarkerName); s.add(MarkerName, s.files[MarkerName][0]) }, ""},
 		"one backup removed":    {func(s *story) { s.remove(2); s.put(second(goneSuffix)); s.backUp(3) }, ""},
+		"removal long ago":      {func(s *story) { s.remove(2); s.put(second(goneSuffix)); s.backUp(3); s.remove(1) }, ""},
 		"draft removed":         {func(s *story) { s.put(rootPath(storyID(3), removedSuffix)) }, ""},
 		"all backups removed":   {func(s *story) { s.remove(1); s.remove(2); s.put(second(goneSuffix)); s.backUp(3) }, "was removed"},
 		"marker deleted":        {func(s *story) { s.delete(MarkerName); s.backUp(3) }, MarkerName + " was deleted"},
