@@ -94,7 +94,7 @@ func (b *bucketChange) planPolicy(ctx context.Context) error {
 	}
 	meet := closedBucket(b.name)
 	if old != meet && !b.old.degradedPolicy {
-		meet = meetOfDocuments(old, next, "", meet)
+		meet = meetOfDocuments(old, next, "", meet, iam.MaxPolicy)
 	}
 	changeAccess(b.p, b.entry, "bucket policy", old, meet, next, func(ctx context.Context, s *client.Session, _, to document) error {
 		if to == "" {

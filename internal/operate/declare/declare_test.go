@@ -58,7 +58,7 @@ func TestMeetOfDocuments(t *testing.T) {
 		{"", of(a, x), of(x)},
 		{`{"Statement":` + a + `}`, of(a), "closed"},
 	} {
-		if got := meetOfDocuments(c[0], c[1], "open", "closed"); got != c[2] {
+		if got := meetOfDocuments(c[0], c[1], "open", "closed", 20<<10); got != c[2] {
 			t.Errorf("%s and %s: got %s, want %s", c[0], c[1], got, c[2])
 		}
 	}

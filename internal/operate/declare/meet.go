@@ -75,8 +75,8 @@ func splitPolicy(text document) (s statements, ok bool) {
 
 // meetOfDocuments returns a policy with the Allow statements that both policies have, and the Deny statements of
 // either. It returns the open argument if no statement remains, and the closed argument if the statements cannot be
-// combined.
-func meetOfDocuments(old, next, open, closed document) document {
+// combined within the size limit.
+func meetOfDocuments(old, next, open, closed document, limit int) document {
 	a, okOld := splitPolicy(old)
 	b, okNext := splitPolicy(next)
 	switch {
@@ -95,7 +95,7 @@ func meetOfDocuments(old, next, open, closed document) document {
 		return open
 	}
 	text, err := json.Marshal(map[string]any{"Version": cmp.Or(a.version, b.version), "Statement": list})
-	if err != nil || len(text) > iam.MaxPolicy {
+	if err != nil || len(text) > limit {
 		return closed
 	}
 	return document(text)

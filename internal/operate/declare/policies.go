@@ -101,7 +101,7 @@ func (policies) plan(_ context.Context, p *Plan, e *entry, old, next policy) err
 	}
 	meet := old.Document
 	if old.Document != "" && old.Document != denyEverything {
-		meet = meetOfDocuments(old.Document, next.Document, allowNothing, denyEverything)
+		meet = meetOfDocuments(old.Document, next.Document, allowNothing, denyEverything, iam.MaxIdentityPolicy)
 	}
 	changeAccess(p, e, e.id.String(), old.Document, meet, next.Document, func(ctx context.Context, s *client.Session, _, to document) error {
 		_, err := account.Policies{Session: s}.Set(ctx, e.name, []byte(to))
