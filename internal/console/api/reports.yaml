@@ -112,6 +112,11 @@ Status:
   growth: The disk that will be full first, or null without a forecast. A forecast needs a day of observation.
   healing: The state of automatic healing, or null if it could not be read.
   backups: The state of each backup schedule and of each repository of manual backups, or null if they could not be read.
+  trial: The state of a restored cluster whose original may still run. It is missing in any other cluster.
+Trial:
+  paused_jobs: The restored jobs that stay paused until the original cluster is declared gone.
+  first_expiry: The estimated time at which the first credential of the original cluster expires.
+  last_expiry: The estimated time at which the last credential of the original cluster expires.
 Count:
   up: The number that work.
   total: The number in the cluster.

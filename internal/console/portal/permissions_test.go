@@ -61,7 +61,8 @@ func testPolicyPage(t *testing.T, s *site) {
 	b.post(public, "version", none, "BlockPublicPolicy", "on", "RestrictPublicBuckets", "on").wantRedirect(public)
 	b.post(public, "version", none).want(http.StatusConflict, "someone else", "BlockPublicPolicy, RestrictPublicBuckets")
 	b.get(public).want(http.StatusOK, `data-status="private"`, `name="BlockPublicPolicy" checked`).wantNot(`name="BlockPublicAcls" checked`)
-	b.post(policy, "version", version(policy), "text", readPolicy("web", "*")).want(http.StatusForbidden, "BlockPublicPolicy", "<textarea")
+	wider := strings.Replace(readPolicy("web", "*"), "s3:GetObject", "s3:GetObject*", 1)
+	b.post(policy, "version", version(policy), "text", wider).want(http.StatusForbidden, "BlockPublicPolicy", "<textarea")
 
 	stale := version(policy)
 	conflict := b.post(policy, "version", none, "text", readPolicy("web", "ann")).want(http.StatusConflict, readPolicy("web", "ann"), `"Principal":"*"`)
