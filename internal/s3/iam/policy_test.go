@@ -95,8 +95,12 @@ func TestACL(t *testing.T) {
 		principal, action string
 		want              bool
 	}{
-		{"", "s3:ListBucket", true}, {"", "s3:GetObject", false}, {"", "s3:PutObject", false},
-		{"anna", "s3:PutObject", true}, {"ben", "s3:PutObject", false}, {"anna", "s3:PutBucketAcl", false},
+		{"", "s3:ListBucket", true},
+		{"", "s3:GetObject", false},
+		{"", "s3:PutObject", false},
+		{"anna", "s3:PutObject", true},
+		{"ben", "s3:PutObject", false},
+		{"anna", "s3:PutBucketAcl", false},
 	} {
 		if got := acl.Allows(&Request{Principal: c.principal, Action: c.action}); got != c.want {
 			t.Errorf("%+v: %v", c, got)
