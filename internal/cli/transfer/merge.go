@@ -3,6 +3,7 @@ package transfer
 import (
 	"errors"
 	"iter"
+	"os"
 	"slices"
 	"strings"
 )
@@ -44,6 +45,7 @@ func merge(source, target iter.Seq[job], includeTargetOnly bool) iter.Seq[job] {
 			if failed() {
 				return
 			}
+			unread.add(&j)
 			if more && other.rel == j.rel && !j.listingFailed() {
 				if j.inTarget = true; j.item == nil {
 					j.item = other.item
@@ -53,7 +55,6 @@ func merge(source, target iter.Seq[job], includeTargetOnly bool) iter.Seq[job] {
 				other, more = next()
 			}
 			includeTargetOnly = includeTargetOnly && !j.listingFailed()
-			unread.add(&j)
 			if !yield(j) {
 				return
 			}
@@ -71,29 +72,38 @@ type unreadPath struct {
 	path       string
 	prefix     string // prefix is the entry's relative name with a final slash.
 	isReported bool
+	// isFile marks a local file that has not been opened yet. It counts as unread only if it cannot be opened.
+	isFile bool
 }
 
 // unreadPaths holds the unread paths whose entries a merge has not passed yet. There can be several, because the names a,
 // a-b, a-b/x and a/x are in key order.
 type unreadPaths []*unreadPath
 
-// add records a source job if it was skipped or has failed. The merge must have passed all names before the job.
+// add records a source job if it was skipped, has failed, or is a local file. The merge must have passed all names before
+// the job.
 func (u *unreadPaths) add(j *job) {
-	if j.rel == "" || j.skip == "" && j.err == nil {
+	isUnread := j.skip != "" || j.err != nil
+	if j.rel == "" || !isUnread && (j.file == nil || j.folder) {
 		return
 	}
 	*u = slices.DeleteFunc(*u, func(p *unreadPath) bool { return p.prefix < j.rel && !strings.HasPrefix(j.rel, p.prefix) })
-	*u = append(*u, &unreadPath{path: j.path, prefix: strings.TrimSuffix(j.rel, "/") + "/"})
+	*u = append(*u, &unreadPath{path: j.path, prefix: strings.TrimSuffix(j.rel, "/") + "/", isFile: !isUnread})
 }
 
 // above returns the unread path that contains a relative name, or nil.
 func (u unreadPaths) above(rel string) *unreadPath {
 	for _, p := range u {
-		if strings.HasPrefix(rel, p.prefix) {
+		if strings.HasPrefix(rel, p.prefix) && (!p.isFile || !canOpen(p.path)) {
 			return p
 		}
 	}
 	return nil
+}
+
+func canOpen(path string) bool {
+	f, err := os.Open(path)
+	return err == nil && f.Close() == nil
 }
 
 var errKeptBelow = errors.New("this path was not read, so --delete keeps the files that DST has below it")

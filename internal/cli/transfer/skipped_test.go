@@ -50,3 +50,21 @@ func TestSyncRemovesNothingBelowAFailedKey(t *testing.T) {
 	}
 	want(t, "removed", removed, "a-c", "ab", "e", "f/x")
 }
+
+// TestSyncRemovesNothingBelowAnUnreadableFile replaces two folders with files, of which one cannot be opened.
+func TestSyncRemovesNothingBelowAnUnreadableFile(t *testing.T) {
+	dir := t.TempDir()
+	write(t, dir, map[string]string{"good": "1"})
+	info, err := os.Stat(filepath.Join(dir, "good"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	source := []job{{rel: "bad", path: filepath.Join(dir, "bad"), file: info}, {rel: "good", path: filepath.Join(dir, "good"), file: info}}
+	var removed []string
+	for j := range merge(slices.Values(source), slices.Values([]job{{rel: "bad/x"}, {rel: "good/x"}}), true) {
+		if j.extra {
+			removed = append(removed, j.rel)
+		}
+	}
+	want(t, "removed", removed, "good/x")
+}
