@@ -33,21 +33,43 @@ func (r *restoring) noteAncestor(ctx context.Context) error {
 	return err
 }
 
+// readAncestor returns the cluster's ancestor, or nil if there is none or if the record cannot be read.
+func readAncestor(ctx context.Context, s *client.Session) *archive.Ancestor {
+	var a archive.Ancestor
+	record, _, err := held.Read(ctx, s, ancestorRecord)
+	if err != nil || json.Unmarshal(record.Data, &a) != nil {
+		return nil
+	}
+	return &a
+}
+
+// refuseRepetition fails if the cluster has been restored from the same backup. The user of an interrupted command
+// cannot know whether the restore had finished, and must not be told to start again with a new cluster.
+func (r *restoring) refuseRepetition(ctx context.Context, s *client.Session) error {
+	from, ok := r.from.(*stored)
+	if a := readAncestor(ctx, s); !ok || a == nil || a.Backup != from.m.ID {
+		return nil
+	}
+	return &foci.Error{
+		Kind: foci.Invalid, Where: r.dir, Msg: "the cluster is not empty, because the restore of this backup has already finished",
+		Fix: "continue with foci confirm-restore, or restore one bucket again with --bucket",
+	}
+}
+
 // confirmedAncestor returns the cluster's ancestor. It returns nil if there is none, or if a restored item still waits
 // for confirmation. A trial waits for the item [held.Takeover], so a trial has no ancestor.
 //
 // An error must not fail the backup. The only effect of a missing ancestor is that [Choose] asks the user for a backup
 // ID.
 func confirmedAncestor(ctx context.Context, s *client.Session) *archive.Ancestor {
-	var a archive.Ancestor
-	record, _, err := held.Read(ctx, s, ancestorRecord)
-	if err != nil || json.Unmarshal(record.Data, &a) != nil {
+	a := readAncestor(ctx, s)
+	if a == nil {
 		return nil
 	}
 	if waits, err := held.Any(ctx, s); waits || err != nil {
 		return nil
 	}
-	return &a
+	return a
 }
 
 // succeeds reports whether a cluster has taken the place of the original. Each argument holds all backups of one cluster,

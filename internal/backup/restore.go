@@ -198,6 +198,9 @@ func (r *restoring) begin(ctx context.Context, s *client.Session) (err error) {
 	default:
 		return nil
 	}
+	if err := r.refuseRepetition(ctx, s); err != nil {
+		return err
+	}
 	own, err := ownRecords(ctx, s)
 	if err == nil {
 		err = r.requireEmpty(ctx, own...)

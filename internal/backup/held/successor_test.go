@@ -2,6 +2,7 @@ package held_test
 
 import (
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -70,5 +71,20 @@ func TestReplacedSecretOfAnAdministratorStaysInvalid(t *testing.T) {
 		s.confirm(held.Choice{})
 		s.want(200, current, "docs/secret/a")
 		s.want(403, old.admin, "docs/secret/a")
+	})
+}
+
+func TestRepeatedRestoreSaysThatItHasFinished(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		old := start(t, testserver.Config{})
+		old.fillDocs()
+		dir, other, s := old.backUp(), old.backUp(), old.replace()
+		_, err := s.restore(dir)
+		must(t, err)
+		for from, wantFinished := range map[string]bool{dir: true, other: false} {
+			if _, err := s.restore(from); err == nil || strings.Contains(err.Error(), "foci confirm-restore") != wantFinished {
+				t.Errorf("the second restore returns %v; want the advice to confirm: %v", err, wantFinished)
+			}
+		}
 	})
 }

@@ -29,7 +29,7 @@ const (
 
 var (
 	rootName = regexp.MustCompile(`^backups/(` + idPattern + `)(\.json|\.draft|\.removed)$`)
-	dataName = regexp.MustCompile(`^(` + idPattern + `)-[0-9]+\.(cat|pack)(\.tmp)?$`)
+	dataName = regexp.MustCompile(`^(` + idPattern + `)-[0-9]+\.(cat|pack)((\.[0-9a-f]{8})?\.tmp)?$`)
 	dirName  = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]*$`)
 )
 

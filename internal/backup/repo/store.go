@@ -3,8 +3,10 @@ package repo
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
+	"math/rand/v2"
 	"path"
 	"slices"
 	"strings"
@@ -31,7 +33,10 @@ type Store interface {
 	String() string
 }
 
-const tmpSuffix = ".tmp"
+// FixFull ends the remedy for a full store. It protects the newest backup, because the next backup may not fit even
+// into an empty store. An error with this remedy must be short, because a job's status cuts off a long error.
+const FixFull = "use a larger location, or remove unfinished and older backups with foci backups rm LOCATION ID; " +
+	"foci backups ls shows the IDs; keep the newest complete backup"
 
 // Directory returns the store in a local directory, which is created with its first file.
 func Directory(dir string) Store { return DirectoryOn(vfs.OS(), dir) }
@@ -51,7 +56,9 @@ func (d *directory) Put(ctx context.Context, name string, data []byte) error {
 	if err := errors.Join(context.Cause(ctx), vfs.MkdirAll(d.fs, d.fs.PathDir(name))); err != nil {
 		return d.explain(ctx, err)
 	}
-	f, err := vfs.CreatePrivate(d.fs, name+tmpSuffix)
+	// Two processes may put the same file at once, for example while both create the repository.
+	tmp := fmt.Sprintf("%s.%08x.tmp", name, rand.Uint32())
+	f, err := vfs.CreatePrivate(d.fs, tmp)
 	if err != nil {
 		return d.explain(ctx, err)
 	}
@@ -59,10 +66,10 @@ func (d *directory) Put(ctx context.Context, name string, data []byte) error {
 		err = f.Sync()
 	}
 	if err = errors.Join(err, f.Close()); err == nil {
-		err = d.fs.Rename(name+tmpSuffix, name)
+		err = d.fs.Rename(tmp, name)
 	}
 	if err != nil {
-		_ = d.fs.Remove(name + tmpSuffix) // Garbage collection deletes a leftover.
+		_ = d.fs.Remove(tmp) // Garbage collection deletes a leftover.
 		return d.explain(ctx, err)
 	}
 	return d.explain(ctx, vfs.SyncDir(d.fs, d.fs.PathDir(name)))
@@ -151,7 +158,7 @@ func (d *directory) explain(ctx context.Context, err error) error {
 	case ctx.Err() != nil:
 		return foci.Errorf(foci.Canceled, "canceled: %w", context.Cause(ctx))
 	case vfs.IsFull(err):
-		return &foci.Error{Kind: foci.ReadOnly, Where: d.dir, Msg: "the disk is full", Err: err, Fix: "free disk space, or remove backups with foci backups rm LOCATION ID; foci backups ls shows the IDs"}
+		return &foci.Error{Kind: foci.ReadOnly, Where: d.dir, Msg: "the disk is full", Err: vfs.Cause(err), Fix: "free disk space, " + FixFull}
 	}
 	return &foci.Error{Kind: foci.Internal, Where: d.dir, Msg: "a disk operation failed", Err: err, Fix: "check the directory and its permissions, and run the command again"}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -12,6 +13,8 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/errno"
+	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 // memory is a store whose listings are as weak as S3 allows: each file is a page of its own.
@@ -137,5 +140,40 @@ func TestDirectory(t *testing.T) {
 	must(t, errors.Join(s.Delete(ctx, "data/a/2"), s.Delete(ctx, "data/a/2")))
 	if got := list(); !slices.Equal(got, []string{"data/a/1", "data/b/1"}) {
 		t.Errorf("the store lists %q", got)
+	}
+}
+
+// beforeRename calls a function before each rename, and fails the rename with the function's error.
+type beforeRename struct {
+	vfs.FS
+	call func() error
+}
+
+func (b beforeRename) Rename(from, to string) error {
+	if err := b.call(); err != nil {
+		return err
+	}
+	return b.FS.Rename(from, to)
+}
+
+func TestTwoProcessesPutOneFile(t *testing.T) {
+	dir := t.TempDir()
+	overtaken := DirectoryOn(beforeRename{vfs.OS(), func() error { return Mark(t.Context(), Directory(dir)) }}, dir)
+	must(t, Mark(t.Context(), overtaken))
+}
+
+func TestTemporaryFileOfAKilledProcessIsCollected(t *testing.T) {
+	dir, copied := t.TempDir(), t.TempDir()
+	s := DirectoryOn(beforeRename{vfs.OS(), func() error { return os.CopyFS(copied, os.DirFS(dir)) }}, dir)
+	must(t, s.Put(t.Context(), "data/16_0/20260701T020000Z-5f3a9c1e-1.pack", []byte("content")))
+	if freed, err := Collect(t.Context(), Directory(copied)); err != nil || freed.Files != 1 {
+		t.Errorf("the collection frees %+v, %v", freed, err)
+	}
+}
+
+func TestRemedyOfAFullDiskKeepsABackup(t *testing.T) {
+	s := DirectoryOn(beforeRename{vfs.OS(), func() error { return errno.DiskFull }}, t.TempDir())
+	if err := Mark(t.Context(), s); err == nil || !strings.Contains(err.Error(), "keep the newest complete backup") {
+		t.Errorf("a full disk returns %v", err)
 	}
 }

@@ -3,12 +3,14 @@ package s3repo
 import (
 	"io"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/remote/destination"
+	"github.com/foci-store/foci/internal/remote/s3store"
 	"github.com/foci-store/foci/internal/testing/bubble"
 	"github.com/foci-store/foci/internal/transport/network"
 )
@@ -81,6 +83,49 @@ func TestNotFoundOfAProxyIsAnOutage(t *testing.T) {
 			time.Sleep(time.Until(outageEnds) - time.Second)
 			if _, err := s.Get(t.Context(), "file", 0, 1); foci.KindOf(err) != foci.NotFound {
 				t.Errorf("%q: a read that outlasts the outage returns %v", page, err)
+			}
+		})
+	}
+}
+
+func TestFullStoreIsReportedAtOnce(t *testing.T) {
+	for code, status := range map[string]int{
+		"QuotaExceeded": http.StatusForbidden, "XMinioAdminBucketQuotaExceeded": http.StatusBadRequest,
+		"InsufficientStorage": http.StatusInsufficientStorage,
+	} {
+		bubble.Test(t, func(t *testing.T) {
+			var requests atomic.Int64
+			s := storeWith(t, func(w http.ResponseWriter, request int64) {
+				requests.Store(request)
+				w.WriteHeader(status)
+				_, _ = io.WriteString(w, "<Error><Code>"+code+"</Code><Message>"+strings.Repeat("advice ", 40)+"</Message></Error>")
+			})
+			err := s.Put(t.Context(), "file", []byte("content"))
+			if !s3store.IsFull(err) || requests.Load() != 1 || !strings.Contains(err.Error(), "foci backups rm") || len(err.Error()) > 300 {
+				t.Errorf("%s: after %d requests, the upload returns %v", code, requests.Load(), err)
+			}
+		})
+	}
+}
+
+func TestFullStoreGetsTimeToCountFreedSpace(t *testing.T) {
+	const id = "20260701T020000Z-5f3a9c1e"
+	for deleted, wantSuccess := range map[string]bool{"data/16_0/" + id + "-1.pack": true, "backups/" + id + ".draft": false} {
+		bubble.Test(t, func(t *testing.T) {
+			s := storeWith(t, func(w http.ResponseWriter, request int64) {
+				w.Header().Set("ETag", `"tag"`)
+				switch request {
+				case 1:
+					w.WriteHeader(http.StatusNoContent)
+				case 2, 3:
+					fail(w, http.StatusForbidden, "QuotaExceeded")
+				}
+			})
+			if err := s.Delete(t.Context(), deleted); err != nil {
+				t.Fatal(err)
+			}
+			if err := s.Put(t.Context(), "file", []byte("content")); (err == nil) != wantSuccess {
+				t.Errorf("after the deletion of %s, the upload returns %v", deleted, err)
 			}
 		})
 	}

@@ -5,9 +5,11 @@ package s3repo
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -68,6 +70,9 @@ type Store struct {
 	S3 *s3store.Store
 	// Patience is how long a request is repeated while the store is down or throttles.
 	Patience time.Duration
+
+	// lastFreed is the time of the last deletion of a data file, or nil.
+	lastFreed atomic.Pointer[time.Time]
 }
 
 // Open returns the repository at a location of the destination d. The caller must close the field S3.
@@ -101,13 +106,20 @@ func (s *Store) retry(ctx context.Context, f func() error) error {
 		}
 		pause := retryBackoff.Delay(attempt)
 		downtime += pause
-		if s3store.Classify(err) != s3store.Down || downtime > s.Patience || needsOperator[s3store.Code(err)] {
+		if s3store.Classify(err) != s3store.Down || downtime > s.Patience || needsOperator[s3store.Code(err)] || s.staysFull(err) {
 			return err
 		}
 		if !wait.For(ctx, pause) {
 			return foci.Errorf(foci.Canceled, "canceled: %w", context.Cause(ctx))
 		}
 	}
+}
+
+// staysFull reports whether the store is full, and waiting cannot help. A store may need some time to subtract deleted
+// files from its usage, so waiting can help after a deletion.
+func (s *Store) staysFull(err error) bool {
+	freed := s.lastFreed.Load()
+	return s3store.IsFull(err) && (freed == nil || time.Since(*freed) > s.Patience)
 }
 
 // needsOperator holds the error codes that an operator must fix, so that retrying is useless.
@@ -126,11 +138,16 @@ func unavailable(err error) error {
 
 // Put stores a file.
 func (s *Store) Put(ctx context.Context, name string, data []byte) error {
-	return unavailable(s.retry(ctx, func() error {
+	err := s.retry(ctx, func() error {
 		o := s3store.PutOptions{PutObjectOptions: minio.PutObjectOptions{PartSize: partSize}}
 		_, err := s.S3.Put(ctx, s.Bucket, s.Prefix+name, bytes.NewReader(data), int64(len(data)), o)
 		return err
-	}))
+	})
+	if cause, ok := errors.AsType[minio.ErrorResponse](err); ok && s3store.IsFull(err) {
+		cause.Message = cause.Code // The store's own text could push the remedy out of a job's status.
+		return &foci.Error{Kind: foci.ReadOnly, Where: s.String(), Msg: "the store is full", Err: cause, Fix: "free space, raise the quota, " + repo.FixFull}
+	}
+	return unavailable(err)
 }
 
 // Get reads a range of a file.
@@ -219,6 +236,10 @@ func (s *Store) list(ctx context.Context, o s3store.ListOptions, each func(name 
 func (s *Store) Delete(ctx context.Context, name string) error {
 	err := s.retry(ctx, func() error { return s.S3.Remove(ctx, s.Bucket, s.Prefix+name, minio.RemoveObjectOptions{}) })
 	switch s3store.Classify(err) {
+	case s3store.OK:
+		if repo.WriterOf(name) != "" {
+			s.lastFreed.Store(new(time.Now()))
+		}
 	case s3store.NotFound:
 		return nil
 	case s3store.Refused:
