@@ -177,7 +177,7 @@ func TestAuthorizerLooksUpTheObject(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		d := newDoor(t)
 		d.want(d.do("PUT", "/looked-up", "", publicRead), 200, "")
-		d.want(d.do("PUT", "/looked-up/public", "x"), 200, "")
+		d.want(d.do("PUT", "/looked-up/public", "x", publicRead), 200, "")
 		d.want(d.do("PUT", "/looked-up/private", "x", "X-Amz-Acl: private"), 200, "")
 		for key, want := range map[string]access.Source{"public": access.ByACL, "private": access.ByDefault} {
 			q := access.Query{Operation: "GetObject", Bucket: "looked-up", Key: key}
