@@ -366,18 +366,17 @@ func TestRestartKeepsListeners(t *testing.T) {
 	})
 }
 
-// writeOldDirectory gives the machine a directory whose layout has the format of release 0.8.0. The argument state is the
-// content of volume.json.
-func (h homeServer) writeOldDirectory(addr, state string) {
+// writeOldDirectory gives the machine a directory whose layout has the format of an earlier release.
+func (h homeServer) writeOldDirectory(addr string, format layout.StoredFormat) {
 	plan, err := layout.ParsePlan(fmt.Appendf(nil, "cluster = 'foci'\n[[node]]\nname = 'home'\naddr = [%q]\n[[node.backend]]\n", addr))
 	h.must(err)
 	l, err := layout.Init(plan, rand.Reader)
 	h.must(err)
-	l.Unmigrated = &layout.StoredFormat{Is1: true, Is2: true, Number: 6, Initial: 6}
+	l.Unmigrated = &format
 	key, err := auth.NewKey(rand.Reader)
 	h.must(err)
 	h.write("node/"+credential.KeyFile, string(key.Text()))
-	h.write("node/volume.json", state)
+	h.write("node/volume.json", fmt.Sprintf(`{"addresses": %q}`, addr))
 	h.must(identity.SaveLayout(vfs.OS(), h.path("node"), identity.LayoutFile, l))
 }
 
@@ -397,7 +396,7 @@ func TestUpgradeKeepsListeners(t *testing.T) {
 			t.Parallel()
 			bubble.Test(t, func(t *testing.T) {
 				h := newHomeServer(t)
-				h.writeOldDirectory(c.before, fmt.Sprintf(`{"addresses": %q}`, c.before))
+				h.writeOldDirectory(c.before, layout.StoredFormat{Is1: true, Is2: true, Number: 6, Initial: 6})
 				h.must(h.serve(c.starts[0], "", "").Close())
 				s := h.serve(c.starts[1], "", "")
 				defer func() { h.must(s.Close()) }()
@@ -405,6 +404,48 @@ func TestUpgradeKeepsListeners(t *testing.T) {
 					t.Errorf("S3 and the console listen at %s", got)
 				}
 				wantResponse(t, h.transport(), c.scheme+"://10.0.5.17:9000", served)
+			})
+		})
+	}
+}
+
+// Release 0.9.0 has not recorded --s3 and --console, but has left a certificate for each listener on the network.
+func TestUpgradeOpensNoListener(t *testing.T) {
+	for name, c := range map[string]struct {
+		files []string
+		want  string // want is the flag that the start asks for.
+	}{
+		"both on the network": {[]string{s3ca.File, "console-self-signed.pem"}, ""},
+		"S3 on loopback":      {[]string{"console-self-signed.pem"}, "--s3"},
+		"console on loopback": {[]string{s3ca.File}, "--console"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			bubble.Test(t, func(t *testing.T) {
+				h := newHomeServer(t)
+				h.writeOldDirectory("10.0.5.17:1025:2-0", layout.StoredFormat{Number: 7})
+				for _, file := range c.files {
+					h.write("node/"+file, "") // The node replaces an unusable file.
+				}
+				if c.want == "" {
+					h.must(h.serve("", "", "").Close())
+					return
+				}
+				for range 2 {
+					s, err := h.start("", "", "")
+					if err == nil {
+						h.must(s.Close())
+					}
+					if err == nil || !strings.Contains(err.Error(), c.want+" 127.0.0.1") {
+						t.Fatalf("a start without flags returned %v, want a request for %s", err, c.want)
+					}
+				}
+				h.must(h.serve("", "127.0.0.1:9000", ":9001").Close())
+				s := h.serve("", "", "")
+				defer func() { h.must(s.Close()) }()
+				if got := h.listening("9000") + ", " + h.listening("9001"); got != "127.0.0.1, 127.0.0.1 10.0.5.17" {
+					t.Errorf("S3 and the console listen at %s", got)
+				}
 			})
 		})
 	}

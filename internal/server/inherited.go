@@ -2,6 +2,8 @@ package server
 
 import (
 	"encoding/json"
+	"errors"
+	"io/fs"
 	"path/filepath"
 	"slices"
 
@@ -55,6 +57,11 @@ func (s *Server) inherit() error {
 		if in.Scheme = l.Gateways.Scheme; in.Scheme == "" && in.WasPlain {
 			in.Scheme = layout.SchemeHTTP
 		}
+		if l.Unmigrated != nil && !l.IsBefore090() {
+			if err := s.refuseFirstExposure(); err != nil {
+				return err
+			}
+		}
 	}
 
 	// The chart gives its choice at each start, and chooses plain HTTP only for a Service that stays inside Kubernetes.
@@ -74,6 +81,31 @@ func (s *Server) inherit() error {
 		_ = in.save() // A node must start on a full disk. [gatewayTLS.run] tries again.
 	}
 	return nil
+}
+
+// refuseFirstExposure fails if the first start after release 0.9.0 would open a listener on the network that the former
+// flags have kept off it. That release has not recorded --s3 and --console, but has stored a certificate for each listener
+// that served HTTPS on the network by default.
+func (s *Server) refuseFirstExposure() error {
+	if s.prepared == nil {
+		return nil
+	}
+	c := &s.settings
+	lacks := func(path string) bool {
+		_, err := files.OS().Stat(path)
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	isDefaultS3, isDefaultConsole := s.prepared.HasDefaultListeners()
+	needsCA := settings.IsExposed(c.S3.Listen) && c.S3.Cert == "" && c.S3.PlainHTTP == nil && !s.inherited.isPlain(&c.S3)
+	opensS3 := isDefaultS3 && needsCA && lacks(caFileOf(c.Dir))
+	opensConsole := isDefaultConsole && settings.IsExposed(c.Console.Listen) && c.Console.SelfSigned && lacks(filepath.Join(c.Dir, selfSignedFile))
+	if !opensS3 && !opensConsole {
+		return nil
+	}
+	return &foci.Error{
+		Kind: foci.Invalid, Msg: "this start may open S3 or the console to more machines than before, because release 0.9.0 has not recorded its flags",
+		Fix: "repeat the former flags once; or give --s3 127.0.0.1:9000 --console 127.0.0.1:9001 for loopback, or --s3 :9000 --console :9001 for the node's addresses",
+	}
 }
 
 // isPlain reports whether a gateway's settings, or else its last start, have chosen plain HTTP.

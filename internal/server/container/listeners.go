@@ -46,6 +46,16 @@ func (m *machine) listeners() rememberedListeners {
 	return m.givenListeners.or(former)
 }
 
+// HasDefaultListeners reports for S3 and for the console whether foci serve DISK has neither a given nor a remembered address.
+func (n *Node) HasDefaultListeners() (s3, console bool) {
+	m := n.machine
+	if m == nil || !m.env.hasFlags || m.env.confirm != nil { // The command foci survive opens no listener.
+		return false, false
+	}
+	l := m.listeners()
+	return l.S3 == "", l.Console == ""
+}
+
 // listenAddress returns the address of a listener for which this start has no setting.
 func (m *machine) listenAddress(remembered, defaultPort string) string {
 	host, port, _ := net.SplitHostPort(remembered) // The value is valid or empty.
