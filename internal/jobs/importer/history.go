@@ -25,7 +25,7 @@ type history struct {
 	Shared bool `json:"shared,omitempty"`
 	// Reused reports that a removed bucket of the same name had received an import.
 	Reused bool `json:"reused,omitempty"`
-	// Settings has a hash of each setting as the import last stored it, and the entry [policyStatements].
+	// Settings has a hash of each setting as the import last stored it, and the entry [sourcePolicy].
 	Settings map[string]string `json:"settings,omitempty"`
 }
 

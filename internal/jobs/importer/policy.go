@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"strings"
 
 	"github.com/foci-store/foci/internal/remote/s3store"
 	"github.com/foci-store/foci/internal/s3/catalog"
@@ -21,8 +20,10 @@ import (
 
 const (
 	policySetting = "policy"
-	// policyStatements is the entry of [history.Settings] that has the hashes of the source's statements.
-	policyStatements = "policy statements"
+	// sourcePolicy is the entry of [history.Settings] that has the converted text of the source's policy at the last run.
+	sourcePolicy = "source policy"
+	// removedPolicy is the value of that entry after the source has removed its policy.
+	removedPolicy = "{}"
 )
 
 // copyAccess copies the public access block and the policy. It fails if the objects could lack the protection of a Deny.
@@ -30,7 +31,7 @@ func (b *bucket) copyAccess(ctx context.Context) error {
 	text, err := b.source.setting(ctx, b.from, "policy", "") // A successful response also shows which store the source is.
 	rules := policyRules{from: b.from, to: b.to, isMinIO: b.isFromMinIO(), noPublicGrants: b.copyBlock(ctx)}
 	// Some stores deny the calls that they do not implement. AWS does not, and neither does a store that has shown a policy.
-	if errors.Is(err, errDenied) && !b.source.isAWS() && b.history.Settings[policySetting]+b.history.Settings[policyStatements] == "" {
+	if errors.Is(err, errDenied) && !b.source.isAWS() && b.history.Settings[policySetting]+b.history.Settings[sourcePolicy] == "" {
 		b.reportf(Omitted, "the policy, if the bucket has any: %v", err)
 		return nil
 	}
@@ -76,15 +77,14 @@ func (b *bucket) storePolicy(ctx context.Context, text []byte) error {
 	if err != nil {
 		return err
 	}
-	hashes := map[string]string{policySetting: settingHash(string(text)), policyStatements: strings.Join(statementHashes(text), " ")}
+	hashes := map[string]string{policySetting: settingHash(string(text)), sourcePolicy: string(text)}
 	next := text
 	if !bytes.Equal(have, text) && !b.follows(policySetting, string(have), string(text)) {
-		imported := b.history.Settings[policyStatements]
-		if hashes[policySetting] == b.history.Settings[policySetting] { // The source is unchanged. Release 0.9.0 stored only this hash.
-			imported = hashes[policyStatements]
-		}
 		hashes[policySetting] = b.history.Settings[policySetting]
-		if next, err = b.merge(have, text, strings.Fields(imported)); err != nil {
+		if text == nil && hashes[policySetting] != "" {
+			hashes[sourcePolicy] = removedPolicy
+		}
+		if next, err = b.merge(have, text); err != nil {
 			return err
 		}
 	}
@@ -103,8 +103,22 @@ func (b *bucket) storePolicy(ctx context.Context, text []byte) error {
 	return b.rememberHashes(ctx, hashes)
 }
 
-func (b *bucket) merge(inFoci, atSource []byte, imported []string) ([]byte, error) {
-	merged, err := mergePolicies(inFoci, atSource, imported)
+// formerPolicy returns the source's policy at the last run. Release 0.9.0 has stored only a hash. If the source has changed
+// since such a run, any grant to everybody in Foci may be a grant that the source has revoked.
+func (b *bucket) formerPolicy(inFoci, atSource []byte) []byte {
+	switch text, hash := b.history.Settings[sourcePolicy], b.history.Settings[policySetting]; {
+	case text != "":
+		return []byte(text)
+	case hash == "":
+		return nil
+	case hash == settingHash(string(atSource)):
+		return atSource
+	}
+	return grantsToEverybody(b.to, inFoci)
+}
+
+func (b *bucket) merge(inFoci, atSource []byte) ([]byte, error) {
+	merged, removed, err := mergePolicies(b.to, inFoci, atSource, b.formerPolicy(inFoci, atSource))
 	if err == nil && bytes.Equal(merged, inFoci) {
 		return inFoci, nil
 	}
@@ -115,6 +129,9 @@ func (b *bucket) merge(inFoci, atSource []byte, imported []string) ([]byte, erro
 		return nil, fmt.Errorf("the source's restrictions cannot be added to the policy in Foci (%s); change that policy, or use --overwrite", faultText(err))
 	}
 	b.reportf(Access, "the policy in Foci gets the source's new Deny statements, and loses the grants that the source has revoked")
+	for _, text := range removed {
+		b.reportf(Access, "the policy in Foci loses this statement, which you can put back with PutBucketPolicy: %s", text)
+	}
 	return merged, nil
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/remote/table"
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/iam"
 )
@@ -199,6 +200,47 @@ func TestPolicyChangedInBothStores(t *testing.T) {
 	})
 }
 
+func TestRevokedGrantEndsAfterAnEdit(t *testing.T) { testRevokedGrant(t, false) }
+
+// Release 0.9.0 has recorded only a hash of the source's policy.
+func TestRevokedGrantEndsAfterAnUpgrade(t *testing.T) { testRevokedGrant(t, true) }
+
+func testRevokedGrant(t *testing.T, isFrom090 bool) {
+	imitate(t, awsHost, func(m *imitation) {
+		ctx := m.t.Context()
+		www, docs := rule("Allow", everybody, get, "www/"), rule("Allow", everybody, get, "docs/a/")
+		m.set("policy", policyOf(www, docs))
+		m.run(0)
+		if isFrom090 {
+			r := &run{session: m.session}
+			must(m.t, r.historyTable().Update(ctx, "old", func(all *histories, _ foci.Version) (table.Action, error) {
+				for _, h := range *all {
+					h.Settings = map[string]string{policySetting: h.Settings[policySetting]}
+				}
+				return table.Put, nil
+			}))
+		}
+		edited, own := rule("Allow", everybody, `["s3:GetObject","s3:GetObjectTagging"]`, "www/"), rule("Allow", aws("Principal", `"carl"`), get, "")
+		must(m.t, m.catalog().Store(ctx, "old", catalog.Policy, []byte(policyOf(edited, docs, own))))
+
+		// The source revokes one grant, and widens the other.
+		m.set("policy", policyOf(rule("Allow", everybody, get, "docs/")))
+		m.run(0, "GetObjectTagging")
+		m.decides(iam.NoMatch, "- GetObject www/a")
+		m.decides(iam.Allowed, "- GetObject docs/a/b")
+		m.decides(iam.Allowed, "carl GetObject www/a")
+
+		m.set("policy", "404 <Error><Code>NoSuchBucketPolicy</Code></Error>")
+		m.run(0)
+		m.decides(iam.NoMatch, "- GetObject docs/a/b")
+
+		// A grant that is put back in Foci stays.
+		must(m.t, m.catalog().Store(ctx, "old", catalog.Policy, []byte(policyOf(edited))))
+		m.run(0)
+		m.decides(iam.Allowed, "- GetObject www/a")
+	})
+}
+
 func TestUnreadablePolicyOfAWS(t *testing.T) {
 	imitate(t, awsHost, func(m *imitation) {
 		m.set("policy", refusal)
@@ -230,7 +272,7 @@ func FuzzConvertPolicy(f *testing.F) {
 		if original, err := iam.ParsePolicy("old", []byte(text)); err == nil && original.Decide(r) == iam.Denied && converted.Decide(r) != iam.Denied {
 			t.Errorf("%s became %s, which lacks a Deny", text, out)
 		}
-		if merged, err := mergePolicies(out, out, statementHashes(out)); err != nil || string(merged) != string(out) {
+		if merged, _, err := mergePolicies("old", out, out, out); err != nil || string(merged) != string(out) {
 			t.Errorf("a merge with itself changes %s to %s (%v)", out, merged, err)
 		}
 	})

@@ -41,6 +41,19 @@ func (p *Policy) IsWithin(old *Policy) bool {
 	return !p.DropsDenyOf(old) && !slices.ContainsFunc(p.allows(), func(s *statement) bool { return !old.has(s) })
 }
 
+// SharesGrantWith reports whether two policies name the same principal in Allow statements that may match the same request.
+func (p *Policy) SharesGrantWith(other *Policy) bool {
+	for _, s := range p.allows() {
+		for _, o := range other.allows() {
+			namesSame := slices.ContainsFunc(s.principals, func(name string) bool { return slices.Contains(o.principals, name) })
+			if namesSame && s.resembles(o) && s.mayShareResource(o) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // has reports whether the policy has a statement that has the same effect as another statement, and is at least as wide.
 func (p *Policy) has(o *statement) bool {
 	return p != nil && slices.ContainsFunc(p.statements, func(s statement) bool { return s.deny == o.deny && s.includes(o) })

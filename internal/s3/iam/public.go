@@ -35,8 +35,13 @@ func (s *statement) mayRestrict(allow *statement) bool {
 	if !s.deny || !s.coversPrincipal(new(Request)) {
 		return false
 	}
-	return s.notResource || allow.notResource ||
-		slices.ContainsFunc(s.resources, func(p pattern) bool { return slices.ContainsFunc(allow.resources, p.mayOverlap) })
+	return s.mayShareResource(allow)
+}
+
+// mayShareResource reports whether two statements may match the same resource.
+func (s *statement) mayShareResource(o *statement) bool {
+	return s.notResource || o.notResource ||
+		slices.ContainsFunc(s.resources, func(p pattern) bool { return slices.ContainsFunc(o.resources, p.mayOverlap) })
 }
 
 func (s *statement) public() bool {
