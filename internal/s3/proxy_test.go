@@ -60,7 +60,10 @@ func TestUnlistedProxyHidesTheAddress(t *testing.T) {
 				}
 			}
 		}
-		for _, header := range []string{"Forwarded: for=203.0.113.9", "X-Real-IP: 203.0.113.9", "X-Forwarded-Proto: https"} {
+		for _, header := range []string{
+			"Forwarded: for=203.0.113.9", "X-Real-IP: 203.0.113.9", "X-Forwarded-Proto: https", "X-Client-IP: 203.0.113.9",
+			"X-Forwarded-Port: 443", "Fastly-Client-IP: 203.0.113.9",
+		} {
 			s.want(get(s.door, header), 403, "trusted_proxies")
 		}
 

@@ -46,6 +46,8 @@ func (r *Request) FindOrigin(proxies []netip.Prefix, noteHiding func(proxy netip
 // forwardingHeaders lists the headers that proxies add, in canonical form.
 var forwardingHeaders = []string{
 	"X-Forwarded-For", "X-Forwarded-Proto", "X-Forwarded-Host", "Forwarded", "Via", "X-Real-Ip", "Cf-Connecting-Ip", "True-Client-Ip",
+	"X-Forwarded-Port", "X-Forwarded-Server", "X-Forwarded-Scheme", "X-Forwarded-Ssl", "X-Original-Forwarded-For", "X-Client-Ip",
+	"Client-Ip", "X-Cluster-Client-Ip", "Fastly-Client-Ip", "X-Envoy-External-Address",
 }
 
 // IsForwarded reports whether a request claims to have passed a proxy.
