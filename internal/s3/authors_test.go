@@ -1,10 +1,13 @@
 package s3
 
 import (
+	"context"
 	"strings"
 	"testing"
 
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/accesslog"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/testing/bubble"
@@ -72,6 +75,38 @@ func TestWriterCannotRemoveAnAdministratorsRule(t *testing.T) {
 		d.want(app.putNotifications(bucket, rule, strings.Replace(queue(bucket, ""), "Created", "Removed", 1)), 200, "")
 		d.want(app.putNotifications(bucket, rule), 200, "")
 		d.want(d.addPolicyUser("tenant", "other=r", bucket, allowing("s3:*", "*")).putNotifications(bucket), 200, "")
+	})
+}
+
+func TestWriterCannotEndAnAdministratorsLog(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		d := newDoor(t).quiet()
+		const bucket, target = "kept-log", "kept-log-to"
+		admin, app := d.addUser("boss", rights.Full().String()), d.addUser("app", "*=rw")
+		admin.bucket(bucket)
+		admin.bucket(target)
+		enabled := loggingXML(target, "")
+		app.putPolicy(bucket, allowTo(`"app"`, `"s3:*"`))
+		d.want(app.putLogging(bucket, enabled), 200, "")
+		d.want(app.putLogging(bucket, ""), 200, "")
+		wantProtection := func() {
+			t.Helper()
+			d.expect(403, "access log", map[string]answer{
+				"removal":  app.putLogging(bucket, ""),
+				"takeover": app.putLogging(bucket, enabled),
+				"bucket":   app.do("DELETE", "/"+bucket, ""),
+			})
+		}
+		d.want(admin.putLogging(bucket, enabled), 200, "")
+		wantProtection()
+		d.want(d.addPolicyUser("tenant", "other=r", bucket, allowing("s3:*", "*")).putLogging(bucket, ""), 200, "")
+
+		d.want(app.putLogging(bucket, enabled), 200, "")
+		for _, start := range []func(context.Context, *client.Session, string, accesslog.Setting, string) error{accesslog.Restart, accesslog.Set} {
+			d.check(start(t.Context(), d.s.s, bucket, accesslog.Setting{TargetBucket: target}, "app"))
+			wantProtection()
+		}
 	})
 }
 

@@ -217,6 +217,7 @@ func TestLogsFollowTheRightsOfTheirOwner(t *testing.T) {
 		d.check(accesslog.Set(ctx, d.s.s, source, setting, name))
 		d.wantOutcome(source, "delivered")
 
+		d.check(accesslog.Remove(ctx, d.s.s, source))
 		key, err := u.AddKey(ctx, name, account.KeySpec{Name: "k"}, account.NewSecret())
 		d.check(err)
 		d.want(d.with(key).putLogging(source, loggingXML(target, "")), 200, "")

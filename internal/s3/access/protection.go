@@ -25,7 +25,7 @@ const LiftsHold = "lift a legal hold"
 // weakeningCalls lists one representative operation for each policy action that can weaken a bucket or a lock.
 var weakeningCalls = []string{
 	bypass, "PutObjectLegalHold", "PutObjectLockConfiguration", "PutBucketVersioning", "PutBucketEncryption", "PutPublicAccessBlock",
-	"PutBucketPolicy", "DeleteBucketPolicy", "DeleteBucket", "PutBucketNotificationConfiguration",
+	"PutBucketPolicy", "DeleteBucketPolicy", "DeleteBucket", "PutBucketNotificationConfiguration", "PutBucketLogging",
 }
 
 // Editor returns a client as the editor of the bucket that a query names. The query supplies the client's connection.
@@ -88,7 +88,8 @@ func (c *Checker) refuseEvasion(q *access) error {
 	switch {
 	case passed == nil, q.implied, q.onNewObject, q.weakening() != "", c.IsAdmin():
 		return nil
-	case q.call != "PutBucketPolicy" && slices.Contains(weakeningCalls, q.call), q.call == "DeletePublicAccessBlock":
+	case q.call == "PutBucketPolicy", q.call == "PutBucketLogging": // These operations delegate access without weakening the bucket.
+	case slices.Contains(weakeningCalls, q.call), q.call == "DeletePublicAccessBlock":
 		return nil // These operations delegate access only if they weaken the bucket, which their handlers check.
 	}
 	policy, err := c.catalog.Policy(c.req.Context(), q.name.Bucket)

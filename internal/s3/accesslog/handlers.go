@@ -65,6 +65,9 @@ func (h Handlers) Put() error {
 	if err != nil {
 		return err
 	}
+	if err := h.mayReplace(); err != nil {
+		return err
+	}
 	if logging == nil {
 		err = Remove(h.Req.Context(), h.Session, h.Req.Bucket)
 	} else {
@@ -79,6 +82,18 @@ func (h Handlers) Put() error {
 	return err
 }
 
+// mayReplace fails unless the client may change or end the present log. A writer must not hide its requests from an administrator.
+func (h Handlers) mayReplace() error {
+	if h.Access.IsAdmin() {
+		return nil
+	}
+	isProtected, _, err := h.Catalog.HasAdminsLog(h.Req.Context(), h.Req.Bucket)
+	if isProtected {
+		return h.Access.MayWeaken("PutBucketLogging", "change or turn off an administrator's access log")
+	}
+	return err
+}
+
 func (h Handlers) enable(logging *s3xml.Logging) (err error) {
 	ctx, c := h.Req.Context(), h.Req.Client
 	if c.Session != nil || c.UserName() == "" {
@@ -88,6 +103,7 @@ func (h Handlers) enable(logging *s3xml.Logging) (err error) {
 		Setting: Setting{TargetBucket: logging.TargetBucket, TargetPrefix: logging.TargetPrefix},
 		Owner:   h.Access.Owner(),
 	}
+	r.ByAdmin = h.Access.IsAdmin()
 	for format, x := range keyFormats {
 		if logging.KeyFormat != nil && logging.KeyFormat.DateSource == x.DateSource {
 			r.KeyFormat = format

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/iam"
 )
 
@@ -76,6 +77,7 @@ func dayOf(t time.Time) time.Time { return t.UTC().Truncate(24 * time.Hour) }
 // record is the stored form of a setting. It is immutable once a Logger has read it.
 type record struct {
 	Setting
+	catalog.LogAuthor
 	Owner job.Owner `json:"owner"`
 	// OwnerOrigin distinguishes the owner from a later user of the same name; see [account.Users.Origin].
 	OwnerOrigin string `json:"owner_origin,omitempty"`

@@ -66,6 +66,7 @@ func Set(ctx context.Context, s *client.Session, bucket string, setting Setting,
 	// Policies see the owner as a client with TLS and without an address.
 	conditions := map[string]string{"aws:securetransport": "true", iam.TLSVersion: "1.3"}
 	r := &record{Setting: setting, Owner: job.Owner{Name: user, Conditions: conditions}, OwnerOrigin: origin}
+	r.ByAdmin = true
 	return cluster{session: s}.write(ctx, bucket, r)
 }
 
@@ -79,7 +80,7 @@ func Restart(ctx context.Context, s *client.Session, bucket string, setting Sett
 		return err
 	}
 	if r != nil && r.Owner.Name == user {
-		r.Setting = setting
+		r.Setting, r.ByAdmin = setting, true
 		if err := c.write(ctx, bucket, r); foci.KindOf(err) != foci.Denied {
 			return err
 		}

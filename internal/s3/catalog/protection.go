@@ -17,8 +17,8 @@ import (
 )
 
 // A bucket's *protections* are its versioning, default retention, encryption, quota and public access block, the Deny
-// statements of its policy, and the notification rules of administrators. The write right lets a client add protection.
-// A change that *weakens* a protection is stored only if:
+// statements of its policy, and the notification rules and access logs of administrators. The write right lets a client add
+// protection. A change that *weakens* a protection is stored only if:
 //
 //  1. The client is privileged; see [Editor.MayWeaken].
 //  2. Or the client has set the protection itself, and the bucket is empty. The client could have left the bucket without that
@@ -296,6 +296,14 @@ func (c *Catalog) CheckRemoval(ctx context.Context, e Editor, bucket string) (o 
 		if err != nil {
 			return o, err
 		}
+	}
+	isLogged, version, err := c.HasAdminsLog(ctx, bucket)
+	o.Watch.Saw(Logging.record(bucket), version, err)
+	if isLogged {
+		err = permit("an administrator's access log", "")
+	}
+	if err != nil {
+		return o, err
 	}
 	rules, err := job.Store{Session: c.session}.Rules(ctx, bucket)
 	if slices.ContainsFunc(rules, func(j job.Job) bool { return j.Owner.Name == "" }) {
