@@ -35,16 +35,16 @@ func encodeHeader(h *recoverykey.Header) []byte {
 
 // readHeaders returns the distinct headers that are well formed. It also reports whether any copy exists.
 func readHeaders(ctx context.Context, raw repo.Store) (all []*recoverykey.Header, exists bool, err error) {
-	isNewer := false
+	var texts [][]byte
 	for _, name := range headerNames {
-		text, err := raw.Get(ctx, name, 0, maxHeader)
-		if isMissing(err) {
-			continue
-		}
-		if err != nil && !repo.IsDamage(err) {
+		contents, err := contentsOf(ctx, raw, name, maxHeader)
+		if err != nil {
 			return nil, false, err
 		}
-		exists = true
+		texts = append(texts, contents...)
+	}
+	isNewer := false
+	for _, text := range texts {
 		var h storedHeader
 		if json.Unmarshal(text, &h) != nil {
 			continue
@@ -57,7 +57,7 @@ func readHeaders(ctx context.Context, raw repo.Store) (all []*recoverykey.Header
 	if isNewer && len(all) == 0 {
 		return nil, true, &foci.Error{Kind: foci.Invalid, Where: raw.String(), Msg: "a later version of foci has encrypted the repository", Fix: "use that version"}
 	}
-	return all, exists, nil
+	return all, len(texts) > 0, nil
 }
 
 // staleHeaders returns the names of the copies that are missing or differ from h.

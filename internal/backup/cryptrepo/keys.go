@@ -42,12 +42,14 @@ func unsealAll(ctx context.Context, raw repo.Store, k *recoverykey.Key) ([]*reco
 	}
 	var all []*recoverykey.Bundle
 	for _, name := range names {
-		sealed, err := raw.Get(ctx, name, 0, recoverykey.MaxBundle)
-		if err != nil && !isUnusable(err) {
+		contents, err := contentsOf(ctx, raw, name, recoverykey.MaxBundle)
+		if err != nil {
 			return nil, err
 		}
-		if b, err := k.Unseal(sealed); err == nil {
-			all = append(all, b)
+		for _, sealed := range contents {
+			if b, err := k.Unseal(sealed); err == nil {
+				all = append(all, b)
+			}
 		}
 	}
 	slices.SortFunc(all, func(a, b *recoverykey.Bundle) int { return b.Sealed.Compare(a.Sealed) })

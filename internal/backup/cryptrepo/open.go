@@ -75,6 +75,9 @@ func Open(ctx context.Context, raw repo.Store, a Access) (*Repository, error) {
 	default:
 		err = &foci.Error{Kind: foci.Denied, Where: raw.String(), Err: ErrLocked, Fix: "give its recovery key with --recovery-key FILE"}
 	}
+	if past, ok := raw.(repo.Past); ok && err == nil {
+		s.Store, err = repo.Authentic(ctx, past, s.authenticate)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -19,6 +20,9 @@ const (
 	keysDir   = "keys"
 	ageSuffix = ".age"
 )
+
+// setName matches the names that Foci gives to sets of keys. A sync tool may add copies with names such as "NAME (1).age".
+var setName = regexp.MustCompile(`^keys/[0-9a-f]+-[0-9a-f]{32}\.age$`)
 
 // keyed is an encrypted store that keeps the sealed keys of each backup.
 type keyed struct {
@@ -35,12 +39,20 @@ func setPrefix(sealed *recoverykey.Sealed) string {
 
 // nameOf returns the name for a file with a set of keys. The name authenticates the content, because a backup run
 // cannot decrypt the file to verify it.
-func (s *keyed) nameOf(sealed *recoverykey.Sealed, content []byte) string {
-	return fmt.Sprintf("%s%x%s", setPrefix(sealed), s.derive("foci sealed keys " + setPrefix(sealed) + string(content))[:16], ageSuffix)
+func (s *keyed) nameOf(prefix string, content []byte) string {
+	return fmt.Sprintf("%s%x%s", prefix, s.derive("foci sealed keys " + prefix + string(content))[:16], ageSuffix)
 }
 
-// listSets returns the names of the files with sets of keys.
+// listSets returns the names of the files with sets of keys. In a [repo.Past], it includes the deleted files.
 func listSets(ctx context.Context, raw repo.Store) (names []string, err error) {
+	if past, ok := raw.(repo.Past); ok {
+		for _, f := range past.Files(keysDir) {
+			if setName.MatchString(f.Name) {
+				names = append(names, f.Name)
+			}
+		}
+		return names, nil
+	}
 	sizes, err := repo.SizesIn(ctx, raw, keysDir)
 	for _, name := range slices.Sorted(maps.Keys(sizes)) {
 		if strings.HasSuffix(name, ageSuffix) {
@@ -56,11 +68,14 @@ func (s *keyed) inspectSet(ctx context.Context, sealed *recoverykey.Sealed) (has
 	if err != nil {
 		return false, nil, err
 	}
-	for _, name := range slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, setPrefix(sealed)) }) {
+	isOther := func(name string) bool {
+		return !strings.HasPrefix(name, setPrefix(sealed)) || !setName.MatchString(name)
+	}
+	for _, name := range slices.DeleteFunc(names, isOther) {
 		switch content, err := s.Store.Get(ctx, name, 0, recoverykey.MaxBundle); {
 		case err != nil && !isUnusable(err):
 			return false, nil, err
-		case err == nil && name == s.nameOf(sealed, content):
+		case err == nil && name == s.nameOf(setPrefix(sealed), content):
 			hasIntact = true
 		default:
 			damaged = append(damaged, name)
@@ -115,7 +130,7 @@ func (s *keyed) storeKeys(ctx context.Context, backup string) error {
 		}
 	}
 	hasIntact, damaged, err := s.inspectSet(ctx, sealed)
-	name := s.nameOf(sealed, sealed.Age)
+	name := s.nameOf(setPrefix(sealed), sealed.Age)
 	if err == nil && (!hasIntact || slices.Contains(damaged, name)) {
 		err = s.Store.Put(ctx, name, sealed.Age)
 	}

@@ -191,6 +191,11 @@ func (p *Place) isRepository(ctx context.Context) (bool, error) {
 	if marked, err := hasFile(ctx, p.raw, repo.MarkerName); marked || err != nil {
 		return marked, err
 	}
+	if _, isPast := p.raw.(repo.Past); isPast { // The times of the delete markers may be forged.
+		if isEncrypted, err := cryptrepo.IsEncrypted(ctx, p.raw); isEncrypted || err != nil {
+			return isEncrypted, err
+		}
+	}
 	return repo.HasBackups(ctx, p.raw)
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/foci-store/foci/internal/backup/cryptrepo"
 	"github.com/foci-store/foci/internal/backup/repo"
@@ -20,15 +21,64 @@ var errEnough = errors.New("the search has listed enough files")
 //
 // The repository as of the result's time Finished has no signs. Suspect checks that, because a later change can hide an
 // earlier change, for example by deleting the backup whose data was destroyed first.
+//
+// If that time does not lead to the backup, the store's timestamps are forged. Finished is then the present, as of which
+// [repo.Authentic] ignores the forged versions.
 func Suspect(ctx context.Context, l Location, a Access, isThorough bool) (found *repo.Tampering) {
-	for l.Dir == "" {
-		earlier := a.examine(ctx, l, isThorough || found != nil)
-		if earlier == nil {
+	if l.Dir != "" {
+		return nil
+	}
+	then := a
+	for found == nil || found.Backup != "" {
+		earlier := then.examine(ctx, l, isThorough || found != nil)
+		if earlier == nil || earlier.Backup == "" && found != nil {
 			break
 		}
-		found, a.AsOf = earlier, earlier.Finished
+		found, then.AsOf = earlier, earlier.Finished
+	}
+	if found == nil || found.Backup != "" && then.newestBackup(ctx, l) >= found.Backup {
+		return found
+	}
+	if !a.AsOf.IsZero() {
+		return nil
+	}
+	then.AsOf = time.Now().Truncate(time.Millisecond)
+	switch newest := then.newestBackup(ctx, l); {
+	case newest != "" && (found.Backup != "" || newest != a.newestBackup(ctx, l)):
+		found.Backup, found.Finished = newest, then.AsOf
+	case found.Backup == "": // The sign hides nothing. It may come from an abandoned first attempt.
+		return nil
 	}
 	return found
+}
+
+// newestBackup returns the ID of the newest complete backup with a readable manifest as of a.AsOf, or "".
+func (a *Access) newestBackup(ctx context.Context, l Location) string {
+	p, err := Open(ctx, l, *a)
+	if err != nil {
+		return ""
+	}
+	defer p.Close()
+	all, _ := repo.List(ctx, p.Store) // The caller's own requests report a failure.
+	for _, b := range slices.Backward(all) {
+		if b.Complete && b.Manifest != nil {
+			return b.ID
+		}
+	}
+	return ""
+}
+
+// HidingObject returns the key of an object that hides a folder of the repository, or ""; see [s3repo.Store.HidingObject].
+func HidingObject(ctx context.Context, l Location, a Access) string {
+	if l.Dir != "" {
+		return ""
+	}
+	store, err := a.connectS3(ctx, l)
+	if err != nil {
+		return ""
+	}
+	defer store.S3.Close()
+	return store.HidingObject(ctx)
 }
 
 // examine returns the earliest sign in the repository as of a.AsOf. It ignores errors, because the caller's own

@@ -1,8 +1,10 @@
 package repo
 
 import (
+	"cmp"
 	"context"
 	"maps"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -35,6 +37,7 @@ type Tampering struct {
 	Sign string
 	Time time.Time
 	// Backup is the last backup that had finished before the sign, and Finished is when the store received its manifest.
+	// Backup is empty if the sign precedes all backups.
 	Backup   string
 	Finished time.Time
 }
@@ -50,7 +53,7 @@ const maxLead = time.Hour
 // one that the repository keeps forever.
 func (h *History) Add(name string, versions []Version) {
 	versions = versions[max(slices.IndexFunc(versions, func(v Version) bool { return !v.IsDeleted }), 0):]
-	isKept := len(versions) > 1
+	isKept := len(versions) > 1 && !IsForeign(path.Base(name))
 	switch {
 	case strings.HasPrefix(name, "backups/"):
 		isKept = backupFile.MatchString(name)
@@ -66,7 +69,8 @@ func (h *History) Add(name string, versions []Version) {
 	h.files[name] = versions
 }
 
-// Suspect returns the earliest sign of tampering that follows a complete backup, or nil.
+// Suspect returns the earliest sign of tampering that follows a complete backup. If there is no such sign, Suspect
+// returns a sign that precedes all backups, whose time may be forged, or nil.
 //
 // The store is the open repository with that history. If the store is nil, Suspect misses forged manifests and the
 // deletion of data files. Suspect looks for deleted data files in the newest backup, or in all backups if isThorough is
@@ -88,7 +92,7 @@ func (h *History) Suspect(ctx context.Context, s Store, isThorough bool) *Tamper
 	if s != nil {
 		e.checkContent(ctx, s, isThorough)
 	}
-	return e.earliest
+	return cmp.Or(e.earliest, e.premature)
 }
 
 // examination is one call of [History.Suspect].
@@ -97,6 +101,8 @@ type examination struct {
 	ids      []string             // ids lists the backups that have had a manifest, in ascending order.
 	deleted  map[string]time.Time // deleted holds the times at which files were deleted.
 	earliest *Tampering
+	// premature is a sign that precedes all backups.
+	premature *Tampering
 }
 
 // finished returns when the store received a backup's manifest.
@@ -110,7 +116,7 @@ func (e *examination) has(id, suffix string) bool {
 	return len(versions) > 0 && !versions[len(versions)-1].IsDeleted
 }
 
-// note records a sign, unless there is an earlier sign, or no backup to return to.
+// note records a sign, unless there is an earlier sign.
 func (e *examination) note(sign string, at time.Time) {
 	if e.earliest != nil && !at.Before(e.earliest.Time) {
 		return
@@ -123,6 +129,8 @@ func (e *examination) note(sign string, at time.Time) {
 	}
 	if found.Backup != "" {
 		e.earliest = &found
+	} else if len(e.ids) > 0 {
+		e.premature = &found
 	}
 }
 

@@ -78,7 +78,7 @@ func (d *directory) Put(ctx context.Context, name string, data []byte) error {
 func (d *directory) Get(ctx context.Context, name string, offset, length int64) ([]byte, error) {
 	f, err := d.fs.Open(d.fs.PathJoin(d.dir, name))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, foci.Errorf(foci.NotFound, "the file is missing")
+		return nil, ErrMissing()
 	}
 	if err != nil {
 		return nil, d.explain(ctx, err)
@@ -203,6 +203,9 @@ func damaged(s Store, name string, err error) error {
 }
 
 func corrupt(format string, args ...any) error { return foci.Errorf(foci.Corrupt, format, args...) }
+
+// ErrMissing returns the error of [Store.Get] for a file that does not exist.
+func ErrMissing() error { return foci.Errorf(foci.NotFound, "the file is missing") }
 
 func isMissing(err error) bool { return err != nil && foci.KindOf(err) == foci.NotFound }
 

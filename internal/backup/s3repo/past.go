@@ -36,25 +36,25 @@ func (s *Store) Versions(ctx context.Context, prefix string, until time.Time, ea
 // isVersionID reports whether an ID comes from a bucket with versioning.
 func isVersionID(id string) bool { return id != "" && id != "null" }
 
-// past is a read-only [repo.Store] with the files as they were at one time. It reads each file by its version ID, so no later
-// write or delete marker affects it.
+// past is a [repo.Past]. It reads each file by its version ID, so no later write or delete marker affects it.
 type past struct {
 	store *Store
-	files []pastFile // files is sorted by name.
-}
-
-type pastFile struct {
-	name, version string
-	size          int64
+	files []repo.PastFile // files is sorted by name.
 }
 
 // AsOf returns the repository as it was at a time of the store's clock. The result refuses all changes with
 // [repo.ErrPast], and is valid as long as s is open.
-func (s *Store) AsOf(ctx context.Context, at time.Time) (repo.Store, error) {
+func (s *Store) AsOf(ctx context.Context, at time.Time) (repo.Past, error) {
 	p := &past{store: s}
 	isVersioned, err := s.Versions(ctx, "", at, func(name string, versions []repo.Version) error {
-		if v := versions[len(versions)-1]; !v.IsDeleted {
-			p.files = append(p.files, pastFile{name, v.ID, v.Size})
+		f := repo.PastFile{Name: name, IsDeleted: versions[len(versions)-1].IsDeleted}
+		for _, v := range slices.Backward(versions) {
+			if !v.IsDeleted {
+				f.Contents = append(f.Contents, repo.Content{Version: v.ID, Size: v.Size})
+			}
+		}
+		if len(f.Contents) > 0 {
+			p.files = append(p.files, f)
 		}
 		return nil
 	})
@@ -64,7 +64,7 @@ func (s *Store) AsOf(ctx context.Context, at time.Time) (repo.Store, error) {
 			Kind: foci.Denied, Where: s.String(), Msg: "the earlier state of the repository cannot be read", Err: err,
 			Fix: "use a key pair with the rights s3:ListBucketVersions and s3:GetObjectVersion",
 		}
-	case err != nil:
+	case err != nil && !s3store.IsUnsupported(err):
 		return nil, err
 	case !isVersioned:
 		return nil, &foci.Error{
@@ -72,7 +72,7 @@ func (s *Store) AsOf(ctx context.Context, at time.Time) (repo.Store, error) {
 			Fix: "check the location; to choose an older backup in a bucket without versioning, use --at instead of --as-of",
 		}
 	}
-	slices.SortFunc(p.files, func(a, b pastFile) int { return strings.Compare(a.name, b.name) })
+	slices.SortFunc(p.files, func(a, b repo.PastFile) int { return strings.Compare(a.Name, b.Name) })
 	return p, nil
 }
 
@@ -80,20 +80,48 @@ func (p *past) String() string { return p.store.String() }
 
 // search returns the position of a name, or of the first file that sorts after the name.
 func (p *past) search(name string) (int, bool) {
-	return slices.BinarySearchFunc(p.files, name, func(f pastFile, name string) int { return strings.Compare(f.name, name) })
+	return slices.BinarySearchFunc(p.files, name, func(f repo.PastFile, name string) int { return strings.Compare(f.Name, name) })
+}
+
+func (p *past) File(name string) repo.PastFile {
+	if i, exists := p.search(name); exists {
+		return p.files[i]
+	}
+	return repo.PastFile{Name: name, IsDeleted: true}
+}
+
+func (p *past) Files(dir string) []repo.PastFile {
+	first, _ := p.search(dir + "/")
+	end, _ := p.search(dir + "0") // This character follows the slash.
+	return p.files[first:end]
+}
+
+func (p *past) Reading(c repo.Content) repo.Store { return pastVersion{p, c.Version} }
+
+// pastVersion reads one version of a file.
+type pastVersion struct {
+	*past
+	id string
+}
+
+func (v pastVersion) Get(ctx context.Context, name string, offset, length int64) ([]byte, error) {
+	return v.store.get(ctx, name, v.id, offset, length)
 }
 
 func (p *past) Get(ctx context.Context, name string, offset, length int64) ([]byte, error) {
-	i, exists := p.search(name)
-	if !exists {
-		return nil, errMissing()
+	f := p.File(name)
+	if f.IsDeleted {
+		return nil, repo.ErrMissing()
 	}
-	return p.store.get(ctx, name, p.files[i].version, offset, length)
+	return p.Reading(f.Contents[0]).Get(ctx, name, offset, length)
 }
 
 func (p *past) List(_ context.Context, dir string, each func(name string, size int64) error) error {
-	for i, _ := p.search(dir + "/"); i < len(p.files) && strings.HasPrefix(p.files[i].name, dir+"/"); i++ {
-		if err := each(p.files[i].name, p.files[i].size); err != nil {
+	for _, f := range p.Files(dir) {
+		if f.IsDeleted {
+			continue
+		}
+		if err := each(f.Name, f.Contents[0].Size); err != nil {
 			return err
 		}
 	}

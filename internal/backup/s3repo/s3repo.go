@@ -176,12 +176,10 @@ func (s *Store) get(ctx context.Context, name, version string, offset, length in
 	case s3store.Code(err) == "InvalidRange": // The file ends before the range.
 		return nil, nil
 	case s3store.Classify(err) == s3store.NotFound:
-		return nil, errMissing()
+		return nil, repo.ErrMissing()
 	}
 	return data, unavailable(err)
 }
-
-func errMissing() error { return foci.Errorf(foci.NotFound, "the file is missing") }
 
 // List lists the files below a directory.
 func (s *Store) List(ctx context.Context, dir string, each func(name string, size int64) error) error {

@@ -36,9 +36,15 @@ func parseStoreTime(text string, now time.Time) (time.Time, error) {
 
 // warnOfTampering prints a warning if the versions in a store suggest an attack, and reports whether it has done so.
 func (f *locationFlags) warnOfTampering(ctx context.Context, at place.Location, access place.Access, isThorough bool) bool {
+	hiding := place.HidingObject(ctx, at, access)
+	if hiding != "" {
+		f.app.Message("the object %s hides the repository's folder with that name, because MinIO lists only one of the two. "+
+			"Delete every version of the object. If a version is locked, stop MinIO, and remove the file %s/%[1]s/xl.meta from each of its drives",
+			command.Printable(hiding), at.S3.Bucket)
+	}
 	t := place.Suspect(ctx, at, access, isThorough)
 	if t == nil {
-		return false
+		return hiding != ""
 	}
 	f.app.Message("the store's versions suggest that somebody has tampered with the repository: %s at %s. "+
 		"To list, verify, extract or restore the repository as it was when backup %s had finished, give --as-of %s",

@@ -126,9 +126,13 @@ func (r *round) lock(ctx context.Context) error {
 	if err == nil && lock == m.Lock && m.Unlocked == "" { // The location has no locks.
 		return nil
 	}
+	wasLocked := m.Lock.Backup != ""
 	m.Lock, m.Unlocked = lock, ""
-	if err != nil {
+	switch {
+	case err != nil:
 		m.Unlocked = clip("the locks on the newest backup's files cannot be extended: " + err.Error())
+	case wasLocked && lock.Backup == "":
+		m.Unlocked = backupplan.DefaultRemoved
 	}
 	return cmp.Or(context.Cause(ctx), r.saveMemo(ctx))
 }

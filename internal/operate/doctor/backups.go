@@ -65,7 +65,7 @@ func scheduleRemedy(s *job.Status, r *backupplan.Report, state backupplan.State)
 	case state == backupplan.Incomplete:
 		return append(incompleteRemedy(do("try again with %v", runNow)), do("or select only the other buckets"))
 	case state == backupplan.Unlocked:
-		return remedy.Steps{do("%s; then run %v", allowLocks, runNow)}
+		return remedy.Steps{do("%s; then run %v", lockRemedy(r), runNow)}
 	case s.Health == job.Paused:
 		return remedy.Only("continue with %v", run("foci backups schedule resume %s", name))
 	case s.Node == "" && r.Machine != "":
@@ -106,7 +106,13 @@ func vanishedRemedy(r *backupplan.Report) remedy.Steps {
 	return remedy.Steps{repair, lose("if the repository is gone for good, run %v", forget(r))}
 }
 
-const allowLocks = "at the store, give the key pair the rights s3:GetBucketObjectLockConfiguration, s3:GetObjectRetention and s3:PutObjectRetention"
+// lockRemedy says how to end the state [backupplan.Unlocked].
+func lockRemedy(r *backupplan.Report) string {
+	if r.Problems[backupplan.Unlocked] == backupplan.DefaultRemoved {
+		return "at the store, set the bucket's default retention again, unless you have removed it on purpose"
+	}
+	return "at the store, give the key pair the rights s3:GetBucketObjectLockConfiguration, s3:GetObjectRetention and s3:PutObjectRetention"
+}
 
 // neverRemovedNote returns a note if the store of a repository refuses deletions.
 func neverRemovedNote(r *backupplan.Report, subject Subject) []Finding {
@@ -153,7 +159,7 @@ func ManualBackups(known backupplan.Known, now time.Time) (found []Finding) {
 				lose("or accept the loss with %v", forget(&r)),
 			},
 			backupplan.Unsafe:   {do("back up to a separate disk or an S3 store with %v, and run %v", run("foci backups create LOCATION"), forget(&r))},
-			backupplan.Unlocked: {do("%s; then repeat the backup", allowLocks)},
+			backupplan.Unlocked: {do("%s; then repeat the backup", lockRemedy(&r))},
 			backupplan.Failing:  {do("fix the cause, and repeat the backup"), retire},
 		}
 		for _, state := range backupplan.ProblemStates {

@@ -11,6 +11,9 @@ type Lock struct {
 	Until time.Time `json:"until"`
 }
 
+// DefaultRemoved is [Memo.Unlocked] after the first backup to a bucket that has lost its default retention.
+const DefaultRemoved = "the newest backup is not locked, because the bucket's default retention was removed"
+
 // NeverRemoved explains [Report.MayNotDelete].
 const NeverRemoved = "the store's key pair may not delete, so old backups are never removed"
 
