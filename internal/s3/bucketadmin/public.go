@@ -94,13 +94,19 @@ func (f *PublicFolders) resourceOf(folder string) (string, bool) {
 	return f.bucketResource() + folder + "*", !strings.ContainsAny(folder, "*?")
 }
 
-// folderOf returns the folder that a statement makes public. It reports false if the statement does anything else.
-func (f *PublicFolders) folderOf(statement json.RawMessage) (string, bool) {
+// publicResources returns the resources of a statement that lets everybody read objects. It returns nil if the statement
+// does anything else.
+func publicResources(statement json.RawMessage) []any {
 	var members map[string]any
 	if json.Unmarshal(statement, &members) != nil {
-		return "", false
+		return nil
+	}
+	resources, isList := members["Resource"].([]any)
+	if !isList {
+		resources = []any{members["Resource"]}
 	}
 	delete(members, "Sid")
+	delete(members, "Resource")
 	if principal, ok := members["Principal"].(map[string]any); ok && len(principal) == 1 {
 		members["Principal"] = principal["AWS"]
 	}
@@ -109,14 +115,21 @@ func (f *PublicFolders) folderOf(statement json.RawMessage) (string, bool) {
 			members[name] = list[0]
 		}
 	}
-	written, _ := members["Resource"].(string)
+	if !reflect.DeepEqual(members, map[string]any{"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject"}) {
+		return nil
+	}
+	return resources
+}
+
+// folderOf returns the folder whose objects a resource matches exactly, or false.
+func (f *PublicFolders) folderOf(value any) (string, bool) {
+	written, _ := value.(string)
 	folder := strings.TrimSuffix(strings.TrimPrefix(written, f.bucketResource()), "*")
 	if f.policy.Version == variablesVersion {
 		folder = unescapeResource.Replace(folder)
 	}
 	resource, ok := f.resourceOf(folder)
-	want := map[string]any{"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": resource}
-	return folder, ok && folder == asFolder(folder) && reflect.DeepEqual(members, want)
+	return folder, ok && folder == asFolder(folder) && resource == written
 }
 
 // asFolder ends a prefix with a slash. Otherwise the prefix "photos" would also publish "photos-private/".
@@ -130,8 +143,10 @@ func asFolder(prefix string) string {
 // All returns the folders that have a statement, in the order of their names.
 func (f *PublicFolders) All() (folders []string) {
 	for _, s := range f.policy.Statement {
-		if folder, ok := f.folderOf(s); ok {
-			folders = append(folders, folder)
+		for _, resource := range publicResources(s) {
+			if folder, ok := f.folderOf(resource); ok {
+				folders = append(folders, folder)
+			}
 		}
 	}
 	slices.Sort(folders)
@@ -168,15 +183,37 @@ func (f *PublicFolders) Add(ctx context.Context, prefix string) error {
 	return f.permissions.SetPolicy(ctx, text, &f.Version)
 }
 
-// Remove removes the statement for a folder. It corresponds to PutBucketPolicy, or to DeleteBucketPolicy if no
-// statement remains.
-func (f *PublicFolders) Remove(ctx context.Context, prefix string) error {
-	rest := slices.DeleteFunc(slices.Clone(f.policy.Statement), func(s json.RawMessage) bool {
-		folder, ok := f.folderOf(s)
-		return ok && folder == asFolder(prefix)
+// without returns a statement that does not publish a folder, or nil if nothing remains of the statement.
+func (f *PublicFolders) without(statement json.RawMessage, folder string) json.RawMessage {
+	resources := publicResources(statement)
+	others := slices.DeleteFunc(slices.Clone(resources), func(resource any) bool {
+		published, ok := f.folderOf(resource)
+		return ok && published == folder
 	})
+	switch len(others) {
+	case len(resources):
+		return statement
+	case 0:
+		return nil
+	}
+	var members map[string]any
+	_ = json.Unmarshal(statement, &members) // publicResources has decoded the statement.
+	members["Resource"] = others
+	statement, _ = json.Marshal(members) // The values come from JSON.
+	return statement
+}
+
+// Remove removes a folder from the statements that publish it. It corresponds to PutBucketPolicy, or to
+// DeleteBucketPolicy if no statement remains.
+func (f *PublicFolders) Remove(ctx context.Context, prefix string) error {
+	var rest []json.RawMessage
+	for _, s := range f.policy.Statement {
+		if s = f.without(s, asFolder(prefix)); s != nil {
+			rest = append(rest, s)
+		}
+	}
 	switch {
-	case len(rest) == len(f.policy.Statement):
+	case !slices.Contains(f.All(), asFolder(prefix)):
 		return foci.Errorf(foci.NotFound, "the policy of bucket %s has no statement for this folder", f.permissions.bucket)
 	case len(rest) == 0 && !f.hasDeny:
 		return f.permissions.RemovePolicy(ctx, &f.Version)
