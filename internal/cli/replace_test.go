@@ -3,11 +3,13 @@ package cli_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/transfer"
+	"github.com/foci-store/foci/internal/operate/bulk"
 	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/server/credential"
@@ -145,5 +147,25 @@ func TestCopiesKeepTagsAndPrivacy(t *testing.T) {
 			}
 		}
 		wantCounts(t, "sync foci://docs/from foci://docs/to", transfer.Summary{Same: 1})
+	})
+}
+
+// The console returns a folder to an earlier time with the change that this test applies.
+func TestRewindKeepsTheEncryption(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := clitest.StartServers(t, 1)
+		t.Chdir(t.TempDir())
+		makeFiles(t, "old", "new")
+		runLine(t, "bucket create docs")
+		runLine(t, "bucket set docs --versioning enabled")
+		runLine(t, "put docs/a old")
+		bubble.Sleep(time.Second)
+		change := bulk.Change{Action: bulk.Restore, Name: foci.Name{Bucket: "docs", Key: "a"}, Copy: client.CopyOptions{At: time.Now()}}
+		bubble.Sleep(time.Second)
+		runLine(t, "put --encrypt=payroll docs/a new")
+		if err := change.Apply(t.Context(), c.Client().Session(client.SessionOptions{})); err != nil {
+			t.Fatal(err)
+		}
+		wantStat(t, "docs/a", `"encryption":{"key":"payroll"}`)
 	})
 }

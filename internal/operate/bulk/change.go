@@ -47,7 +47,7 @@ func (c *Change) Apply(ctx context.Context, s *client.Session) (err error) {
 	case Undelete:
 		_, err = s.Undelete(ctx, c.Name)
 	case Restore:
-		_, err = peer.With(s, sealed).Copy(ctx, c.Name, c.Name, c.Copy)
+		err = c.restore(ctx, peer.With(s, sealed))
 	case Remove:
 		_, err = s.Delete(ctx, c.Name, client.Condition{})
 	case Expire:
@@ -55,6 +55,21 @@ func (c *Change) Apply(ctx context.Context, s *client.Session) (err error) {
 	case Delete:
 		_, err = s.DeleteVersion(ctx, c.Name, c.ID)
 	}
+	return err
+}
+
+// restore copies the earlier content. If that content is plain, the copy gets the master key of the content that it replaces.
+func (c *Change) restore(ctx context.Context, s *client.Session) error {
+	o := c.Copy
+	if c.Source.Encryption.IsZero() && o.Encryption.IsZero() {
+		current, err := s.Stat(ctx, c.Name)
+		// A missing or damaged object has no encryption to keep, and must remain restorable.
+		if kind := foci.KindOf(err); err != nil && kind != foci.NotFound && kind != foci.Corrupt {
+			return err
+		}
+		o.Encryption.Key = current.Encryption.Key
+	}
+	_, err := s.Copy(ctx, c.Name, c.Name, o)
 	return err
 }
 
