@@ -318,3 +318,22 @@ func TestDryRunChecksTheOldKeyFlags(t *testing.T) {
 		}
 	})
 }
+
+// The thief's recovery key opens the repository, including its later backups.
+func TestTheftKeepsTheRestoredSchedulesPaused(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		lost, disk := startWithBackupDisk(t, 1)
+		clitest.MustRun(t, "backups", "schedule", "add", "daily", disk, "--plain")
+		runSchedule(t)
+		succeed(t, lost.Stop(0))
+		bubble.Sleep(time.Second)
+
+		clitest.StartServers(t, 1)
+		clitest.MustRun(t, "restore", disk)
+		clitest.MustRun(t, "confirm-restore", "--yes", "--original-gone", "--old-key-stolen")
+		clitest.MustRun(t, "confirm-restore", "--yes", "--original-gone")
+		clitest.WantOutput(t, true, " paused ", "backups", "schedule", "ls")
+	})
+}

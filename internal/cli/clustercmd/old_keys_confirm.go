@@ -120,7 +120,24 @@ func (k *oldKeyStep) choose(ctx context.Context, s *client.Session, c *held.Choi
 			c.Skip = append(c.Skip, string(kind))
 		}
 	}
-	return nil
+	return revokeSchedules(ctx, s, c)
+}
+
+// revokeSchedules keeps the next confirmation from resuming the restored backup schedules. The thief's recovery key opens
+// their repositories, including all later backups, and a schedule cannot change its location.
+func revokeSchedules(ctx context.Context, s *client.Session, c *held.Choice) error {
+	items, err := held.List(ctx, s)
+	if err != nil {
+		return err
+	}
+	jobs, err := job.Store{Session: s}.List(ctx)
+	for _, it := range items {
+		isSchedule := slices.ContainsFunc(jobs, func(j job.Job) bool { return j.Kind == job.Backup && j.Name == it.Name })
+		if it.Kind == held.Job && isSchedule && !slices.Contains(c.Skip, it.String()) {
+			c.Revoke = append(c.Revoke, it.String())
+		}
+	}
+	return err
 }
 
 func (k *oldKeyStep) ask(ctx context.Context, mayAsk bool) {
@@ -254,9 +271,10 @@ func (k *oldKeyStep) finish(ctx context.Context, cl *client.Client) error {
 	} else {
 		k.a.Message("if the cluster still has the old recovery key, run foci recovery-key create --replace on a node")
 	}
-	k.a.Message("give each backup schedule a new, empty location, because the old recovery key still opens the existing repositories")
+	k.a.Message("the old recovery key still opens the existing repositories, so the backup schedules stay paused; " +
+		"remove each schedule, and add it again with a new, empty location")
 	if len(items) > 0 {
-		k.a.Message("then run foci confirm-restore again, to switch on the remaining items")
+		k.a.Message("then run foci confirm-restore again without --old-key-stolen, to switch on the remaining items")
 	}
 	return errors.Join(err, listErr)
 }
