@@ -73,6 +73,12 @@ func (p *Place) Lock(ctx context.Context, id string, earlier backupplan.Lock, pr
 	if locks.weakest == nil || locks.weakest.Until.IsZero() {
 		return backupplan.Lock{}, locks.refusal
 	}
+	if locks.refusal == nil && locks.weakest.Mode == minio.Governance && locker.Needed.Mode == minio.Compliance {
+		locks.refusal = &foci.Error{
+			Kind: foci.Denied, Msg: "the store keeps the older files in governance mode, although the bucket's default is compliance",
+			Fix: "allow s3:BypassGovernanceRetention for one backup, or back up to a new location",
+		}
+	}
 	return backupplan.Lock{Backup: id, Mode: strings.ToLower(string(locks.weakest.Mode)), Until: locks.weakest.Until.UTC().Truncate(time.Second)}, locks.refusal
 }
 

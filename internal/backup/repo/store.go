@@ -33,9 +33,9 @@ type Store interface {
 	String() string
 }
 
-// FixFull ends the remedy for a full store. It protects the newest backup, because the next backup may not fit even
+// fixFull is the remedy for a full disk. It protects the newest backup, because the next backup may not fit even
 // into an empty store. An error with this remedy must be short, because a job's status cuts off a long error.
-const FixFull = "use a larger location, or remove unfinished and older backups with foci backups rm LOCATION ID; " +
+const fixFull = "free disk space, use a larger location, or remove unfinished and older backups with foci backups rm LOCATION ID; " +
 	"foci backups ls shows the IDs; keep the newest complete backup"
 
 // Directory returns the store in a local directory, which is created with its first file.
@@ -158,7 +158,7 @@ func (d *directory) explain(ctx context.Context, err error) error {
 	case ctx.Err() != nil:
 		return foci.Errorf(foci.Canceled, "canceled: %w", context.Cause(ctx))
 	case vfs.IsFull(err):
-		return &foci.Error{Kind: foci.ReadOnly, Where: d.dir, Msg: "the disk is full", Err: vfs.Cause(err), Fix: "free disk space, " + FixFull}
+		return &foci.Error{Kind: foci.ReadOnly, Where: d.dir, Msg: "the disk is full", Err: vfs.Cause(err), Fix: fixFull}
 	}
 	return &foci.Error{Kind: foci.Internal, Where: d.dir, Msg: "a disk operation failed", Err: err, Fix: "check the directory and its permissions, and run the command again"}
 }

@@ -122,6 +122,10 @@ func (s *Store) staysFull(err error) bool {
 	return s3store.IsFull(err) && (freed == nil || time.Since(*freed) > s.Patience)
 }
 
+// fixFull is the remedy for a full store. In a bucket with versioning, a removal would only hide the backups.
+const fixFull = "raise the quota, or use a larger location; only in a bucket without versioning, " +
+	"foci backups rm LOCATION ID frees space; keep the newest complete backup"
+
 // needsOperator holds the error codes that an operator must fix, so that retrying is useless.
 var needsOperator = map[string]bool{
 	"NoSuchBucket": true, "InvalidAccessKeyId": true, "SignatureDoesNotMatch": true, "ExpiredToken": true, "InvalidToken": true,
@@ -145,7 +149,7 @@ func (s *Store) Put(ctx context.Context, name string, data []byte) error {
 	})
 	if cause, ok := errors.AsType[minio.ErrorResponse](err); ok && s3store.IsFull(err) {
 		cause.Message = cause.Code // The store's own text could push the remedy out of a job's status.
-		return &foci.Error{Kind: foci.ReadOnly, Where: s.String(), Msg: "the store is full", Err: cause, Fix: "free space, raise the quota, " + repo.FixFull}
+		return &foci.Error{Kind: foci.ReadOnly, Where: s.String(), Msg: "the store is full", Err: cause, Fix: fixFull}
 	}
 	return unavailable(err)
 }

@@ -257,3 +257,33 @@ func TestBackupsWithoutTheRightToDelete(t *testing.T) {
 		}
 	})
 }
+
+func TestGovernanceLocksUnderAComplianceDefaultAreReported(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		v := startVault(t, minio.Governance)
+		clitest.MustRun(t, "backups", "create", vaultRepository)
+		v.setDefault(minio.Compliance, vaultRetention)
+		clitest.MustRun(t, "backups", "create", vaultRepository)
+		clitest.WantOutput(t, true, `(?s) unlocked .*s3:BypassGovernanceRetention`, "backups", "status")
+
+		clitest.MustRun(t, "user", "set", "site", "--rights", "admin,*=rw", "--remote", v.store.Addrs[0], "--credential", v.store.Credential())
+		bubble.Sleep(time.Minute)
+		clitest.MustRun(t, "backups", "create", vaultRepository)
+		clitest.WantOutput(t, true, `(?s) ok .*compliance`, "backups", "status")
+	})
+}
+
+func TestScheduleWritesOnlyNamesWithADot(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		v := startVault(t, minio.Compliance)
+		const policy = `{"Version": "2012-10-17", "Statement": [{"Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", "NotResource": "arn:aws:s3:::vault/site/*.*"}]}`
+		succeed(t, v.store.S3(0).SetBucketPolicy(t.Context(), "vault", policy))
+		bubble.Sleep(time.Minute)
+		clitest.MustRun(t, "backups", "schedule", "add", "daily", vaultRepository)
+		runSchedule(t)
+	})
+}

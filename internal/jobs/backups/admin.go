@@ -185,7 +185,7 @@ func (a Admin) setSpec(ctx context.Context, j *job.Job, spec *backupplan.Spec) (
 // would be lost with the cluster, and each backup would include the repository itself.
 func (a Admin) probe(ctx context.Context, store repo.Store, at s3repo.Location) (err error) {
 	const dir = "probes"
-	name := dir + "/" + rand.Text()
+	name := dir + "/" + rand.Text() + ".txt" // A key pair's policy may allow only names with a dot, which no folder has.
 	content := []byte("foci backups schedule add has written this file as a test. It can be deleted.\n")
 	if err := store.Put(ctx, name, content); err != nil {
 		return err
