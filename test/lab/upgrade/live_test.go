@@ -162,7 +162,7 @@ func refusesOtherClients(t *testing.T, last, current string) {
 	skipIfSameProtocol(t, last, current)
 	c := startNodes(t, last, 1)
 	c.run(last, []byte("old"), "put", "kept/object")
-	c.refuses(current, "upgrade the node", "put", "kept/object")
+	c.refuses(current, "upgrade node", "put", "kept/object")
 	c.restart(c.Nodes[0], current)
 	c.refuses(last, "upgrade the connecting program", "put", "kept/object")
 	must(t, same(c.run(current, nil, "get", "kept/object"), []byte("old")))
