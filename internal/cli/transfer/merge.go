@@ -47,7 +47,8 @@ func merge(source, target iter.Seq[job], includeTargetOnly bool) iter.Seq[job] {
 			}
 			unread.add(&j)
 			if more && other.rel == j.rel && !j.listingFailed() {
-				if j.inTarget = true; j.item == nil {
+				j.inTarget = true
+				if j.item == nil {
 					j.item = other.item
 				} else {
 					j.file, j.target = other.file, other.item

@@ -102,7 +102,8 @@ func (s Store) Edit(ctx context.Context, bucket string, user job.Owner, change f
 				Destination: r.Destination(), Owner: user, Spec: r.spec(),
 			}
 			if i := slices.IndexFunc(old, r.Equal); i >= 0 {
-				if j.DestinationCreated = oldJobs[i].DestinationCreated; !s.takesOver(user, oldJobs[i].Owner) {
+				j.DestinationCreated = oldJobs[i].DestinationCreated
+				if !s.takesOver(user, oldJobs[i].Owner) {
 					j.Owner = oldJobs[i].Owner
 				}
 			} else if err := s.admit(ctx, &j, &r); err != nil {
