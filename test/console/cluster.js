@@ -92,7 +92,8 @@ export class Cluster {
    */
   async run(args, input) {
     const running = exec(this.#binary, args, { ...this.#options(), encoding: "buffer", maxBuffer: 1 << 28 });
-    running.child.stdin?.end(input);
+    // A command that fails may exit before it has read its input. Its exit status reports that failure.
+    running.child.stdin?.on("error", () => {}).end(input);
     return (await running).stdout;
   }
 
